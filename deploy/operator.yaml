@@ -1561,6 +1561,10 @@ spec:
                       description: Lineage of the index; not recorded by older operators.
                       type: string
                       maxLength: 1024
+                    position:
+                      description: Commit position of that entry, which the operator asks the leader to verify.
+                      type: string
+                      maxLength: 4096
                     observedAt:
                       type: string
                       description: Time of the observation.
@@ -1586,7 +1590,7 @@ spec:
                       description: Time of the first evidence.
                       format: date-time
                     regression:
-                      description: How the group's commit position fell below the watermark, if it did.
+                      description: Describes the loss of the entry at the watermark, if the group lost it.
                       type: string
                       maxLength: 1024
                     disks:

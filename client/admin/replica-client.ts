@@ -52,14 +52,16 @@ export class ReplicaClient implements Disposable {
 
   /**
    * Returns the server's status. With `linearizable`, the call rejects with EPERM unless a quorum
-   * has just confirmed the server as leader.
+   * has just confirmed the server as leader, and reports whether the group lacks `position`, the
+   * `commitPosition` of an earlier status.
    */
   status(options: {
     readonly linearizable: boolean;
+    readonly position?: string | undefined;
     readonly timeoutMs: number;
   }): Promise<ReplicaStatus> {
-    const { linearizable, timeoutMs } = options;
-    const request = { groupId: this.#groupId, linearizable };
+    const { linearizable, position, timeoutMs } = options;
+    const request = { groupId: this.#groupId, linearizable, position };
     return this.#call(timeoutMs, (...rest) => this.#cli.getStatus(request, ...rest));
   }
 

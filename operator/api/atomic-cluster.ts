@@ -537,7 +537,7 @@ const historyConflictSchema = z.object({
   lineage: z.string().max(1024).meta({ description: 'Lineage in which the histories differ.' }),
   detectedAt: z.string().meta({ description: 'Time of the first evidence.', format: 'date-time' }),
   regression: z.string().max(1024).optional().meta({
-    description: "How the group's commit position fell below the watermark, if it did.",
+    description: 'Describes the loss of the entry at the watermark, if the group lost it.',
   }),
   disks: z
     .array(
@@ -615,6 +615,10 @@ export const atomicClusterStatusSchema = z
           .max(1024)
           .optional()
           .meta({ description: 'Lineage of the index; not recorded by older operators.' }),
+        position: z.string().max(4096).optional().meta({
+          description:
+            'Commit position of that entry, which the operator asks the leader to verify.',
+        }),
         observedAt: z
           .string()
           .meta({ description: 'Time of the observation.', format: 'date-time' }),

@@ -34,6 +34,8 @@ export function groupView(cluster: ClusterName, status: ReplicaStatus): GroupVie
     term: status.term,
     leader: ordinalOfPeer(cluster, status.peerId),
     commitIndex: status.committedIndex,
+    commitPosition: status.commitPosition,
+    lacksWatermark: status.lacksPosition,
     configurationIndex: status.committedConfigurationIndex,
     stable: committed && status.outgoingPeers.length === 0,
     readOnly: status.readonly,

@@ -1,6 +1,6 @@
 // Raft assumes that a disk never goes back in time. If older copies of volumes form a majority, the
 // group continues without writes that it had acknowledged, and the member that differs from the
-// majority is the intact one. The evidence is brief, because the commit index soon grows again, so
+// majority is the intact one. The evidence can disappear as logs grow and members stop, so
 // the operator records it in the status and keeps it until an administrator decides.
 import { createHash } from 'node:crypto';
 import type { HistoryConflict } from '../api/atomic-cluster.ts';
@@ -97,11 +97,12 @@ function regressionOf(observed: Observed, lineage: string): string | undefined {
   const { watermark } = observed.status;
   const group = confirmedGroup(observed, lineage);
   if (group === undefined || watermark?.lineage !== lineage) return undefined;
-  if (group.commitIndex >= watermark.commitIndex && group.term >= watermark.term) return undefined;
+  const isBelow = group.commitIndex < watermark.commitIndex || group.term < watermark.term;
+  if (!isBelow && group.lacksWatermark !== true) return undefined;
   return (
     `the group had committed index ${watermark.commitIndex} in term ${watermark.term} at ` +
-    `${watermark.observedAt}, but was at index ${group.commitIndex} in term ${group.term} at ` +
-    timeOf(observed)
+    `${watermark.observedAt}, but lacked that entry at ${timeOf(observed)}, when it was at ` +
+    `index ${group.commitIndex} in term ${group.term}`
   );
 }
 

@@ -114,7 +114,9 @@ async function queryServers(
       else statuses.set(ordinal, status);
     }),
   );
-  const leader = await confirmedLeader(statuses, addresses, replicas);
+  const leader = await confirmedLeader(statuses, addresses, (ip) =>
+    replicas.confirmed(ip, cluster.status?.watermark?.position),
+  );
   return { addresses, statuses, inspected, leader };
 }
 
@@ -125,14 +127,14 @@ async function queryServers(
 async function confirmedLeader(
   statuses: ReadonlyMap<number, ReplicaStatus>,
   addresses: ReadonlyMap<number, string>,
-  replicas: Replicas,
+  confirm: (ip: string) => Promise<ReplicaStatus | undefined>,
 ): Promise<ReplicaStatus | undefined> {
   const leaders = [...statuses].filter(([, { state }]) => state === 'LEADER');
   leaders.sort(([, a], [, b]) => byLineage(a.lineage, b.lineage) || b.term - a.term);
   const [first] = leaders;
   const ip = first === undefined ? undefined : addresses.get(first[0]);
   if (first === undefined || ip === undefined) return undefined;
-  const confirmed = await replicas.confirmed(ip);
+  const confirmed = await confirm(ip);
   return confirmed?.peerId === first[1].peerId ? confirmed : undefined;
 }
 

@@ -177,6 +177,10 @@ export type GroupView = {
   /** Ordinal of the leader; undefined if it is not one of this cluster's pods. */
   readonly leader: number | undefined;
   readonly commitIndex: number;
+  /** Identifies the entry at the commit index. Older servers do not report it. */
+  readonly commitPosition?: string | undefined;
+  /** True if the log has another entry, or none, at the position of the recorded watermark. */
+  readonly lacksWatermark?: boolean | undefined;
   readonly configurationIndex: number;
   /** True if the configuration is committed and not joint. */
   readonly stable: boolean;

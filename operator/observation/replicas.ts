@@ -75,10 +75,17 @@ export class Replicas implements Disposable {
     return server.replica({ verify: false, timeoutMs }).catch(() => undefined);
   }
 
-  /** Returns the status of the server at `ip` only if a quorum has just confirmed it as leader. */
-  async confirmed(ip: string): Promise<ReplicaStatus | undefined> {
+  /**
+   * Returns the status of the server at `ip` only if a quorum has just confirmed it as leader. The
+   * status says whether the group lacks the entry at `position`.
+   */
+  async confirmed(ip: string, position: string | undefined): Promise<ReplicaStatus | undefined> {
     try {
-      return await this.at(ip).status({ linearizable: true, timeoutMs: CONFIRM_TIMEOUT_MS });
+      return await this.at(ip).status({
+        linearizable: true,
+        position,
+        timeoutMs: CONFIRM_TIMEOUT_MS,
+      });
     } catch {
       // As in `status`, a missing response is a valid observation.
       return undefined;

@@ -10,7 +10,7 @@ import { reportedPlan } from './shortfall.ts';
 import { historyConflictOf, openConflict } from '../../observation/history-conflict.ts';
 import { isInConflict } from '../../observation/problems.ts';
 import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
-import type { Observed, PodView } from '../../observation/observed.ts';
+import type { GroupView, Observed, PodView } from '../../observation/observed.ts';
 import {
   faultTolerance,
   hasLostDisk,
@@ -159,12 +159,18 @@ function watermarkOf(
 ): Pick<AtomicClusterStatus, 'watermark'> {
   const kept = watermark === undefined ? {} : { watermark };
   if (group === undefined || group.lineage !== (status.lineage?.id ?? group.lineage)) return kept;
-  const { term, commitIndex, lineage } = group;
-  const next = { term, commitIndex, lineage, observedAt: `${now.slice(0, 19)}Z` };
+  const { commitIndex, lineage } = group;
+  const next = watermarkAt(group, now);
   if (watermark?.lineage !== lineage) return { watermark: next };
   const ageMs = Date.parse(now) - Date.parse(watermark.observedAt);
   const isDue = commitIndex > watermark.commitIndex && ageMs >= WATERMARK_INTERVAL_MS;
   return isDue ? { watermark: next } : kept;
+}
+
+function watermarkAt(group: GroupView, now: string): NonNullable<AtomicClusterStatus['watermark']> {
+  const { term, commitIndex, lineage, commitPosition: position } = group;
+  const observedAt = `${now.slice(0, 19)}Z`;
+  return { term, commitIndex, lineage, observedAt, ...(position !== undefined && { position }) };
 }
 
 function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {

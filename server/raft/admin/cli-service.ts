@@ -1,5 +1,6 @@
 import type { handleUnaryCall, Metadata } from '@grpc/grpc-js';
 import type * as wire from '../../../proto/gen/raft/v1/cli.ts';
+import { parsePosition, positionText } from '../../../proto/model/commit-position.ts';
 import { LogIndex, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { membersOf } from '../core/configuration.ts';
 import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/peer-id.ts';
@@ -48,10 +49,20 @@ export type CliServiceOptions = {
  * A node without `apply`. The admin service proposes no commands, so the context type is
  * irrelevant.
  */
-export type AdministeredNode = Omit<
-  NodeApi<unknown>,
-  'apply' | 'formatStatus' | 'commitPosition' | 'lacksPosition'
->;
+export type AdministeredNode = Omit<NodeApi<unknown>, 'apply' | 'formatStatus'>;
+
+/** Call it only after a read index; before that, the node may merely be behind. */
+function positionsOf(
+  node: AdministeredNode,
+  asked: string | undefined,
+): Pick<wire.GetStatusResponse, 'commitPosition' | 'lacksPosition'> {
+  const own = node.commitPosition();
+  const position = parsePosition(asked);
+  return {
+    commitPosition: own && positionText(own),
+    lacksPosition: position && node.lacksPosition(position),
+  };
+}
 
 /** Creates the handlers of raft.v1.CliService, modelled on braft's cli_service.cpp. */
 export function cliService(options: CliServiceOptions) {
@@ -179,11 +190,14 @@ function inspectionHandlers(options: CliServiceOptions, find: Find) {
         Promise.resolve().then(() => listedPeers(find(groupId, peerId))),
       ),
     ),
-    getStatus: guarded(async ({ groupId, peerId, linearizable }: wire.GetStatusRequest) => {
-      const node = find(groupId, peerId);
-      if (linearizable) await node.readIndex();
-      return statusToWire(node.status(), options.version);
-    }),
+    getStatus: guarded(
+      async ({ groupId, peerId, linearizable, position }: wire.GetStatusRequest) => {
+        const node = find(groupId, peerId);
+        if (!linearizable) return statusToWire(node.status(), options.version);
+        await node.readIndex();
+        return { ...statusToWire(node.status(), options.version), ...positionsOf(node, position) };
+      },
+    ),
     getReplica: guarded(async ({ groupId, peerId, verify }: wire.GetReplicaRequest) => {
       const node = find(groupId, peerId);
       const corruption = verify ? await node.verifyDisk() : '';

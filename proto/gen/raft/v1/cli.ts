@@ -233,6 +233,8 @@ export interface GetStatusRequest {
    * (ReadIndex).
    */
   linearizable: boolean;
+  /** A commit_position from an earlier response. It is checked only if linearizable is set. */
+  position?: string | undefined;
 }
 
 export interface GetStatusResponse {
@@ -272,6 +274,12 @@ export interface GetStatusResponse {
    * could not acknowledge a write now. The leader itself may be one of them.
    */
   unavailableVoters: string[];
+  /** Set only in a linearizable status: the last committed entry, as described in atomic.proto. */
+  commitPosition?:
+    | string
+    | undefined;
+  /** True if the group has lost the entry at the position in the request. */
+  lacksPosition?: boolean | undefined;
 }
 
 /** A fault that the member has detected. It stays listed for 15 minutes after it is resolved. */
@@ -2697,7 +2705,7 @@ export const SetReadonlyResponse: MessageFns<SetReadonlyResponse> = {
 };
 
 function createBaseGetStatusRequest(): GetStatusRequest {
-  return { groupId: "", peerId: undefined, linearizable: false };
+  return { groupId: "", peerId: undefined, linearizable: false, position: undefined };
 }
 
 export const GetStatusRequest: MessageFns<GetStatusRequest> = {
@@ -2710,6 +2718,9 @@ export const GetStatusRequest: MessageFns<GetStatusRequest> = {
     }
     if (message.linearizable !== false) {
       writer.uint32(24).bool(message.linearizable);
+    }
+    if (message.position !== undefined) {
+      writer.uint32(34).string(message.position);
     }
     return writer;
   },
@@ -2751,6 +2762,14 @@ export const GetStatusRequest: MessageFns<GetStatusRequest> = {
             message.linearizable = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.position = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2771,6 +2790,7 @@ export const GetStatusRequest: MessageFns<GetStatusRequest> = {
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
     message.linearizable = object.linearizable ?? false;
+    message.position = object.position ?? undefined;
     return message;
   },
 };
@@ -2804,6 +2824,8 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     diskFull: false,
     problems: [],
     unavailableVoters: [],
+    commitPosition: undefined,
+    lacksPosition: undefined,
   };
 }
 
@@ -2889,6 +2911,12 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     for (const v of message.unavailableVoters) {
       writer.uint32(218).string(v!);
+    }
+    if (message.commitPosition !== undefined) {
+      writer.uint32(226).string(message.commitPosition);
+    }
+    if (message.lacksPosition !== undefined) {
+      writer.uint32(232).bool(message.lacksPosition);
     }
     return writer;
   },
@@ -3122,6 +3150,22 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.unavailableVoters.push(reader.string());
             continue;
           }
+          case 28: {
+            if (tag !== 226) {
+              break;
+            }
+
+            message.commitPosition = reader.string();
+            continue;
+          }
+          case 29: {
+            if (tag !== 232) {
+              break;
+            }
+
+            message.lacksPosition = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3166,6 +3210,8 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.diskFull = object.diskFull ?? false;
     message.problems = object.problems?.map((e) => MemberProblem.fromPartial(e)) || [];
     message.unavailableVoters = object.unavailableVoters?.map((e) => e) || [];
+    message.commitPosition = object.commitPosition ?? undefined;
+    message.lacksPosition = object.lacksPosition ?? undefined;
     return message;
   },
 };

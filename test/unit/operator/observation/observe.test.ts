@@ -50,13 +50,13 @@ async function groupSeen(
 }
 
 /** Observes `count` running pods whose servers are reached through `connect`. */
-function observeWith(connect: (address: string) => Replica, count: number) {
+function observeWith(connect: (address: string) => Replica, count: number, objects = NOTHING) {
   const pods = Array.from({ length: count }, (_, at): PodObject => ({
     metadata: { ...CLUSTER, name: `c-${String(at)}` },
     status: { phase: 'Running', podIP: String(at) },
   }));
   return observe(
-    { ...NOTHING, pods },
+    { ...objects, pods },
     {
       replicas: new Replicas(connect),
       fence: undefined,
@@ -186,4 +186,16 @@ describe('the problems of a member', () => {
       ],
     });
   });
+});
+
+it('asks the leader whether it has the entry at the watermark', async () => {
+  const status: Replica['status'] = ({ position }) => {
+    const leader = { peerId: peerId(CLUSTER, 0), state: 'LEADER', commitPosition: 'l:9:500' };
+    const lacksPosition = position === 'l:3:120';
+    return Promise.resolve(GetStatusResponse.fromPartial({ ...leader, lacksPosition }));
+  };
+  const watermark = { term: 3, commitIndex: 120, position: 'l:3:120', observedAt: '' };
+  const objects = { ...NOTHING, cluster: { metadata: CLUSTER, status: { watermark } } };
+  const { group } = await observeWith(() => ({ status }) as Replica, 1, objects);
+  expect(group).toMatchObject({ lacksWatermark: true, commitPosition: 'l:9:500' });
 });

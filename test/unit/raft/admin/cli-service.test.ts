@@ -52,6 +52,8 @@ class RecordingNode implements AdministeredNode {
   shutdown = (): Promise<void> => this.#record('shutdown');
   join = (): Promise<void> => this.#record('join');
   readIndex = () => this.#record('readIndex').then(() => LogIndex(1));
+  commitPosition = () => ({ lineage: 'l', term: 5, index: 9 });
+  lacksPosition = ({ term }: { readonly term: number }): boolean => term !== 5;
   listPeers = (): readonly PeerId[] => {
     if (this.failure !== undefined) throw this.failure;
     return [A, B];
@@ -270,6 +272,17 @@ describe('CliService', () => {
     expect(node.calls).toEqual([['readIndex']]);
     node.failure = new RaftError('EPERM', 'Not leader');
     await expect(request(true)).rejects.toMatchObject({ code: 'EPERM' });
+  });
+
+  it('checks a commit position only in a linearizable status', async () => {
+    const request = (linearizable: boolean, position: string) =>
+      responseTo((done) => client.getStatus({ groupId, linearizable, position }, done));
+    expect(await request(true, 'l:5:3')).toMatchObject({
+      commitPosition: 'l:5:9',
+      lacksPosition: false,
+    });
+    expect(await request(true, 'l:4:3')).toMatchObject({ lacksPosition: true });
+    expect(await request(false, 'l:4:3')).not.toMatchObject({ lacksPosition: true });
   });
 
   it('bootstraps the named node and returns its incarnation', async () => {

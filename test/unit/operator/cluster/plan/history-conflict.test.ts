@@ -60,6 +60,10 @@ describe('the operator detects a history conflict', () => {
       { status, group: group([0, 1, 2], { commitIndex: 500, term: 2 }) },
     ],
     [
+      'from a longer log that lacks the entry at the watermark',
+      { status, group: group([0, 1, 2], { commitIndex: 500, term: 9, lacksWatermark: true }) },
+    ],
+    [
       'from a non-member that is ahead of the leader',
       { pods: [pod(0), pod(1), pod(2, { report: report(2, ahead) })], group: group([0, 1]) },
     ],
