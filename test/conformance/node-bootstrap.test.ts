@@ -13,13 +13,16 @@ const { prepared } = nodeGroups();
 const unconfiguredGroup = (): NodeGroup => prepared('', { initialState: 'existing' });
 
 /** Returns a disk on which only the identity has been written. */
-async function diskWith(identity: { clusterId: string; joined: boolean }): Promise<SimulatedDisk> {
+async function diskWith(
+  identity: { clusterId: string; joined: boolean },
+  incarnation = 'disk of a',
+): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   const storage = await openStorage(disk, {
     dataPath: '/data',
     group: 'Test',
     peer: peer('a'),
-    generateIncarnation: () => 'disk of a',
+    generateIncarnation: () => incarnation,
     segmentBytesMax: 4_096,
   });
   const lineage = firstLineage('Test', new Set([peer('a')]));
@@ -41,6 +44,17 @@ describe('bootstrap', () => {
     expect(node.status().committedConfigurationIndex).toBeGreaterThan(0);
     expect(node.listPeers()).toEqual([peer('a')]);
     await nodes.apply(member, 'counted');
+  });
+
+  it('starts another lineage when the group is created again on a new disk', async () => {
+    const lineages = [];
+    for (const incarnation of ['first disk', 'second disk']) {
+      const disk = await diskWith({ clusterId: '', joined: false }, incarnation);
+      const { node } = await unconfiguredGroup().start('a', { disk });
+      await node.bootstrap('c1');
+      lineages.push(node.origin().lineage);
+    }
+    expect(new Set(lineages).size).toBe(2);
   });
 
   it('is idempotent, also concurrently, after a restart and after the group has grown', async () => {

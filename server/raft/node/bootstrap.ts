@@ -1,7 +1,7 @@
 import { Term } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Identity, IdentityStorage } from '../storage/meta/identity-storage.ts';
-import { firstLineage } from './lineage.ts';
+import { firstLineage, soleFounderLineage } from './lineage.ts';
 import type { NodeEngine } from './node-engine.ts';
 
 const CLUSTER_ID_LENGTH_MAX = 200;
@@ -35,12 +35,12 @@ export async function bootstrap<Context>(
 
 async function createGroup<Context>(
   engine: NodeEngine<Context>,
-  { group }: Identity,
+  { incarnation }: Identity,
   clusterId: string,
 ): Promise<void> {
   const { id } = engine.state.options;
   const voters = new Set([id]);
-  const initialIdentity = { clusterId, lineage: firstLineage(group, voters), joined: true };
+  const initialIdentity = { clusterId, lineage: soleFounderLineage(incarnation), joined: true };
   let completed: Promise<unknown> = Promise.resolve();
   await engine.messages.changeIdentity(initialIdentity, () => {
     const { requests, driver } = engine;
@@ -60,7 +60,7 @@ async function createGroup<Context>(
 /** @throws RaftError unless the disk is empty or holds an interrupted bootstrap of this cluster. */
 function checkEmpty<Context>(
   engine: NodeEngine<Context>,
-  { group, clusterId, lineage, joined }: Identity,
+  { group, incarnation, clusterId, lineage, joined }: Identity,
   requestedClusterId: string,
 ): void {
   const { id } = engine.state.options;
@@ -69,8 +69,10 @@ function checkEmpty<Context>(
     const text = `this disk belongs to cluster ${clusterId}, not ${requestedClusterId}; ${advice}`;
     throw new RaftError('EEXIST', text);
   }
+  // Older versions derived the lineage from the address.
+  const ownLineages = [soleFounderLineage(incarnation), firstLineage(group, new Set([id]))];
   const interrupted =
-    joined && clusterId === requestedClusterId && lineage === firstLineage(group, new Set([id]));
+    joined && clusterId === requestedClusterId && ownLineages.some((own) => own === lineage);
   const unused = !joined && lineage === undefined;
   const { log, snapshot, configurations } = engine.state;
   if ((!unused && !interrupted) || log.lastId().index > 0 || snapshot !== undefined) {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { Lineage, type PeerId } from '../../../proto/model/ids.ts';
+import { Lineage, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { afterPlainReset, LINEAGE_LENGTH_MAX } from '../../../proto/model/lineage-path.ts';
 import { peersText } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
@@ -7,6 +7,14 @@ import { RaftError } from '../../../proto/model/error.ts';
 /** Returns the lineage of a new group. It is the same on every member with the same `voters`. */
 export function firstLineage(group: string, voters: ReadonlySet<PeerId>): Lineage {
   return digest(`first\n${group}\n${peersText(voters)}`);
+}
+
+/**
+ * Returns the lineage of a new group with one voter. No other member has to derive it, so it
+ * depends on the disk, and a group that is created again at the same address gets another one.
+ */
+export function soleFounderLineage(incarnation: Incarnation): Lineage {
+  return digest(`founder\n${incarnation}`);
 }
 
 /**

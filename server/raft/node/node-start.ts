@@ -1,13 +1,13 @@
 import { initialRecord } from '../core/configuration.ts';
 import type { HardState } from '../core/event.ts';
-import { LogIndex, type PeerId } from '../../../proto/model/ids.ts';
+import { LogIndex, type Lineage, type PeerId } from '../../../proto/model/ids.ts';
 import { peerFields } from '../../../proto/model/peer-id.ts';
 import type { Recovered } from '../core/recovered.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Clock } from './clock.ts';
 import { formatVersionMaxOf } from './defaults.ts';
 import type { NodeOptions, NodeStorage } from './node-options.ts';
-import { firstLineage } from './lineage.ts';
+import { firstLineage, soleFounderLineage } from './lineage.ts';
 import { leaseToPersist, type FollowerLeaseOptions } from './follower-lease.ts';
 
 /** The parts of the storage that startup uses. */
@@ -116,7 +116,7 @@ async function reconcileLog({ log, snapshots }: StartStorage): Promise<Recovered
  * follower lease.
  */
 async function initializeIdentity(start: Start, empty: boolean): Promise<void> {
-  const { group, peer, options } = start;
+  const { peer, options } = start;
   const { identity } = options.storage;
   const { joined, lineage } = identity.current();
   const named = options.initialVoters.has(peer);
@@ -129,8 +129,18 @@ async function initializeIdentity(start: Start, empty: boolean): Promise<void> {
   await identity.update({
     joined: joins,
     ...(!isLeaseSaved && { followerLeaseMs }),
-    ...(first && { lineage: firstLineage(group, voters) }),
+    ...(first && { lineage: lineageOfNewGroup(start, voters, empty) }),
   });
+}
+
+function lineageOfNewGroup(
+  { group, options }: Start,
+  voters: ReadonlySet<PeerId>,
+  empty: boolean,
+): Lineage {
+  // The members of a braft group each derive the lineage, even if `voters` names only one of them.
+  if (!empty || voters.size > 1) return firstLineage(group, voters);
+  return soleFounderLineage(options.storage.identity.current().incarnation);
 }
 
 function latestVoters({ storage, initialVoters }: Start['options']): ReadonlySet<PeerId> {
