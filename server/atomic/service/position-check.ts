@@ -8,8 +8,8 @@ const LOG_INTERVAL_MS = 60_000;
 
 const CAUSE_AND_REMEDY =
   'Unless the position is wrong, acknowledged writes are missing, for example because an older ' +
-  'copy of a disk was put back. Keep the disks of all members, including stopped ones, and see ' +
-  'ClientAhead in docs/operations.md';
+  'copy of a disk was put back or the group was created again. Keep the disks of all members, ' +
+  'including stopped ones, and see AtomicClientAhead in docs/operations.md';
 
 type Dependencies = {
   readonly node: Pick<ServiceNode, 'commitPosition' | 'lacksPosition'>;
