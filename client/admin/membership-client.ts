@@ -164,13 +164,18 @@ export class MembershipClient implements AsyncDisposable {
 
   /**
    * Forces a new configuration on one member without consensus. Acknowledged writes that the member
-   * has not received are lost.
+   * has not received are lost. A member with an empty disk rejects the call with ENODATA, unless
+   * `allowEmpty` is set.
    */
-  async resetPeer(peer: string, newPeers: string): Promise<void> {
+  async resetPeer(
+    peer: string,
+    newPeers: string,
+    { allowEmpty = false }: { readonly allowEmpty?: boolean } = {},
+  ): Promise<void> {
     const peerId = peerOf('peer', peer);
     const peers = nonEmptyPeersOf('new_peers', newPeers);
     await this.#callAt(peerId, (cli, ...rest) => {
-      const request = { groupId: this.#group, peerId, oldPeers: [], newPeers: peers };
+      const request = { groupId: this.#group, peerId, oldPeers: [], newPeers: peers, allowEmpty };
       return cli.resetPeer(request, ...rest);
     });
   }

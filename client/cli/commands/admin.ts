@@ -1,6 +1,17 @@
 import { Command } from 'commander';
 import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
-import { MembershipClient, type MembershipChange } from '../../admin/membership-client.ts';
+import {
+  addAndConfirm,
+  removeAndConfirm,
+  removeLearnerAndConfirm,
+  transferAndConfirm,
+  voteAndConfirm,
+} from '../../admin/confirmations.ts';
+import {
+  MembershipClient,
+  type MembershipChange,
+  type MembershipClientOptions,
+} from '../../admin/membership-client.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import {
   confOption,
@@ -21,6 +32,7 @@ type AdminFlags = TlsFlags & {
   readonly conf?: string;
   readonly peer?: string;
   readonly newPeers?: string;
+  readonly allowEmpty?: boolean;
   readonly timeoutMs: number;
   readonly maxRetry: number;
   readonly mode?: string;
@@ -37,8 +49,10 @@ type Required = Readonly<Record<FlagName, string>>;
 type AdminCommand = {
   readonly description: string;
   readonly needs: readonly FlagName[];
+  /** Optional flags without a value, as usage and description. */
+  readonly switches?: readonly (readonly [string, string])[];
   /** Runs the command and returns its output as JSON and, optionally, as text. */
-  readonly run: (client: MembershipClient, flags: Required) => Promise<Report>;
+  readonly run: (client: MembershipClient, flags: Required, all: AdminFlags) => Promise<Report>;
 };
 
 type Report = { readonly text?: string; readonly json: object };
@@ -54,12 +68,12 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   add_peer: {
     description: 'Add a voter; waits until it has caught up and the change is committed.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { group, peer }) => changed(group, await client.addPeer(peer)),
+    run: async (client, { group, peer }) => changed(group, await addAndConfirm(client, peer)),
   },
   remove_peer: {
     description: 'Remove a voter.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { group, peer }) => changed(group, await client.removePeer(peer)),
+    run: async (client, { group, peer }) => changed(group, await removeAndConfirm(client, peer)),
   },
   change_peers: {
     description: 'Replace the voters with --new_peers, using joint consensus.',
@@ -71,7 +85,9 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Force a new configuration on one member without consensus, after a loss of quorum. ' +
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
-    run: (client, { peer, newPeers }) => client.resetPeer(peer, newPeers).then(silent),
+    switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
+    run: (client, { peer, newPeers }, { allowEmpty = false }) =>
+      client.resetPeer(peer, newPeers, { allowEmpty }).then(silent),
   },
   snapshot: {
     description: 'Take a snapshot on one member; waits until it is complete.',
@@ -79,9 +95,11 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     run: (client, { peer }) => client.snapshot(peer).then(silent),
   },
   transfer_leader: {
-    description: 'Transfer leadership to --peer; 0.0.0.0:0 lets the leader choose.',
+    description:
+      'Transfer leadership to --peer and wait until it leads; 0.0.0.0:0 lets the leader choose.',
     needs: ['group', 'peer', 'conf'],
-    run: (client, { peer }) => client.transferLeader(peer).then(silent),
+    run: (client, { peer }, all) =>
+      transferAndConfirm(client, peer, clientOptionsOf(all)).then(silent),
   },
   get_leader: {
     description: 'Print the leader.',
@@ -128,7 +146,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   remove_learner: {
     description: 'Remove a learner.',
     needs: ['group', 'peer', 'conf'],
-    run: (client, { peer }) => client.removeLearner(peer).then(silent),
+    run: (client, { peer }) => removeLearnerAndConfirm(client, peer).then(silent),
   },
   promote_learner: {
     description: 'Promote a learner to voter.',
@@ -151,9 +169,10 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     run: (client, { peer, incarnation }) => client.joinFresh(peer, incarnation).then(silent),
   },
   vote: {
-    description: 'Make one member start an election now, even if the leader is healthy.',
+    description:
+      'Make one member start an election now, even if the leader is healthy; waits until it leads.',
     needs: ['group', 'peer'],
-    run: (client, { peer }) => client.vote(peer).then(silent),
+    run: (client, { peer }, all) => voteAndConfirm(client, peer, clientOptionsOf(all)).then(silent),
   },
   readonly: {
     description: 'Make one member reject (--mode on) or accept (--mode off) new log entries.',
@@ -196,7 +215,11 @@ export function adminCommand(terminal: Terminal, { inspect }: AdminDependencies)
   return admin;
 }
 
-function commandOf(name: string, { description, needs, run }: AdminCommand, terminal: Terminal) {
+function commandOf(
+  name: string,
+  { description, needs, switches = [], run }: AdminCommand,
+  terminal: Terminal,
+) {
   const command = new Command(name)
     .description(description)
     .addOption(groupOption())
@@ -215,15 +238,21 @@ function commandOf(name: string, { description, needs, run }: AdminCommand, term
   for (const [flag, [usage, text]] of Object.entries(EXTRA_FLAGS)) {
     if (needs.some((need) => need === flag)) command.option(usage, text);
   }
+  for (const [usage, text] of switches) command.option(usage, text);
   if (name.includes('_')) command.alias(name.replaceAll('_', '-'));
   return command.action(async () => {
     const flags = command.opts<AdminFlags>();
     const required = requiredOf(name, needs, flags);
-    await using client = new MembershipClient({ ...flags, ...required, tls: tlsOf(flags) });
-    const report = await withCommandError(name, () => run(client, required));
+    await using client = new MembershipClient(clientOptionsOf(flags));
+    const report = await withCommandError(name, () => run(client, required, flags));
     if (flags.json === true) terminal.print(jsonOf(report.json));
     else if (report.text !== undefined) terminal.print(report.text);
   });
+}
+
+function clientOptionsOf(flags: AdminFlags): MembershipClientOptions {
+  const { group = '', conf = '' } = flags;
+  return { ...flags, group, conf, tls: tlsOf(flags) };
 }
 
 function requiredOf(name: string, needs: readonly FlagName[], flags: AdminFlags): Required {

@@ -7,6 +7,7 @@ import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/p
 import { RaftError } from '../../../proto/model/error.ts';
 import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node-api.ts';
 import type { NodeStatus } from '../node/node-status.ts';
+import { resetPeer, saveSnapshot } from './effective-commands.ts';
 import { replicaToWire, type StateHashAt } from './replica-status.ts';
 import { resetHandlers, type Guarded } from './reset-service.ts';
 import { statusToWire } from './node-status.ts';
@@ -147,17 +148,19 @@ function membershipHandlers(guarded: Guarded, find: Find) {
       await find(groupId, leaderId).claimOperator(guardFrom(guard));
       return {};
     }),
-    resetPeer: guarded(async ({ groupId, peerId, newPeers }: wire.ResetPeerRequest) => {
-      await find(groupId, peerId).resetPeers(peerSet(newPeers));
-      return {};
-    }),
+    resetPeer: guarded(
+      async ({ groupId, peerId, newPeers, allowEmpty = false }: wire.ResetPeerRequest) => {
+        await resetPeer(find(groupId, peerId), peerSet(newPeers), { allowEmpty });
+        return {};
+      },
+    ),
   };
 }
 
 function nodeHandlers(guarded: Guarded, find: Find) {
   return {
     snapshot: guarded(async ({ groupId, peerId }: wire.SnapshotRequest) => {
-      await find(groupId, peerId).snapshot();
+      await saveSnapshot(find(groupId, peerId));
       return {};
     }),
     transferLeader: guarded(async ({ groupId, leaderId, peerId }: wire.TransferLeaderRequest) => {

@@ -88,6 +88,8 @@ export interface ResetPeerRequest {
   peerId: string;
   oldPeers: string[];
   newPeers: string[];
+  /** Without this, a disk that has neither entries nor a snapshot rejects the call with ENODATA. */
+  allowEmpty?: boolean | undefined;
 }
 
 export interface ResetPeerResponse {
@@ -991,7 +993,7 @@ export const ChangePeersResponse: MessageFns<ChangePeersResponse> = {
 };
 
 function createBaseResetPeerRequest(): ResetPeerRequest {
-  return { groupId: "", peerId: "", oldPeers: [], newPeers: [] };
+  return { groupId: "", peerId: "", oldPeers: [], newPeers: [], allowEmpty: undefined };
 }
 
 export const ResetPeerRequest: MessageFns<ResetPeerRequest> = {
@@ -1007,6 +1009,9 @@ export const ResetPeerRequest: MessageFns<ResetPeerRequest> = {
     }
     for (const v of message.newPeers) {
       writer.uint32(34).string(v!);
+    }
+    if (message.allowEmpty !== undefined) {
+      writer.uint32(40).bool(message.allowEmpty);
     }
     return writer;
   },
@@ -1056,6 +1061,14 @@ export const ResetPeerRequest: MessageFns<ResetPeerRequest> = {
             message.newPeers.push(reader.string());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.allowEmpty = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1077,6 +1090,7 @@ export const ResetPeerRequest: MessageFns<ResetPeerRequest> = {
     message.peerId = object.peerId ?? "";
     message.oldPeers = object.oldPeers?.map((e) => e) || [];
     message.newPeers = object.newPeers?.map((e) => e) || [];
+    message.allowEmpty = object.allowEmpty ?? undefined;
     return message;
   },
 };
@@ -4795,6 +4809,7 @@ export const CliServiceService = {
     responseSerialize: (value: GetLeaderResponse): Buffer => Buffer.from(GetLeaderResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetLeaderResponse => GetLeaderResponse.decode(value),
   },
+  /** Returns when the transfer has started. It may still time out. */
   transferLeader: {
     path: "/raft.v1.CliService/TransferLeader" as const,
     requestStream: false as const,
@@ -4991,6 +5006,7 @@ export interface CliServiceServer extends UntypedServiceImplementation {
   resetPeer: handleUnaryCall<ResetPeerRequest, ResetPeerResponse>;
   snapshot: handleUnaryCall<SnapshotRequest, SnapshotResponse>;
   getLeader: handleUnaryCall<GetLeaderRequest, GetLeaderResponse>;
+  /** Returns when the transfer has started. It may still time out. */
   transferLeader: handleUnaryCall<TransferLeaderRequest, TransferLeaderResponse>;
   /** Returns the members, as the leader knows them. */
   listPeers: handleUnaryCall<ListPeersRequest, ListPeersResponse>;
@@ -5128,6 +5144,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetLeaderResponse) => void,
   ): ClientUnaryCall;
+  /** Returns when the transfer has started. It may still time out. */
   transferLeader(
     request: TransferLeaderRequest,
     callback: (error: ServiceError | null, response: TransferLeaderResponse) => void,

@@ -332,7 +332,7 @@ describe('admin', () => {
       "Configuration of replication group `G' changed from a:1:0:0 to a:1:0:0,b:1:0:0",
     );
     expect(exit.code).toBe(0);
-    expect(server.adminCalls.at(-1)?.request).toMatchObject({
+    expect(server.adminCalls[0]?.request).toMatchObject({
       groupId: 'G',
       leaderId: server.peerId,
       ...request,
@@ -340,7 +340,7 @@ describe('admin', () => {
   });
 
   it.each([
-    ['transfer_leader', ['--peer=127.0.0.1:23501', CONF], { peerId: PEER }],
+    ['transfer_leader', [`--peer=127.0.0.1:${PORT}`, CONF], { peerId: `127.0.0.1:${PORT}:0:0` }],
     [
       'reset_peer',
       [`--peer=127.0.0.1:${PORT}`, `--new_peers=127.0.0.1:${PORT}`],
@@ -355,7 +355,25 @@ describe('admin', () => {
   ])('%s prints nothing on success', async (command, args, request) => {
     const exit = await atomic('admin', command, '--group=G', ...args);
     expect(exit).toEqual({ code: 0, stdout: '', stderr: '' });
-    expect(server.adminCalls.at(-1)?.request).toMatchObject({ groupId: 'G', ...request });
+    expect(server.adminCalls[0]?.request).toMatchObject({ groupId: 'G', ...request });
+  });
+
+  it.each([PEER, '0.0.0.0:0'])('transfer_leader to %s fails if the leader stays', async (peer) => {
+    const exit = await atomic('admin', 'transfer_leader', '--group=G', CONF, `--peer=${peer}`);
+    expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('did not complete') });
+  });
+
+  it('remove_peer fails for a learner', async () => {
+    const response = {
+      peers: [server.peerId],
+      outgoingPeers: [],
+      learners: [PEER],
+      configurationIndex: 1,
+      leaderId: server.peerId,
+    };
+    server.adminReplies.set('listPeers', () => ({ response }));
+    const exit = await atomic('admin', 'remove_peer', '--group=G', CONF, `--peer=${PEER}`);
+    expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('remove_learner') });
   });
 
   it('get_leader, list_peers and get_status print their results', async () => {
