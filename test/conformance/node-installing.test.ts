@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import type { SnapshotFiles } from '../../server/raft/index.ts';
 import { peer } from '../support/core-cluster.ts';
 import type { Member, NodeGroup } from '../support/node-group.ts';
 import { nodeGroups } from '../support/node-groups.ts';
@@ -78,6 +79,28 @@ describe('snapshot installation', () => {
     await nodes.during(successor.node.addPeer(peer('d')));
     await nodes.clock.advance(500);
     expect(newMember.machine.texts).toEqual(successor.machine.texts);
+  });
+
+  it('installs no snapshot whose content the state machine rejects, and tries again', async () => {
+    const { nodes, leader, newMember, gate, added } = await withNewMember();
+    const validated: string[] = [];
+    let isValid = false;
+    const validateSnapshot = async (snapshot: SnapshotFiles): Promise<void> => {
+      validated.push(new TextDecoder().decode(await snapshot.read('texts', 0, 1_000)));
+      if (!isValid) throw new Error('invalid content');
+    };
+    Object.assign(newMember.machine, { validateSnapshot });
+    gate.open();
+    await nodes.clock.advance(500);
+    expect(validated[0]).toBe(JSON.stringify(leader.machine.texts));
+    expect(newMember.machine.calls).not.toContain('snapshotLoad');
+    expect(newMember.machine.errors).toEqual([]);
+    isValid = true;
+    await nodes.during(added);
+    await nodes.clock.advance(500);
+    expect(newMember.machine.texts).toEqual(leader.machine.texts);
+    isValid = false;
+    expect(await nodes.during(newMember.node.verifyDisk())).toContain('invalid content');
   });
 
   it('reportErrorDuringInstallSnapshot: stops only the node that cannot load the snapshot', async () => {
