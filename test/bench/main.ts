@@ -2,6 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { writeFile } from 'node:fs/promises';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
+import { measureChecks } from './modes/checks.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
 import { measureChurn, measureNames, measureRequestIds } from './modes/key-memory.ts';
@@ -29,6 +30,7 @@ type Flags = {
   readonly churn?: number;
   readonly requestIds?: number;
   readonly snapshot?: number;
+  readonly checks?: number;
   readonly scale?: readonly number[];
   readonly of: Dimension;
   readonly overload?: number;
@@ -81,6 +83,7 @@ const MODES = [
   'churn',
   'requestIds',
   'snapshot',
+  'checks',
   'scale',
   'overload',
   'soak',
@@ -91,6 +94,7 @@ const OWN_MODES: readonly string[] = [
   'churn',
   'requestIds',
   'snapshot',
+  'checks',
   'scale',
   'overload',
   'soak',
@@ -141,6 +145,10 @@ function modeOptions(): readonly Option[] {
     new Option(
       '--snapshot <counters>',
       'measure event loop delay during table growth, snapshot creation and snapshot installation',
+    ).argParser(counters),
+    new Option(
+      '--checks <counters>',
+      'measure the throughput relative to a build without self-checks of memory and disk',
     ).argParser(counters),
     new Option(
       '--scale <list>',
@@ -265,6 +273,7 @@ function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
   if (restart !== undefined) return measureRestart({ ...options, times: restart, counters });
   if (memory !== undefined) return measureMemory({ ...options, counters: memory });
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
+  if (flags.checks !== undefined) return measureChecks({ ...options, counters: flags.checks });
   if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
   if (overload !== undefined) return measureOverload({ ...options, times: overload });
   if (soak !== undefined) return measureSoak({ ...options, minutes: soak });

@@ -42,18 +42,28 @@ export type BaselineBuild = {
  * @throws Error if the clone does not contain the commit.
  */
 export async function baselineBuild(): Promise<BaselineBuild> {
-  const folder = join(BUILDS_FOLDER, BASELINE_COMMIT);
-  if (!existsSync(folder)) await buildInto(folder);
+  const folder = await cachedBuild(BASELINE_COMMIT);
   const clientUrl = pathToFileURL(join(folder, CLIENT_FILE)).href;
   const { connect } = (await import(clientUrl)) as Pick<BaselineBuild, 'connect'>;
   return { server: join(folder, SERVER_FILE), connect };
 }
 
-async function buildInto(folder: string): Promise<void> {
+/** Returns the path of the server's bundle at any commit, built and cached like the baseline. */
+export async function serverOfCommit(commit: string): Promise<string> {
+  return join(await cachedBuild(commit), SERVER_FILE);
+}
+
+async function cachedBuild(commit: string): Promise<string> {
+  const folder = join(BUILDS_FOLDER, commit);
+  if (!existsSync(folder)) await buildInto(folder, commit);
+  return folder;
+}
+
+async function buildInto(folder: string, commit: string): Promise<void> {
   mkdirSync(BUILDS_FOLDER, { recursive: true });
   const unfinished = mkdtempSync(`${folder}-`);
   try {
-    await extractSources(unfinished);
+    await extractSources(unfinished, commit);
     symlinkSync('../../../node_modules', join(unfinished, 'node_modules'));
     await run(process.execPath, ['--input-type=module', '--eval', BUNDLE_SERVER], {
       cwd: unfinished,
@@ -71,15 +81,15 @@ async function buildInto(folder: string): Promise<void> {
   }
 }
 
-async function extractSources(folder: string): Promise<void> {
+async function extractSources(folder: string, commit: string): Promise<void> {
   const archive = join(folder, 'sources.tar');
   try {
-    await run('git', ['archive', `--output=${archive}`, BASELINE_COMMIT, ...SOURCES], {
+    await run('git', ['archive', `--output=${archive}`, commit, ...SOURCES], {
       cwd: PROJECT,
     });
   } catch (cause) {
     throw new Error(
-      `cannot read commit ${BASELINE_COMMIT}, from which the baseline is built. Use a Git clone ` +
+      `cannot read commit ${commit}, from which the baseline is built. Use a Git clone ` +
         'with the full history; in a shallow clone, run `git fetch --unshallow`.',
       { cause },
     );

@@ -24,7 +24,7 @@ export type Dimension = (typeof DIMENSIONS)[number];
 /**
  * Uses exchange, because a compare-exchange on a random counter would mismatch and store nothing.
  */
-const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
+export const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
 const SIZE_MAX = {
   counters: Infinity,
   snapshots: Infinity,
@@ -33,13 +33,13 @@ const SIZE_MAX = {
   batch: LOAD.inFlight,
 };
 /** All groups must fit in the 100 ports below the status page ports. */
-const PORTS_PER_GROUP = 10;
+export const PORTS_PER_GROUP = 10;
 const STEPS_MAX = 10;
 /**
  * Length of the initial warm-up, as a multiple of a slot's warm-up. Filling warms up a large group,
  * but not a small one.
  */
-const COLD_WARM_UPS = 4;
+export const COLD_WARM_UPS = 4;
 
 export type ScaleOptions = ModeOptions & {
   readonly of: Dimension;
@@ -103,17 +103,12 @@ async function startOfSize(
   options: ScaleOptions,
   size: number,
 ): Promise<Target> {
-  const { stop, print } = options;
+  const { stop } = options;
   switch (options.of) {
     case 'counters':
-    case 'snapshots': {
-      const flags = options.of === 'snapshots' ? [] : NO_SNAPSHOTS;
-      const own = await atomicraft(running, { ...options, flags });
-      print(`${own.system}: writing ${size} counters`);
-      await fillBy(own.client, { counters: size, inFlight: QUICK_FILL_IN_FLIGHT, stop });
-      const client = spreadOver(own.client, size);
-      return { ...own, load: (plan) => loadBy(client, plan, stop) };
-    }
+      return startWithCounters(running, { ...options, flags: NO_SNAPSHOTS }, size);
+    case 'snapshots':
+      return startWithCounters(running, options, size);
     case 'entries':
       return startWithLog(running, options, { entries: size, counters: LOAD.inFlight });
     case 'servers':
@@ -126,6 +121,20 @@ async function startOfSize(
       return { ...own, load: (plan) => loadBy(client, plan, stop) };
     }
   }
+}
+
+/** Starts a group with this many counters, whose load is spread over all of them. */
+export async function startWithCounters(
+  running: AsyncDisposableStack,
+  options: ModeOptions & { readonly flags?: readonly string[]; readonly program?: string },
+  counters: number,
+): Promise<Target> {
+  const { stop, print } = options;
+  const own = await atomicraft(running, options);
+  print(`${own.system}: writing ${counters} counters`);
+  await fillBy(own.client, { counters, inFlight: QUICK_FILL_IN_FLIGHT, stop });
+  const client = spreadOver(own.client, counters);
+  return { ...own, load: (plan) => loadBy(client, plan, stop) };
 }
 
 /** Wraps a client so that each operation uses a random counter instead of the requested one. */
