@@ -54,10 +54,10 @@ export async function inspectDataPath(
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
   const content = await readDisk(nodeFileSystem, directory, validateSnapshotFiles);
-  const { status, corruption: damage } = await inspectedDisk(content, FORMAT_VERSION_MAX);
+  const { status, corruption: onDisk } = await inspectedDisk(content, FORMAT_VERSION_MAX);
   const { incarnation } = content.identity;
   const disk = { incarnation, snapshotIndex: content.snapshot?.lastIncluded.index ?? 0 };
-  const corruption = damage === '' ? await divergenceOnDisk(directory, disk) : damage;
+  const corruption = onDisk === '' ? await divergenceOnDisk(directory, disk) : onDisk;
   const facts = { version: packageVersion(), corruption, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;
   const replica = { ...replicaToWire(status, facts), peerId: peer, state: 'INSPECT' };

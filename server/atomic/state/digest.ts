@@ -23,9 +23,15 @@ export class TableDigest {
   words = 0;
   /** Number of records that have an expiry time. */
   expiring = 0;
+  /** Sum of the key hashes in the table's index, modulo 2^32. It is not part of the state hash. */
+  indexSum = 0;
 
   constructor(hashing: Hashing) {
     this.hashing = hashing;
+  }
+
+  countIndexed(keyHash: number, sign: 1 | -1): void {
+    this.indexSum = (this.indexSum + Math.imul(sign, keyHash)) | 0;
   }
 
   /** Adds (`sign` 1) or removes (-1) a record. */

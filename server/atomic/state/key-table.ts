@@ -120,6 +120,7 @@ export class KeyTable {
       this.remove();
       while (!this.#chunk.fits(length)) this.#grow(length);
       this.#writableChunk().insert(this.#hash, words, at);
+      this.digest.countIndexed(this.#hash, 1);
     }
     this.digest.count(words, at, 1);
   }
@@ -174,6 +175,7 @@ export class KeyTable {
 
   #removeSlot(slot: number): void {
     this.digest.count(this.found, this.#chunk.recordAt(slot), -1);
+    this.digest.countIndexed(this.#chunk.hashAt(slot), -1);
     this.#writableChunk().remove(slot);
   }
 

@@ -1,6 +1,5 @@
 import type { AtomicState } from './atomic-state.ts';
 import { SessionDigest, TableDigest, combinedHash, type StateScalars } from './digest.ts';
-import type { Hashing } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { POSITIONS } from './key-table.ts';
 import { NEVER, expiryOf, recordEnd } from './record.ts';
@@ -10,7 +9,7 @@ export class CorruptStateError extends Error {
   override readonly name = 'CorruptStateError';
 }
 
-type ExpectedTable = Readonly<Pick<TableDigest, 'hashing' | 'words' | 'expiring'>>;
+type ExpectedTable = Readonly<Pick<TableDigest, 'hashing' | 'words' | 'expiring' | 'indexSum'>>;
 
 /** What the data of a state must add up to. Later writes do not affect it. */
 export type ExpectedState = {
@@ -22,20 +21,23 @@ export type ExpectedState = {
 };
 
 export function expectedState(state: AtomicState): ExpectedState {
-  const copy = ({ hashing, words, expiring }: TableDigest) => ({ hashing, words, expiring });
   const { counters, requests } = state.digests();
   return {
     hash: state.hash(),
     scalars: state.scalars(),
     hasIntactScalars: state.hasIntactScalars(),
-    counters: copy(counters),
-    requests: copy(requests),
+    counters: copyOf(counters),
+    requests: copyOf(requests),
   };
+}
+
+function copyOf({ hashing, words, expiring, indexSum }: TableDigest): ExpectedTable {
+  return { hashing, words, expiring, indexSum };
 }
 
 /**
  * Recomputes the state hash from the data. The running hash alone cannot reveal a flipped bit,
- * because it is only updated by writes. Add every session, and every chunk in order, then call
+ * because it is only updated by writes. Add every session, and every chunk, then call
  * `finish`. The methods throw CorruptStateError.
  */
 export class StateVerifier {
@@ -69,15 +71,13 @@ export class StateVerifier {
 export class TableVerifier {
   readonly #name: string;
   readonly #expected: ExpectedTable;
-  readonly #hashing: Hashing;
   readonly #digest: TableDigest;
-  /** The first position of the next chunk. */
-  #position = 0;
+  /** Number of hash positions that the added chunks cover. */
+  #positions = 0;
 
   constructor(name: string, expected: ExpectedTable) {
     this.#name = name;
     this.#expected = expected;
-    this.#hashing = expected.hashing;
     this.#digest = new TableDigest(expected.hashing);
   }
 
@@ -87,34 +87,35 @@ export class TableVerifier {
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const at = chunk.recordAt(slot);
       if (at === NO_RECORD) continue;
-      if (!this.#isIndexed(chunk, slot, at)) throw this.#error('a key does not match the index');
+      if (!isValidRecord(chunk, at)) throw this.#error('a record does not match its chunk');
       digest.count(chunk.words, at, 1);
+      // Comparing a sum is several times faster than hashing every key again.
+      digest.countIndexed(chunk.hashAt(slot), 1);
     }
     if (digest.size - size !== chunk.count || digest.words - words !== chunk.liveWords) {
       throw this.#error('the index does not match the number or size of the keys');
     }
-    this.#position += POSITIONS / 2 ** chunk.depth;
+    this.#positions += POSITIONS / 2 ** chunk.depth;
   }
 
   finish(): TableDigest {
-    const { words, expiring } = this.#expected;
-    if (this.#digest.words === words && this.#digest.expiring === expiring) return this.#digest;
+    const { words, expiring, indexSum } = this.#expected;
+    const digest = this.#digest;
+    if (digest.indexSum !== indexSum || this.#positions !== POSITIONS) {
+      throw this.#error('the index does not match the keys');
+    }
+    if (digest.words === words && digest.expiring === expiring) return digest;
     throw this.#error('the totals do not match the keys');
-  }
-
-  /** Returns true if a lookup finds the record in this slot, and a sweep would not miss it. */
-  #isIndexed(chunk: KeyChunk, slot: number, at: number): boolean {
-    const { words, depth } = chunk;
-    if (at < 0 || recordEnd(words, at) > words.length) return false;
-    const hash = this.#hashing.ofKey(words, at);
-    // Two shifts, because `>>> 32` shifts by 0.
-    const isInChunk = ((hash ^ this.#position) >>> 1) >>> (31 - depth) === 0;
-    if (!isInChunk || chunk.slotOf(hash, words, at) !== slot) return false;
-    const expiresAt = expiryOf(words, at);
-    return expiresAt === NEVER || expiresAt >= chunk.earliestExpiry;
   }
 
   #error(problem: string): CorruptStateError {
     return new CorruptStateError(`${problem} in the table of ${this.#name}`);
   }
+}
+
+/** Returns true if a record lies within its chunk, and a sweep would not miss it. */
+function isValidRecord({ words, earliestExpiry }: KeyChunk, at: number): boolean {
+  if (at < 0 || recordEnd(words, at) > words.length) return false;
+  const expiresAt = expiryOf(words, at);
+  return expiresAt === NEVER || expiresAt >= earliestExpiry;
 }

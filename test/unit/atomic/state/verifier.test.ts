@@ -69,19 +69,29 @@ function corruptResult(sessions: Sessions, column: 'statuses' | 'values' | 'ttls
 }
 
 const CORRUPTIONS: Readonly<Record<string, (state: AtomicState) => unknown>> = {
-  'the hash in a slot': ({ counters }) => corruptSlot(counters.table, 'hashAt', (old) => old ^ 256),
-  'the offset in a slot': ({ counters }) =>
-    corruptSlot(counters.table, 'recordAt', (old) => old ^ (1 << 20)),
-  'a slot that appears free': ({ counters }) =>
-    corruptSlot(counters.table, 'recordAt', () => NO_RECORD),
+  'the hash in a slot': ({ counters }) => {
+    corruptSlot(counters.table, 'hashAt', (old) => old ^ 256);
+  },
+  'the offset in a slot': ({ counters }) => {
+    corruptSlot(counters.table, 'recordAt', (old) => old ^ (1 << 20));
+  },
+  'a slot that appears free': ({ counters }) => {
+    corruptSlot(counters.table, 'recordAt', () => NO_RECORD);
+  },
   'the earliest expiry of a chunk': ({ counters }) => (chunkOf(counters.table).earliestExpiry *= 2),
   'the number of keys in a chunk': ({ counters }) => chunkOf(counters.table).count++,
   'the number of expiring keys': ({ counters }) => counters.table.digest.expiring--,
   'the size of the keys': ({ counters }) => counters.table.digest.words++,
   'the running hash': ({ counters }) => (counters.table.digest.hash.low ^= 1),
-  "a session's stored value": ({ sessions }) => corruptResult(sessions, 'values'),
-  "a session's stored status": ({ sessions }) => corruptResult(sessions, 'statuses'),
-  "a forwarder's stored TTL": ({ forwarders }) => corruptResult(forwarders, 'ttls'),
+  "a session's stored value": ({ sessions }) => {
+    corruptResult(sessions, 'values');
+  },
+  "a session's stored status": ({ sessions }) => {
+    corruptResult(sessions, 'statuses');
+  },
+  "a forwarder's stored TTL": ({ forwarders }) => {
+    corruptResult(forwarders, 'ttls');
+  },
   'the session limits': ({ sessions }) => Object.assign(sessions.limits, { resultsMax: 51 }),
   'a setting': ({ settings }) => Object.assign(settings ?? {}, { requestWindowMs: 1 }),
   'the group time': (state) => (state.timeMs ^= 1),
