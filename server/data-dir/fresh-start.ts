@@ -7,6 +7,7 @@ import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { JOURNAL_ID_FILE } from '../raft/storage/legacy-journal.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
+import { isOutOfSpace } from '../raft/storage/storage-error.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
@@ -53,7 +54,7 @@ export async function requestFreshStart(
  * The identity file moves first, so a crash cannot leave a member with an identity but only part of
  * its log. The request is removed last, so the next start resumes after a crash.
  *
- * @throws RaftError EIO if the request cannot be read or a file cannot be moved; EBUSY.
+ * @throws RaftError EIO if the request cannot be read or a file cannot be moved; ENOSPC; EBUSY.
  */
 export async function quarantineIfRequested(
   { name, dataPath }: ServerGroup,
@@ -78,7 +79,8 @@ export async function quarantineIfRequested(
     if (cause instanceof RaftError) throw cause;
     const reason = messageOf(cause);
     const advice = 'fix the cause and restart the server to resume';
-    throw new RaftError('EIO', `cannot quarantine ${dataPath}: ${reason}; ${advice}`, { cause });
+    const code = isOutOfSpace(cause) ? 'ENOSPC' : 'EIO';
+    throw new RaftError(code, `cannot quarantine ${dataPath}: ${reason}; ${advice}`, { cause });
   } finally {
     await unlock();
   }

@@ -366,7 +366,7 @@ describe('a leader whose disk is full', () => {
       for (const { disk } of nodes.members.values())
         disk.capacityBytes = disk.usedBytes + FREE_BYTES;
       let code = '';
-      for (let i = 0; i < 300 && code === ''; i++) {
+      for (let i = 0; i < 300 && code !== 'ENOSPC'; i++) {
         await nodes.apply(leader, 'x'.repeat(100)).catch((error: unknown) => {
           code = (error as { readonly code: string }).code;
         });

@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
 import { makeDurableDirectory } from '../../server/raft/storage/fs/durable-directory.ts';
 import { replaceFile } from '../../server/raft/storage/meta/meta-file.ts';
-import { keepReserve } from '../../server/raft/storage/meta/reserve.ts';
+import { keepReserve, settleExchange } from '../../server/raft/storage/meta/reserve.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const PATH = '/data/vote';
@@ -41,31 +41,35 @@ describe('a small file with a reserve', () => {
     },
   );
 
-  it('can be replaced once without hard links, and then reports ENOSPC', async () => {
+  it('reports ENOSPC and keeps its content if the disk was too full for the reserve', async () => {
     const disk = await fullDisk();
-    disk.fault = ({ type }) => (type === 'link' ? 'EPERM' : undefined);
-    await write(disk, 'second');
+    await disk.remove(`${PATH}.reserve`);
     await keepReserve(disk, PATH);
-    await expect(write(disk, 'third')).rejects.toMatchObject({ code: 'ENOSPC' });
-    expect(read(disk)).toBe('second');
+    await expect(write(disk, 'second')).rejects.toMatchObject({ code: 'ENOSPC' });
+    expect(read(disk)).toBe('first');
   });
 
-  it('has the old or the new content, and keeps its reserve, after a kill at any step', async () => {
+  it.each([
+    ['with', undefined],
+    ['without', 'EPERM'],
+  ])('survives a kill at any step %s hard links', async (_, linkError) => {
     const found = new Set<string>();
     for (let steps = 1, isDone = false; !isDone; steps++) {
       const disk = await fullDisk();
       const killAt = disk.operations + steps;
       const killed = Promise.withResolvers<boolean>();
-      disk.fault = ({ ordinal }) => {
-        if (ordinal !== killAt) return undefined;
+      disk.fault = ({ type, ordinal }) => {
+        if (ordinal !== killAt) return type === 'link' ? linkError : undefined;
         disk.killProcess();
         killed.resolve(false);
         return undefined;
       };
       isDone = await Promise.race([killed.promise, write(disk, 'second').then(() => true)]);
       disk.fault = undefined;
-      found.add(read(disk)).add(read(disk.durableCopy()));
-      await keepReserve(disk, PATH);
+      for (const restarted of [disk.durableCopy(), disk]) {
+        await settleExchange(restarted, PATH);
+        found.add(read(restarted));
+      }
       await write(disk, 'third');
       await write(disk, 'fourth');
       expect(read(disk)).toBe('fourth');

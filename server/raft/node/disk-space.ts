@@ -74,8 +74,8 @@ export class DiskSpace {
   }
 
   /**
-   * Returns the leading proposals that fit. Rejects the others with EBUSY if writes or a snapshot
-   * in progress hold the space, and otherwise with ENOSPC.
+   * Returns the leading proposals that fit. Rejects the others with EBUSY if a retry may succeed
+   * after a write, a snapshot or a leadership transfer, and otherwise with ENOSPC.
    */
   admit(
     proposals: readonly Proposal[],
@@ -112,7 +112,8 @@ export class DiskSpace {
   #ownError(admitted: number): RaftError {
     const { state, compaction, persist } = this.#deps;
     const isWriting = !this.isFull() && admitted + persist.backlogBytes() > 0;
-    if (isWriting || compaction.isSaving()) {
+    const willTransfer = this.isFull() && transfereeOf(state) !== undefined;
+    if (isWriting || willTransfer || compaction.isSaving()) {
       return new RaftError('EBUSY', 'the data volume is short of space; try again later');
     }
     return new RaftError('ENOSPC', `the data volume is full on ${state.options.id}; ${REMEDY}`);
@@ -162,7 +163,7 @@ export class DiskSpace {
 
   #transferLeadership(): void {
     const { state, clock, requests, submit } = this.#deps;
-    const transferee = followersOf(state).members.find((member) => canTakeOver(state, member));
+    const transferee = transfereeOf(state);
     if (transferee === undefined) return;
     const { requestId, promise } = requests.open<unknown>();
     promise.catch(() => {
@@ -201,6 +202,10 @@ function fullMajorityError(state: RaftState): RaftError | undefined {
 
 function isResponsive(state: RaftState, { lastContact }: Progress): boolean {
   return state.now - lastContact < state.timing.electionTimeoutMs;
+}
+
+function transfereeOf(state: RaftState): Progress | undefined {
+  return followersOf(state).members.find((member) => canTakeOver(state, member));
 }
 
 /** Whether a follower can lead at once: it has space and the whole log, and is responsive. */

@@ -5,7 +5,7 @@ import { openIdentity } from './meta/identity-file.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';
 import type { LogStorage } from './log/log-storage.ts';
 import { openRaftMeta } from './meta/raft-meta-file.ts';
-import { keepReserve } from './meta/reserve.ts';
+import { keepReserve, settleExchange } from './meta/reserve.ts';
 import { makeSafetyCopy, removeSafetyCopy, restoreSafetyCopy } from './safety-copy.ts';
 import { SegmentedLog } from './log/segmented-log.ts';
 import { SnapshotDirectory } from './snapshot/snapshot-directory.ts';
@@ -52,6 +52,7 @@ export async function openStorage(
   let opened: LogStorage | undefined;
   try {
     await rejectJournaledLog(fileSystem, dataPath);
+    for (const name of RESERVED_FILES) await settleExchange(fileSystem, `${dataPath}/${name}`);
     // Check the identity first, so that another member's directory is never modified.
     const isKnown = (await fileSystem.stat(`${dataPath}/identity.json`)) !== undefined;
     const known = isKnown ? await identifyRestored(fileSystem, options) : undefined;

@@ -120,15 +120,15 @@ onOwnNodes(
   async () => {
     const cluster = new ClusterUnderTest(NAMESPACE, 'full');
     const volume = new SmallVolume(cluster);
-    // Too small for one log segment of 8 MiB.
-    await volume.create(4);
+    // Too small for one log segment of the minimum size.
+    await volume.create(128);
     try {
       await cluster.apply({ replicas: 1 });
       await cluster.conditionIs('Ready', 'False/DiskFull');
       expect(await cluster.condition('StorageReady')).toBe('False/DiskFull');
 
       // Too small for the spare segment.
-      await volume.resize(12);
+      await volume.resize(448);
       await cluster.conditionIs('Available', 'False/DiskFull');
       await expect(cluster.client('full-0', 'exchange', '1', '1')).rejects.toThrow();
       for (const type of ['Ready', 'Available', 'StorageReady']) {
@@ -137,7 +137,7 @@ onOwnNodes(
       }
 
       await cluster.patch({ storage: { size: '1.5Gi' } });
-      await volume.resize(64);
+      await volume.resize(65_536);
       await cluster.ready(1);
       expect(await cluster.condition('StorageReady')).toBe('True/Bound');
       expect(await cluster.operation('full-0', 'exchange', '1', '1')).toBe('0');

@@ -20,10 +20,10 @@ export class SmallVolume {
   }
 
   /** Creates the volume, reserved for the member's claim of 1Gi. */
-  async create(mebibytes: number): Promise<void> {
+  async create(kibibytes: number): Promise<void> {
     const { namespace, name } = this.#cluster;
     mkdirSync(this.#path, { recursive: true });
-    await onNode('mount', '-t', 'tmpfs', '-o', `size=${String(mebibytes)}m`, 'tmpfs', this.#path);
+    await onNode('mount', '-t', 'tmpfs', '-o', `size=${String(kibibytes)}k`, 'tmpfs', this.#path);
     const host = { key: 'kubernetes.io/hostname', operator: 'In', values: [NODE] };
     await apply({
       apiVersion: 'v1',
@@ -40,8 +40,8 @@ export class SmallVolume {
     });
   }
 
-  async resize(mebibytes: number): Promise<void> {
-    await onNode('mount', '-o', `remount,size=${String(mebibytes)}m`, this.#path);
+  async resize(kibibytes: number): Promise<void> {
+    await onNode('mount', '-o', `remount,size=${String(kibibytes)}k`, this.#path);
   }
 
   /** Removes the volume. Its claim must have been deleted. */

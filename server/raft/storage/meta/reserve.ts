@@ -17,7 +17,6 @@ const previousOf = (path: string): string => `${path}.previous`;
  */
 export async function keepReserve(fileSystem: FileSystem, path: string): Promise<void> {
   try {
-    await completeExchange(fileSystem, path);
     if (((await fileSystem.stat(reserveOf(path)))?.size ?? 0) > 0) return;
     const file = await fileSystem.open(reserveOf(path), 'create');
     try {
@@ -41,7 +40,6 @@ export async function replaceFromReserve(
   path: string,
   bytes: Uint8Array,
 ): Promise<boolean> {
-  await completeExchange(fileSystem, path);
   if ((await fileSystem.stat(reserveOf(path))) === undefined) return false;
   const file = await fileSystem.open(reserveOf(path), 'write');
   try {
@@ -51,24 +49,41 @@ export async function replaceFromReserve(
   } finally {
     await file.close();
   }
-  await fileSystem.link(path, previousOf(path)).catch(() => {
-    // Without hard links, or without an old file, the reserve is used up.
-  });
+  if ((await fileSystem.stat(path)) !== undefined) {
+    // A link keeps the name valid throughout, but tmpfs needs a free inode for it.
+    await fileSystem
+      .link(path, previousOf(path))
+      .catch(() => fileSystem.rename(path, previousOf(path)));
+  }
   await fileSystem.rename(reserveOf(path), path);
   // The old file may be overwritten only after it has durably lost its name.
   await fileSystem.syncDirectory(dirname(path));
-  await completeExchange(fileSystem, path);
+  await settle(fileSystem, path);
   return true;
 }
 
-/** Performs the last step of `replaceFromReserve`, which a crash may have interrupted. */
-async function completeExchange(fileSystem: FileSystem, path: string): Promise<void> {
-  if ((await fileSystem.stat(previousOf(path))) === undefined) return;
-  if ((await fileSystem.stat(reserveOf(path))) === undefined) {
-    await fileSystem.rename(previousOf(path), reserveOf(path));
+/**
+ * Completes or reverts a `replaceFromReserve` that a crash interrupted. Call it before `path` is
+ * read.
+ *
+ * @throws RaftError EIO or ENOSPC.
+ */
+export async function settleExchange(fileSystem: FileSystem, path: string): Promise<void> {
+  await settle(fileSystem, path).catch((error: unknown) => {
+    throw storageError(`cannot recover ${path}`, error);
+  });
+}
+
+async function settle(fileSystem: FileSystem, path: string): Promise<void> {
+  const previous = previousOf(path);
+  if ((await fileSystem.stat(previous)) === undefined) return;
+  if ((await fileSystem.stat(path)) === undefined) {
+    await fileSystem.rename(previous, path);
+  } else if ((await fileSystem.stat(reserveOf(path))) === undefined) {
+    await fileSystem.rename(previous, reserveOf(path));
   } else {
     // The exchange did not happen, so this is a second name of the current file.
-    await fileSystem.remove(previousOf(path));
+    await fileSystem.remove(previous);
   }
   await fileSystem.syncDirectory(dirname(path));
 }
