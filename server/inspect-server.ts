@@ -127,8 +127,9 @@ export class InspectServer {
     new HealthImplementation({ '': 'NOT_SERVING' }).addToServer(this.#port);
   }
 
-  async #joinFresh({ groupId, oldIncarnation }: JoinFreshRequest): Promise<object> {
-    checkMayLeave(this.#find(groupId).status, oldIncarnation);
+  async #joinFresh(request: JoinFreshRequest): Promise<object> {
+    const { groupId, oldIncarnation } = request;
+    checkMayLeave(this.#find(groupId).status, request);
     await requestFreshStart(this.#options, groupId, Incarnation(oldIncarnation));
     this.#requestStop(
       `an administrator requested that group ${groupId} restart with an empty disk`,

@@ -268,12 +268,17 @@ export class MembershipClient implements AsyncDisposable {
 
   /**
    * Makes a removed server quarantine its data and exit. Resolves once that is guaranteed to
-   * happen. The server's supervisor must restart it; it then has an empty disk.
+   * happen. The server's supervisor must restart it; it then has an empty disk. A member with a
+   * HistoryConflict rejects the call unless `discardHistory` is set.
    */
-  async joinFresh(peer: string, oldIncarnation: string): Promise<void> {
+  async joinFresh(
+    peer: string,
+    oldIncarnation: string,
+    { discardHistory = false } = {},
+  ): Promise<void> {
     const at = this.#at(peer);
     await this.#callAt(at.peerId, (cli, ...rest) =>
-      cli.joinFresh({ ...at, oldIncarnation }, ...rest),
+      cli.joinFresh({ ...at, oldIncarnation, discardHistory }, ...rest),
     );
   }
 

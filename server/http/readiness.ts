@@ -1,8 +1,15 @@
+import type { ProblemKind } from '../../proto/model/problem.ts';
 import { isMember } from '../atomic/forwarding/availability.ts';
 import type { NodeStatus } from '../raft/index.ts';
 
 /** A server with more committed but unapplied entries than this is not ready. */
 const LAG_ENTRIES_MAX = 10_000;
+
+const NOT_READY_PROBLEMS: readonly ProblemKind[] = [
+  'HistoryConflict',
+  'LogRegressed',
+  'SyncStalled',
+];
 
 /**
  * Returns why a node is not ready for traffic, or undefined if it is ready. With `expectsLeader`,
@@ -13,6 +20,15 @@ export function notReadyReason(
   status: NodeStatus,
   { expectsLeader } = { expectsLeader: false },
 ): string | undefined {
+  const problem = status.problems.find(
+    ({ kind, peer, active }) => active && peer === '' && NOT_READY_PROBLEMS.includes(kind),
+  );
+  return problem === undefined
+    ? stateReason(status, expectsLeader)
+    : `${problem.kind}: ${problem.message}`;
+}
+
+function stateReason(status: NodeStatus, expectsLeader: boolean): string | undefined {
   switch (status.state) {
     case 'leader':
     case 'transferring':
@@ -27,9 +43,7 @@ export function notReadyReason(
       return 'closed: a reset of the peers is being rolled back';
     case 'error':
       return 'the node stopped after a failure';
-    case 'uninitialized':
-    case 'shutting':
-    case 'shutdown':
+    default:
       return `the node is ${status.state}`;
   }
 }

@@ -20,7 +20,7 @@ type Measure = () => readonly GroupMeasurements[];
 
 const STATES: readonly NodeState[] = [
   ...(['leader', 'transferring', 'candidate', 'follower', 'superseded', 'closed'] as const),
-  ...(['error', 'uninitialized', 'shutting', 'shutdown'] as const),
+  ...(['conflict', 'error', 'uninitialized', 'shutting', 'shutdown'] as const),
 ];
 
 /** Gauges read from a node's status at each scrape, as [name, help, value]. */

@@ -14,34 +14,37 @@ const leases = { leaderLease: true, electionTimeoutMs: 1_000, clockDriftMaxMs: 5
 
 describe('syncs that take twenty seconds', () => {
   it.each([
-    ['the leader', { leads: true, follows: false }, 1],
-    ['both followers', { leads: false, follows: true }, 2],
-    ['all members', { leads: true, follows: true }, 3],
-  ])('on %s cause no election, and the write completes afterwards', async (_, slow, count) => {
-    const nodes = await started('abc');
-    const leader = await nodes.leader();
-    const members = [...nodes.members.values()];
-    const terms = () => members.map(({ node }) => node.status().term);
-    const before = terms();
-    const synced = Promise.withResolvers<undefined>();
-    const waiting = new Set<string>();
-    for (const { letter, disk } of members) {
-      if (!(letter === leader.letter ? slow.leads : slow.follows)) continue;
-      disk.delay = async ({ type }) => {
-        if (type !== 'sync') return;
-        waiting.add(letter);
-        await synced.promise;
-      };
-    }
-    const written = leader.node.apply({ data: Buffer.from('slow') });
-    await nodes.clock.advance(20_000);
-    synced.resolve(undefined);
-    await nodes.clock.advance(1_000);
-    await written;
-    expect(waiting.size).toBe(count);
-    expect(terms()).toEqual(before);
-    for (const { machine } of members) expect(machine.texts).toEqual(['slow']);
-  });
+    ['the leader', { leads: true, follows: false }, 1, 1],
+    ['both followers', { leads: false, follows: true }, 2, 0],
+    ['all members', { leads: true, follows: true }, 3, 0],
+  ])(
+    'on %s cause an election only if it helps, and the write completes',
+    async (_, slow, count, elections) => {
+      const nodes = await started('abc');
+      const leader = await nodes.leader();
+      const members = [...nodes.members.values()];
+      const terms = () => members.map(({ node }) => node.status().term);
+      const before = terms();
+      const synced = Promise.withResolvers<undefined>();
+      const waiting = new Set<string>();
+      for (const { letter, disk } of members) {
+        if (!(letter === leader.letter ? slow.leads : slow.follows)) continue;
+        disk.delay = async ({ type }) => {
+          if (type !== 'sync') return;
+          waiting.add(letter);
+          await synced.promise;
+        };
+      }
+      const written = leader.node.apply({ data: Buffer.from('slow') });
+      await nodes.clock.advance(20_000);
+      synced.resolve(undefined);
+      await nodes.clock.advance(1_000);
+      await written;
+      expect(waiting.size).toBe(count);
+      expect(terms()).toEqual(before.map((term) => term + elections));
+      for (const { machine } of members) expect(machine.texts).toEqual(['slow']);
+    },
+  );
 });
 
 describe('a leader whose own disk falls behind', () => {

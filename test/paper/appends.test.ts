@@ -133,7 +133,7 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
   it.each([
     ['raises', 2, 2],
     ['never lowers', 0, 1],
-    ['never moves beyond the log', 9, 3],
+    ['that names a missing entry does not change', 9, 1],
   ])('a heartbeat %s the commit index', (_, commit, committed) => {
     const cluster = new CoreCluster('abc');
     cluster.start('b', { disk: diskWith([1, 2, 2]) });
@@ -148,7 +148,7 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
 it.each([
   ['ends before the commit index', [2], 3, [1, 2, 2]],
   ['extends beyond the commit index', [2, 2, 3, 3], 5, [1, 2, 2, 3, 3]],
-  ['conflicts at the commit index', [2, 3, 3, 3], 3, [1, 2, 2]],
+  ['conflicts at the commit index', [2, 3, 3, 3], undefined, [1, 2, 2]],
 ])('handles an append that starts below the commit index and %s', (_, terms, matchIndex, log) => {
   const cluster = new CoreCluster('abc');
   cluster.start('b', { disk: diskWith([1, 2, 2]) });
@@ -159,7 +159,7 @@ it.each([
   cluster.receive({ type: 'appendRequest', ...sent, previous, entries: after(1, terms) });
   const [reply] = cluster.messages;
   const outcome = reply?.type === 'appendResponse' ? reply.outcome : undefined;
-  expect(outcome).toEqual({ accepted: true, matchIndex });
+  expect(outcome).toEqual(matchIndex && { accepted: true, matchIndex });
   expect(termsOf(cluster, 'b')).toEqual(log);
 });
 

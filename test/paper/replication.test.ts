@@ -72,7 +72,7 @@ describe('§5.3 log replication', () => {
     expect(cluster.committed('a').length).toBeGreaterThan(20);
   });
 
-  it('an append below the commit index is acknowledged up to that index without comparison', () => {
+  it('an append below the commit index is acknowledged up to that index and changes nothing', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.propose('a', 'x');
@@ -97,7 +97,7 @@ describe('§5.3 log replication', () => {
         toIncarnation: diskOf('b'),
         previous: { term: Term(0), index: LogIndex(0) },
         entries: [
-          { kind: 'data', id: { term: Term(1), index: LogIndex(1) }, data: new Uint8Array([1]) },
+          { kind: 'data', id: { term: lastId.term, index: LogIndex(1) }, data: new Uint8Array([1]) },
         ],
         commitIndex,
       },

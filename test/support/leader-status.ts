@@ -18,6 +18,8 @@ export const FOLLOWER_STATUS: PeerStatus = {
   inFlightEntries: 0,
   readonlyIndex: 0,
   consecutiveErrors: 0,
+  impaired: false,
+  keepsUp: true,
 };
 
 /** The status of a leader with a learner, during a change from one voter to two. */
@@ -39,6 +41,7 @@ export const LEADER_STATUS: NodeStatus = {
   snapshotIndex: LogIndex(10),
   snapshotTerm: Term(2),
   diskFull: false,
+  impaired: false,
   snapshotActivity: 'idle',
   configuration: {
     index: LogIndex(7),

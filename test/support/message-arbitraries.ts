@@ -123,18 +123,37 @@ export const messagesByType = {
   ),
   heartbeatRequest: kind(
     'heartbeatRequest',
-    fc.record({ commitIndex: index, round: number, transferId: number }),
+    fc.record(
+      { commitIndex: index, round: number, transferId: number, commitTerm: term, conflict: logId },
+      { requiredKeys: ['commitIndex', 'round', 'transferId'] },
+    ),
   ),
   heartbeatResponse: kind(
     'heartbeatResponse',
-    fc.record({
-      round: number,
-      transferId: number,
-      readonly: fc.boolean(),
-      installing: fc.boolean(),
-      followerLeaseMs: number,
-      hasSpace: fc.boolean(),
-    }),
+    fc.record(
+      {
+        round: number,
+        transferId: number,
+        readonly: fc.boolean(),
+        installing: fc.boolean(),
+        followerLeaseMs: number,
+        hasSpace: fc.boolean(),
+        regressed: fc.boolean(),
+        impaired: fc.boolean(),
+        lastLog: logId,
+        committed: logId,
+      },
+      {
+        requiredKeys: [
+          'round',
+          'transferId',
+          'readonly',
+          'installing',
+          'followerLeaseMs',
+          'hasSpace',
+        ],
+      },
+    ),
   ),
   voteRequest: kind(
     'voteRequest',

@@ -3,6 +3,8 @@ import type { Clock } from '../../server/raft/node/clock.ts';
 import { silentLogger } from '../../server/raft/node/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import type { NodeOptions } from '../../server/raft/node/node-options.ts';
+import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
+import { forwardingFile, forwardingFileSystem } from '../../server/raft/storage/fs/forwarding.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { fetchSnapshot } from '../../server/raft/transport/snapshot/copier.ts';
 import { peer } from './core-cluster.ts';
@@ -25,6 +27,7 @@ export class NodeGroup {
   readonly network = new MemoryNetwork();
   readonly members = new Map<string, Member>();
   readonly #voters: string;
+  readonly #heldSyncs = new Map<string, Promise<void>>();
   readonly #options: Partial<NodeOptions<string>>;
 
   constructor(voters: string, options: Partial<NodeOptions<string>> = {}) {
@@ -52,7 +55,7 @@ export class NodeGroup {
     const node = new Node<string>('Test', peer(letter));
     const member = { letter, node, machine, disk };
     this.members.set(letter, member);
-    const storage = await openStorage(disk, {
+    const storage = await openStorage(this.#withHeldSyncs(letter, disk), {
       dataPath: '/data',
       group: 'Test',
       peer: peer(letter),
@@ -145,6 +148,25 @@ export class NodeGroup {
       await this.clock.advance(20);
     }
     return watched;
+  }
+
+  /** Holds every file sync of the member's storage until the returned function is called. */
+  holdSyncs({ letter }: Member): () => void {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    this.#heldSyncs.set(letter, promise);
+    return () => {
+      this.#heldSyncs.delete(letter);
+      resolve(undefined);
+    };
+  }
+
+  #withHeldSyncs(letter: string, disk: FileSystem): FileSystem {
+    const open: FileSystem['open'] = async (path, mode) => {
+      const file = await disk.open(path, mode);
+      const sync = () => this.#heldSyncs.get(letter)?.then(() => file.sync()) ?? file.sync();
+      return { ...forwardingFile(file), sync };
+    };
+    return { ...forwardingFileSystem(disk), open };
   }
 
   isolate(letters: string): void {

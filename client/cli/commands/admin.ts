@@ -40,6 +40,7 @@ type AdminFlags = TlsFlags & {
   readonly authSecretFile: string;
   readonly clusterId?: string;
   readonly incarnation?: string;
+  readonly discardHistory?: boolean;
 };
 
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
@@ -166,7 +167,11 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Make a removed server move its data to the quarantine directory and exit. After a ' +
       'restart it has an empty disk and can be added again.',
     needs: ['group', 'peer', 'incarnation'],
-    run: (client, { peer, incarnation }) => client.joinFresh(peer, incarnation).then(silent),
+    switches: [
+      ['--discard-history', 'give up the writes that only this disk holds after a HistoryConflict'],
+    ],
+    run: (client, { peer, incarnation }, { discardHistory = false }) =>
+      client.joinFresh(peer, incarnation, { discardHistory }).then(silent),
   },
   vote: {
     description:

@@ -19,6 +19,7 @@ export function replicaText(replica: GetReplicaResponse): string {
     ['leaving', outgoingPeers.join(', ')],
     ['learners', learners.join(', ')],
     ['reset', reset === undefined ? '' : `${reset.phase}, plan ${reset.planHash}`],
+    ['conflict', conflictOf(replica)],
     ['verdict', verdictOf(replica)],
   ];
   const shown = rows.filter(([, value]) => value !== '');
@@ -31,11 +32,13 @@ function positionText(position: ReplicaLogId | undefined): string {
   return index === 0 ? 'none' : `${index}, of term ${term}`;
 }
 
-/**
- * The index is a lower bound: without a running node, only the snapshot is known to be committed.
- */
+/** The index is a lower bound: later entries may have been committed without this member. */
 function countText(index: number): string {
   return index === 0 ? '' : `${index} at least`;
+}
+
+function conflictOf({ problems }: GetReplicaResponse): string {
+  return problems.find(({ kind, active }) => kind === 'HistoryConflict' && active)?.message ?? '';
 }
 
 function verdictOf({ corruption, verified }: GetReplicaResponse): string {

@@ -13,6 +13,13 @@ function unavailable(cause: string): Failure {
 const CUT_OFF = unavailable('no leader is known: this member cannot reach a quorum');
 const REMOVED = unavailable('this server is not a member of the group');
 const SUPERSEDED = unavailable('the group was reset to a new lineage without this member');
+const CONFLICT = unavailable(
+  "this member has stopped because its history conflicts with the leader's",
+);
+const CLOSED_STATES: Partial<Record<NodeStatus['state'], Failure>> = {
+  superseded: SUPERSEDED,
+  conflict: CONFLICT,
+};
 
 /**
  * Decides whether a member should hold calls or send its clients elsewhere. The owner calls
@@ -66,9 +73,8 @@ export class Availability {
     const isCutOff = now - this.#leaderSeenAt >= limitMs;
     const isRemoved = status.state === 'follower' && status.identity.joined && !isMember(status);
     this.#candidates = isRemoved && !isCutOff ? otherVoters(status) : [];
-    if (status.state === 'superseded') this.#rejection = SUPERSEDED;
-    else if (isRemoved) this.#rejection = REMOVED;
-    else this.#rejection = isCutOff ? CUT_OFF : undefined;
+    if (isRemoved) this.#rejection = REMOVED;
+    else this.#rejection = CLOSED_STATES[status.state] ?? (isCutOff ? CUT_OFF : undefined);
   }
 
   /** Call this just before the node shuts down. Accepted calls then go to the other voters. */

@@ -220,9 +220,10 @@ function diskHandlers(options: CliServiceOptions, find: Find) {
       await node.bootstrap(clusterId);
       return { incarnation: node.status().identity.incarnation };
     }),
-    joinFresh: guarded(async ({ groupId, peerId, oldIncarnation }: wire.JoinFreshRequest) => {
+    joinFresh: guarded(async (request: wire.JoinFreshRequest) => {
+      const { groupId, peerId } = request;
       const node = find(groupId, peerId);
-      checkMayLeave(node.status(), oldIncarnation);
+      checkMayLeave(node.status(), request);
       if (options.joinFresh === undefined) {
         throw new RaftError('EINVAL', 'this server does not support JoinFresh');
       }
@@ -233,14 +234,18 @@ function diskHandlers(options: CliServiceOptions, find: Find) {
 }
 
 /**
- * @throws RaftError unless `old` is this node's incarnation and the group no longer needs the node.
+ * @throws RaftError unless the request names this disk and the group no longer needs it.
  */
-export function checkMayLeave(status: NodeStatus, old: string): void {
+export function checkMayLeave(
+  status: NodeStatus,
+  { oldIncarnation: old, discardHistory = false }: wire.JoinFreshRequest,
+): void {
   const { identity, state, leader, configuration, committedConfigurationIndex } = status;
   if (old !== identity.incarnation) {
     const text = `the incarnation of this disk is ${identity.incarnation}, not "${old}"`;
     throw new RaftError('ESTALE', `${text}; nothing was changed`);
   }
+  if (!discardHistory) checkNoConflict(status);
   if (identity.reset !== undefined) {
     const { planHash } = identity.reset;
     const text = `the reset of plan ${planHash} is still in progress on this server`;
@@ -255,6 +260,13 @@ export function checkMayLeave(status: NodeStatus, old: string): void {
   const text = `this server is a member of the group that ${leader} leads, or is becoming one`;
   const advice =
     'remove it first; a server that was just removed learns of its removal within seconds';
+  throw new RaftError('EPERM', `${text}: ${advice}`);
+}
+
+function checkNoConflict({ problems }: NodeStatus): void {
+  if (!problems.some(({ kind, active }) => kind === 'HistoryConflict' && active)) return;
+  const text = 'this disk may hold the only copy of acknowledged writes (HistoryConflict)';
+  const advice = 'back it up offline, and pass --discard_history only to give those writes up';
   throw new RaftError('EPERM', `${text}: ${advice}`);
 }
 

@@ -25,6 +25,7 @@ export function advanceCommitAsLeader(state: RaftState, out: Outbox, leader: Lea
 export function commitTo(state: RaftState, out: Outbox, index: LogIndex): void {
   if (index <= state.commitIndex) return;
   state.commitIndex = index;
+  if (state.lostEntry !== undefined && index >= state.lostEntry.index) state.lostEntry = undefined;
   out.add({ type: 'commit', index });
   if (state.memberReads.byRequestId.size > 0) releaseMemberReads(state, out);
 }

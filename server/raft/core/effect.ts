@@ -81,6 +81,8 @@ export type Effect =
       readonly newVoters?: readonly PeerId[];
     }
   | RoleChanged
+  | LogRegressed
+  | HistoryConflict
   /** The active configuration changed through an append, a truncation, a reset or a snapshot. */
   | { readonly type: 'configurationChanged'; readonly configuration: IndexedConfiguration }
   /** A message for the server's log. */
@@ -104,4 +106,22 @@ export type RoleChanged = {
   readonly reason: Rejection;
   /** Set for a leader: the first entry of its term, which must be applied before it serves. */
   readonly startIndex?: LogIndex;
+};
+
+/** The log of `peer`, a follower or this node itself, lacks entries that it had acknowledged. */
+export type LogRegressed = {
+  readonly type: 'logRegressed';
+  readonly peer: PeerId;
+  readonly acknowledged: LogIndex;
+};
+
+/**
+ * The leader's history lacks `entry`, which this node must keep. The node has rejected the leader's
+ * message. The driver must isolate it, so that no later message replaces the entry.
+ */
+export type HistoryConflict = {
+  readonly type: 'historyConflict';
+  readonly leader: PeerId;
+  readonly term: Term;
+  readonly entry: LogId;
 };

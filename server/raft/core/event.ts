@@ -116,6 +116,8 @@ export type Event =
   | { readonly type: 'compactLog'; readonly lastRemoved: LogIndex }
   /** Reports whether the disk has free space for more entries. */
   | { readonly type: 'setSpace'; readonly hasSpace: boolean }
+  /** Reports whether the disk is full or stalled, or the state machine is stalled. */
+  | { readonly type: 'setImpaired'; readonly impaired: boolean }
   /**
    * Step down because of a shutdown or an error. `wakeSuccessor` makes a follower campaign at once.
    */

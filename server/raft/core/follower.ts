@@ -1,6 +1,7 @@
 import { commitTo } from './commit.ts';
 import type { LogEntry, LogWrite } from './entry.ts';
 import type { OfferedSnapshot } from './event.ts';
+import { detectConflict, detectOwnRegression, knownCommitted } from './history.ts';
 import { LogIndex, type LogId } from '../../../proto/model/ids.ts';
 import type {
   AppendOutcome,
@@ -25,6 +26,7 @@ export function handleAppendRequest(state: RaftState, out: Outbox, request: Appe
   if (!followLeader(state, out, request)) {
     return respond(state, out, request, rejectionOf(state, request));
   }
+  if (detectConflict(state, out, request)) return;
   const { previous, entries } = afterCommitted(state, request);
   if (!state.log.holds(previous)) {
     return respond(state, out, request, rejectionOf(state, request));
@@ -38,20 +40,18 @@ export function handleAppendRequest(state: RaftState, out: Outbox, request: Appe
 }
 
 /**
- * Strips the committed prefix from a request, since committed entries are never compared or
- * rewritten. If the leader has a different entry at the commit index, as can happen after an unsafe
- * reset_peers, all entries of the request are dropped.
+ * Strips the committed prefix from a request, since committed entries are never rewritten.
  */
 function afterCommitted(
   { commitIndex, log }: RaftState,
   { previous, entries }: AppendRequest,
 ): Pick<AppendRequest, 'previous' | 'entries'> {
   if (previous.index >= commitIndex) return { previous, entries };
-  const count = commitIndex - previous.index;
-  const theirs = entries[count - 1];
-  const isSame = theirs !== undefined && log.holds(theirs.id);
   const term = log.termAt(commitIndex) ?? previous.term;
-  return { previous: { index: commitIndex, term }, entries: isSame ? entries.slice(count) : [] };
+  return {
+    previous: { index: commitIndex, term },
+    entries: entries.slice(commitIndex - previous.index),
+  };
 }
 
 /** Handles a heartbeat: follows the leader, updates the commit index and acknowledges the round. */
@@ -61,10 +61,21 @@ export function handleHeartbeatRequest(
   request: HeartbeatRequest,
 ): void {
   const followed = followLeader(state, out, request);
-  if (followed) {
-    recordTransferId(state, request);
-    commitTo(state, out, LogIndex(Math.min(request.commitIndex, state.log.lastIndex())));
-  }
+  if (followed && detectConflict(state, out, request)) return;
+  const regressed = followed && detectOwnRegression(state, out, request);
+  if (followed) recordTransferId(state, request);
+  // Without the entry's term, this log cannot be verified against the leader's.
+  if (followed && !regressed && request.commitTerm !== 0) commitTo(state, out, request.commitIndex);
+  respondToHeartbeat(state, out, request, { followed, regressed });
+}
+
+function respondToHeartbeat(
+  state: RaftState,
+  out: Outbox,
+  request: HeartbeatRequest,
+  { followed, regressed }: { readonly followed: boolean; readonly regressed: boolean },
+): void {
+  const committed = knownCommitted(state);
   const respond: Message = {
     ...replyEnvelope(state, request),
     type: 'heartbeatResponse',
@@ -75,10 +86,15 @@ export function handleHeartbeatRequest(
     installing: state.downloading !== undefined,
     followerLeaseMs: followerLeaseMs(state),
     hasSpace: state.hasSpace,
+    lastLog: state.log.lastId(),
+    ...(committed && { committed }),
+    ...(regressed && { regressed }),
+    ...(state.impaired && { impaired: true }),
   };
   // Persist the term first. Otherwise the node could restart without its follower lease.
-  if (state.durableHardState.term < state.hardState.term) out.sendDurably(respond);
-  else out.send(respond);
+  // Responses are dropped meanwhile if the disk is stalled, because they would pile up.
+  if (state.durableHardState.term >= state.hardState.term) out.send(respond);
+  else if (!state.impaired) out.sendDurably(respond);
 }
 
 /** Handles InstallSnapshot (figure 13) by starting the download. The log is replaced afterwards. */
@@ -89,6 +105,7 @@ export function handleInstallSnapshotRequest(
 ): void {
   const { lastIncluded } = request.meta;
   const followed = followLeader(state, out, request);
+  if (followed && detectConflict(state, out, request)) return;
   if (!followed || lastIncluded.index <= state.commitIndex) {
     return out.sendDurably({
       ...replyEnvelope(state, request),
@@ -123,6 +140,7 @@ export function handleSnapshotDownloaded(
   if (resetLog) {
     state.log.reset(meta.lastIncluded);
     state.durableIndex = meta.lastIncluded.index;
+    state.recoveredCommitIndex = LogIndex(0);
   } else {
     state.log.compactTo(LogIndex(meta.lastIncluded.index + 1));
   }
@@ -130,6 +148,7 @@ export function handleSnapshotDownloaded(
   state.configurations.restart(base, meta.lastIncluded.term, keepAfter);
   state.snapshot = meta;
   state.commitIndex = meta.lastIncluded.index;
+  if (state.commitIndex >= (state.lostEntry?.index ?? 0)) state.lostEntry = undefined;
   out.install(meta, resetLog);
   releaseMemberReads(state, out);
   respondInstalled(state, out, meta);
@@ -193,6 +212,7 @@ function appendAsFollower(state: RaftState, out: Outbox, write: LogWrite): void 
   if (truncateFrom !== undefined) {
     state.log.truncateFrom(truncateFrom);
     state.durableIndex = LogIndex(Math.min(state.durableIndex, truncateFrom - 1));
+    state.recoveredCommitIndex = LogIndex(Math.min(state.recoveredCommitIndex, truncateFrom - 1));
     if (state.configurations.truncateFrom(truncateFrom)) out.configurationChanged();
     out.truncate(truncateFrom);
   }

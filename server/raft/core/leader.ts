@@ -2,6 +2,7 @@ import { advanceCatchUp, refreshConfiguration, rejectOlderPeer } from './change.
 import { advanceCommitAsLeader } from './commit.ts';
 import type { LogEntry } from './entry.ts';
 import type { Proposal } from './event.ts';
+import { checkFollowerLog } from './history.ts';
 import { LogIndex, next, MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import type {
   AppendResponse,
@@ -23,7 +24,7 @@ import {
   sendFetched,
   snapshotOfferExpired,
 } from './replication.ts';
-import { heartbeatIntervalMs, type Leader, type RaftState } from './state.ts';
+import { heartbeatIntervalMs, stallTimeoutMs, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf } from './step-down.ts';
 import { advanceTransfer, expireTransfer } from './transfer.ts';
 
@@ -83,8 +84,10 @@ export function handleHeartbeatResponse(
   progress.ackedRound = Math.max(progress.ackedRound, response.round);
   progress.followerLeaseMs = response.followerLeaseMs;
   progress.hasSpace = response.hasSpace;
+  progress.impaired = response.impaired === true;
   progress.ackedTransfer = Math.max(progress.ackedTransfer, response.transferId);
   updateReadonly(state, leader, progress, response.readonly);
+  checkFollowerLog(state, out, responder, response);
   confirmRounds(state, out, leader);
   resumeSending(state, out, progress, response.installing);
 }
@@ -155,6 +158,7 @@ export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateBy
     );
     return becomeFollower(state, out, { term, leader: undefined, reason });
   }
+  for (const progress of leader.progress.values()) trackLag(state, progress);
   if (state.now >= leader.nextHeartbeatAt) startRound(state, out, leader);
   const mayRaise = state.configurations.latest().formatVersion < state.options.formatVersionMax;
   if (expireTransfer(state, out, leader) || mayRaise) refreshConfiguration(state, out, leader);
@@ -189,8 +193,11 @@ function acceptResponse(state: RaftState, out: Outbox, response: Message): Respo
 
 function accept(state: RaftState, out: Outbox, responder: Responder, matchIndex: LogIndex): void {
   const { leader, progress } = responder;
+  // Only a follower with entries from another history acknowledges more than it was sent.
+  if (matchIndex > Math.min(progress.sentIndex, state.log.lastIndex())) return;
   const advanced = matchIndex > progress.matchIndex;
   if (advanced) progress.matchIndex = matchIndex;
+  trackLag(state, progress);
   progress.inFlight.freeTo(progress.matchIndex);
   const caughtUpWithSnapshot = progress.mode === 'snapshot' && advanced;
   if (progress.mode === 'probe' || caughtUpWithSnapshot) becomeReplicate(progress);
@@ -201,6 +208,18 @@ function accept(state: RaftState, out: Outbox, responder: Responder, matchIndex:
   if (leader.progress.has(progress.peer)) replicate(state, out, progress);
   advanceTransfer(state, out, leader);
   advanceCatchUp(state, out, leader);
+}
+
+/** Times the acknowledgement of one entry after another, each the last one when its turn comes. */
+function trackLag(state: RaftState, progress: Progress): void {
+  const isOverdue = state.now - progress.awaitedSince > stallTimeoutMs(state);
+  if (progress.matchIndex < progress.awaitedIndex) {
+    if (isOverdue) progress.keepsUp = false;
+    return;
+  }
+  progress.keepsUp = !isOverdue || progress.matchIndex === state.log.lastIndex();
+  progress.awaitedIndex = state.log.lastIndex();
+  progress.awaitedSince = state.now;
 }
 
 function handleAppendRejection(
@@ -231,6 +250,7 @@ function resumeSending(
   progress: Progress,
   installing: boolean,
 ): void {
+  if (progress.conflict !== undefined) return;
   if (progress.mode === 'snapshot') {
     if (!installing && snapshotOfferExpired(state, progress)) offerSnapshot(state, out, progress);
     return;
@@ -282,5 +302,6 @@ function proposalRejection(state: RaftState): Rejection | undefined {
 function discountStall(leader: Leader, lateByMs: number): void {
   for (const progress of leader.progress.values()) {
     progress.lastContact = MonotonicMs(progress.lastContact + lateByMs);
+    progress.awaitedSince = MonotonicMs(progress.awaitedSince + lateByMs);
   }
 }

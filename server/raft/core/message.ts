@@ -79,11 +79,18 @@ export type AppendOutcome =
       readonly hint: LogId;
     };
 
-/** Maintains leadership, confirms reads and carries the commit index. Does not compare logs. */
+/**
+ * Maintains leadership, confirms reads and carries the commit index.
+ * The optional fields of both heartbeat messages are absent if an older version sent them.
+ */
 export type HeartbeatRequest = Envelope & {
   readonly type: 'heartbeatRequest';
   /** Never above the follower's match index. */
   readonly commitIndex: LogIndex;
+  /** The term of the entry at `commitIndex`, or 0 if the leader has compacted it. */
+  readonly commitTerm?: Term;
+  /** An entry that the follower reported and that is not part of the leader's history. */
+  readonly conflict?: LogId;
   /** Id of the latest read round, never reused within a term (dissertation §6.4). */
   readonly round: number;
   /** Invalidates every TimeoutNow of this term that has a lower id. */
@@ -101,6 +108,13 @@ export type HeartbeatResponse = Envelope & {
   readonly followerLeaseMs: number;
   /** The follower has free disk space, so it can take over from a leader whose disk is full. */
   readonly hasSpace: boolean;
+  /** The follower lacks the entry at the request's `commitIndex`, which it had acknowledged. */
+  readonly regressed?: boolean;
+  /** The follower's disk is full or stalled, or its state machine is stalled. */
+  readonly impaired?: boolean;
+  readonly lastLog?: LogId;
+  /** The last entry that the follower knows to be committed. */
+  readonly committed?: LogId;
 };
 
 /** Offers a snapshot. The follower downloads its files using `copyId` (§7; braft's uri). */

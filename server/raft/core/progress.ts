@@ -2,6 +2,7 @@ import {
   LogIndex,
   next,
   type Incarnation,
+  type LogId,
   type MonotonicMs,
   type PeerId,
 } from '../../../proto/model/ids.ts';
@@ -19,7 +20,7 @@ export type Progress = {
   mode: 'probe' | 'replicate' | 'snapshot';
   /** The first acceptable incarnation that responded. Never changes once set. */
   incarnation: Incarnation | undefined;
-  /** Last entry known to be durable on the follower. Never decreases or exceeds the last index. */
+  /** Last entry known to be durable on the follower. Decreases only if its log has regressed. */
   matchIndex: LogIndex;
   /** Next entry to send. Always above `matchIndex`; runs ahead of responses in replicate mode. */
   nextIndex: LogIndex;
@@ -52,6 +53,19 @@ export type Progress = {
   consecutiveErrors: number;
   /** When the snapshot was last offered. */
   snapshotOfferedAt: MonotonicMs;
+  /** The follower cannot have received a later entry from this leader. */
+  sentIndex: number;
+  /** An entry of the follower that contradicts this leader's history. Appends pause meanwhile. */
+  conflict: LogId | undefined;
+  /** The match index and the leader's round when the follower last reported a regressed log. */
+  regression: { readonly matchIndex: LogIndex; readonly round: number } | undefined;
+  /** Whether the follower reported a full or stalled disk or a stalled state machine. */
+  impaired: boolean;
+  /** Whether the follower acknowledges new entries within the stall timeout. */
+  keepsUp: boolean;
+  /** The entry whose acknowledgement decides `keepsUp`, and since when the leader waits for it. */
+  awaitedIndex: LogIndex;
+  awaitedSince: MonotonicMs;
 };
 
 /** Creates the progress of a new follower, which is first probed at the end of the leader's log. */
@@ -80,7 +94,19 @@ export function createProgress(
     readonlyIndex: 0,
     consecutiveErrors: 0,
     snapshotOfferedAt: start.now,
+    sentIndex: start.lastIndex,
+    conflict: undefined,
+    regression: undefined,
+    impaired: false,
+    keepsUp: false,
+    awaitedIndex: LogIndex(Math.max(1, start.lastIndex)),
+    awaitedSince: start.now,
   };
+}
+
+/** Whether the follower has lost acknowledged entries and has not acknowledged them again. */
+export function isRegressed({ regression, matchIndex }: Progress): boolean {
+  return regression !== undefined && matchIndex < regression.matchIndex;
 }
 
 /** Switches to probing right after the match index, after a rejection or a broken connection. */

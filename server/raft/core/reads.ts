@@ -1,5 +1,5 @@
 import { assert } from './assert.ts';
-import { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
+import { LogIndex, MonotonicMs, Term } from '../../../proto/model/ids.ts';
 import type { ReadConsistency, RequestId } from './event.ts';
 import { requestReadIndex } from './member-reads.ts';
 import type { ReadIndexRequest } from './message.ts';
@@ -75,10 +75,13 @@ export function startRound(state: RaftState, out: Outbox, leader: Leader): void 
   leader.rounds.push({ round: leader.round, sentAt: state.now, readIndex, readers });
   if (leader.rounds.length > ROUNDS_KEPT_MAX) mergeOldestRounds(leader);
   for (const progress of leader.progress.values()) {
+    const commitIndex = LogIndex(Math.min(state.commitIndex, progress.matchIndex));
     out.send({
       ...envelope(state, progress.peer),
       type: 'heartbeatRequest',
-      commitIndex: LogIndex(Math.min(state.commitIndex, progress.matchIndex)),
+      commitIndex,
+      commitTerm: state.log.termAt(commitIndex) ?? Term(0),
+      ...(progress.conflict && { conflict: progress.conflict }),
       round: leader.round,
       transferId: leader.transferId,
     });

@@ -60,6 +60,7 @@ export function replicateToAll(state: RaftState, out: Outbox, leader: Leader): v
  */
 export function replicate(state: RaftState, out: Outbox, progress: Progress): void {
   if (progress.mode === 'snapshot' || progress.fetching || progress.probing) return;
+  if (progress.conflict !== undefined) return;
   if (progress.mode === 'probe') {
     sendNext(state, out, progress);
     return;
@@ -108,6 +109,8 @@ export function offerSnapshot(state: RaftState, out: Outbox, progress: Progress)
   progress.mode = 'snapshot';
   progress.inFlight.clear();
   progress.snapshotOfferedAt = state.now;
+  // The driver offers its newest snapshot, which may end after the current last index.
+  progress.sentIndex = Infinity;
   const { to, toIncarnation, term } = envelope(state, progress.peer);
   out.add({ type: 'sendSnapshot', to, toIncarnation, term });
 }
@@ -165,6 +168,7 @@ function sendAppend(
     entries,
     commitIndex: state.commitIndex,
   });
+  progress.sentIndex = Math.max(progress.sentIndex, index + entries.length);
   if (progress.mode === 'probe') {
     progress.probing = true;
     return true;

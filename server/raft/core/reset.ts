@@ -35,6 +35,7 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
     const record = resetRecord(latest, voters, state.options);
     state.configurations.override({ record, sinceTerm: term, lastLog });
     state.joined = true;
+    state.lostEntry = undefined;
     becomeFollower(state, out, { term, leader: undefined, reason: RESET });
     out.configurationChanged();
   }

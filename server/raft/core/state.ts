@@ -153,6 +153,13 @@ export type RaftState = {
   readonly: boolean;
   /** Whether the disk had free space at the last `setSpace` event. */
   hasSpace: boolean;
+  /** The value of the last `setImpaired` event. */
+  impaired: boolean;
+  /**
+   * A committed entry that this node had acknowledged and then lost, until it has committed it
+   * again. The node votes as if it still had the entry, and so does not campaign.
+   */
+  lostEntry: LogId | undefined;
   role: RoleState;
   /** The leader of the current term, if known. This node's own id while it is the leader. */
   leader: PeerId | undefined;
@@ -219,6 +226,8 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
     joined: recovered.joined,
     readonly: false,
     hasSpace: true,
+    impaired: false,
+    lostEntry: undefined,
     role: { type: 'follower' },
     leader: undefined,
     lastLeaderContact: never,
@@ -296,12 +305,11 @@ export function mayCampaign(state: RaftState): boolean {
 
 /**
  * Whether a log that ends at `lastLog` is at least as up to date as this node's log (§5.4.1) and as
- * the log that a planned reset must preserve.
+ * the log that a planned reset must preserve or that this node has lost.
  */
-export function isUpToDate({ log, configurations }: RaftState, lastLog: LogId): boolean {
-  const min = configurations.leaderLogMin();
-  const isKept = min === undefined || compareLogIds(lastLog, min) >= 0;
-  return isKept && compareLogIds(lastLog, log.lastId()) >= 0;
+export function isUpToDate({ log, configurations, lostEntry }: RaftState, lastLog: LogId): boolean {
+  const required = [log.lastId(), configurations.leaderLogMin(), lostEntry];
+  return required.every((id) => id === undefined || compareLogIds(lastLog, id) >= 0);
 }
 
 /** Returns how long a voter rejects votes after hearing a leader (dissertation §4.2.3, §6.4.1). */
@@ -352,6 +360,11 @@ export function heartbeatIntervalMs({ timing }: Pick<RaftState, 'timing'>): numb
   return Math.max(1, Math.floor(timing.electionTimeoutMs / HEARTBEATS_PER_ELECTION_TIMEOUT));
 }
 
+/** Returns how long a sync, the state machine or a follower may take before it counts as stalled. */
+export function stallTimeoutMs({ timing }: Pick<RaftState, 'timing'>): number {
+  return Math.max(timing.electionTimeoutMs, STALL_TIMEOUT_MS_MIN);
+}
+
 /** Sets the election deadline to the leader timeout plus up to half an election timeout (§5.2). */
 export function resetElectionDeadline(state: RaftState): void {
   const timeoutMs = leaderTimeoutMs(state);
@@ -379,6 +392,9 @@ export const TRANSFER_FORGOTTEN = Number.POSITIVE_INFINITY;
 
 /** Minimum time allowed for a live leader to reconnect, however short the timeouts are. */
 const RECONNECT_MS = 100;
+
+/** A busy but healthy disk can take a second or two for one sync. */
+const STALL_TIMEOUT_MS_MIN = 3_000;
 
 /** braft raft_election_heartbeat_factor. */
 const HEARTBEATS_PER_ELECTION_TIMEOUT = 10;

@@ -128,7 +128,10 @@ function handleLocalEvent(
   out: Outbox,
   event: Extract<
     Event,
-    { readonly type: 'resetPeers' | 'undoReset' | 'setTiming' | 'setReadonly' | 'setSpace' }
+    {
+      readonly type:
+        'resetPeers' | 'undoReset' | 'setTiming' | 'setReadonly' | 'setSpace' | 'setImpaired';
+    }
   >,
 ): void {
   switch (event.type) {
@@ -141,6 +144,9 @@ function handleLocalEvent(
       return handleReadonly(state, event.readonly);
     case 'setSpace':
       state.hasSpace = event.hasSpace;
+      return;
+    case 'setImpaired':
+      state.impaired = event.impaired;
       return;
     default:
       return unreachable(event);

@@ -176,6 +176,8 @@ function followerFlagsOf(response: HeartbeatResponse): string[] {
     ...(response.hasSpace ? [] : ['full']),
     ...(response.readonly ? ['read-only'] : []),
     ...(response.installing ? ['installing'] : []),
+    ...(response.regressed === true ? ['regressed'] : []),
+    ...(response.impaired === true ? ['impaired'] : []),
   ];
 }
 
@@ -242,6 +244,10 @@ function notificationText(effect: Notification): readonly [what: string, details
       const { index, configuration } = effect.configuration;
       return ['config', `${configurationText(configuration)} of ${index}`];
     }
+    case 'logRegressed':
+      return ['regressed', `${effect.peer} had acknowledged ${effect.acknowledged}`];
+    case 'historyConflict':
+      return ['conflict', `${effect.leader} of term ${effect.term} lacks ${idText(effect.entry)}`];
     case 'note':
       return ['note', `${effect.level}: ${effect.message}`];
     default:

@@ -2,7 +2,8 @@ import { isVoter } from './configuration.ts';
 import type { RequestId } from './event.ts';
 import { MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
-import type { Progress } from './progress.ts';
+import { isRegressed, type Progress } from './progress.ts';
+import { hasQuorum } from './quorum.ts';
 import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
 import { configurationOfState, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
@@ -112,6 +113,12 @@ function chooseTarget(
   }
   const reachable = isReachable(state, progress);
   if (!reachable) return { code: 'EHOSTUNREACH', text: `${target} is not responding` };
+  if (isRegressed(progress)) {
+    return { code: 'EBUSY', text: `${target} has lost entries; retry when it has caught up` };
+  }
+  if (progress.impaired && !state.impaired) {
+    return { code: 'EBUSY', text: `${target} has a full or stalled disk; choose another voter` };
+  }
   return { progress };
 }
 
@@ -120,12 +127,31 @@ function mostUpToDate(state: RaftState, leader: Leader): Progress | undefined {
   let best: Progress | undefined;
   for (const progress of leader.progress.values()) {
     if (!isVoter(configuration, progress.peer) || !isReachable(state, progress)) continue;
-    if (best === undefined || progress.matchIndex > best.matchIndex) best = progress;
+    if (isRegressed(progress)) continue;
+    if (best === undefined || isBetterSuccessor(progress, best)) best = progress;
   }
   return best;
+}
+
+function isBetterSuccessor(one: Progress, other: Progress): boolean {
+  return one.impaired === other.impaired ? one.matchIndex > other.matchIndex : other.impaired;
 }
 
 function isReachable(state: RaftState, progress: Progress): boolean {
   const silent = state.now - progress.lastContact > state.timing.electionTimeoutMs;
   return progress.responded && progress.consecutiveErrors === 0 && !silent;
+}
+
+/**
+ * Whether the followers can elect one of them and commit entries without this leader. Otherwise a
+ * leader with a stalled disk stays, because it can still serve reads.
+ */
+export function followersCanTakeOver(state: RaftState): boolean {
+  const { role: leader } = state;
+  if (leader.type !== 'leader') return false;
+  return hasQuorum(configurationOfState(state), (peer) => {
+    const progress = leader.progress.get(peer);
+    if (progress === undefined || progress.impaired || isRegressed(progress)) return false;
+    return progress.keepsUp && isReachable(state, progress);
+  });
 }

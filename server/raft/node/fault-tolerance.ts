@@ -13,11 +13,12 @@ export function isResponsive(
 }
 
 /**
- * Returns how many more voters can fail without losing the quorum, or undefined if this node is not
- * the leader. In joint consensus, returns the lower number of the two configurations.
+ * Returns how many more voters can stop while writes go on, or undefined if this node is not the
+ * leader. In joint consensus, returns the lower number of the two configurations.
  */
 export function faultTolerance(status: NodeStatus): number | undefined {
   if (!leads(status)) return undefined;
+  if (status.readonly) return 0;
   const { voters, outgoing = voters } = status.configuration.configuration;
   return Math.min(spareVoters(status, voters), spareVoters(status, outgoing));
 }
@@ -38,9 +39,10 @@ function spareVoters(status: NodeStatus, voters: ReadonlySet<PeerId>): number {
   return Math.max(0, counted - (Math.floor(voters.size / 2) + 1));
 }
 
-/** A member that is installing a snapshot does not count, because it cannot acknowledge entries. */
+/** Whether a voter could acknowledge a new entry now. A heartbeat response does not prove that. */
 function isAvailable(status: NodeStatus, peer: PeerId): boolean {
-  if (peer === status.peer) return true;
+  if (peer === status.peer) return !status.impaired;
   const seen = status.stableFollowers.get(peer) ?? status.unstableFollowers.get(peer);
-  return seen !== undefined && !seen.installingSnapshot && isResponsive(seen, status);
+  if (seen === undefined || seen.consecutiveErrors > 0 || !isResponsive(seen, status)) return false;
+  return seen.keepsUp && !seen.impaired && !seen.installingSnapshot && seen.readonlyIndex === 0;
 }

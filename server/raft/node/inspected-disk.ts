@@ -4,6 +4,7 @@ import type { Recovered, RecoveredLog } from '../core/recovered.ts';
 import { createState } from '../core/state.ts';
 import { asRaftError } from '../../../proto/model/error.ts';
 import type { DiskContent } from '../storage/disk-content.ts';
+import { conflictMessage } from './closed-disk.ts';
 import { coreOptionsOf } from './defaults.ts';
 import { recover } from './node-start.ts';
 import type { NodeStatus } from './node-status.ts';
@@ -40,11 +41,20 @@ export async function inspectedDisk(
     pendingIndex: 0,
     pendingTasks: 0,
     rejectedMessages: {},
-    problems: [],
+    problems: problemsOf(identity),
     snapshotActivity: 'idle',
     snapshotTimerMs: undefined,
   });
-  return { status, corruption: content.corruption === '' ? corruption : content.corruption };
+  const committedIndex = LogIndex(Math.max(state.commitIndex, state.recoveredCommitIndex));
+  return {
+    status: { ...status, committedIndex },
+    corruption: content.corruption === '' ? corruption : content.corruption,
+  };
+}
+
+function problemsOf({ conflict }: DiskContent['identity']): NodeStatus['problems'] {
+  if (conflict === undefined) return [];
+  return [{ kind: 'HistoryConflict', peer: '', message: conflictMessage(conflict), active: true }];
 }
 
 async function startFrom(

@@ -1,6 +1,6 @@
 import { unreachable } from '../core/assert.ts';
 import { membersOf } from '../core/configuration.ts';
-import type { Effect, RoleChanged } from '../core/effect.ts';
+import type { Effect, HistoryConflict, RoleChanged } from '../core/effect.ts';
 import type { LogEntry } from '../core/entry.ts';
 import type { Event, RequestId } from '../core/event.ts';
 import { LogIndex, Term, type MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
@@ -13,7 +13,7 @@ import { step } from '../core/step.ts';
 import { asRaftError, RaftError, type RaftErrorCode } from '../../../proto/model/error.ts';
 import type { LogRange } from '../storage/log/log-storage.ts';
 import type { PeerAnnouncement } from '../transport/transport.ts';
-import { closedError, closedReasonOf } from './closed-disk.ts';
+import { closedError, closedReasonOf, conflictMessage } from './closed-disk.ts';
 import { CommitRecorder } from './commit-recorder.ts';
 import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
 import { DiskSpace } from './disk-space.ts';
@@ -21,6 +21,7 @@ import { Driver } from './driver.ts';
 import { EarlyCompaction } from './early-compaction.ts';
 import { FsmCaller } from './fsm-caller.ts';
 import { shortenPersistedLease } from './follower-lease.ts';
+import { HealthMonitor } from './health-monitor.ts';
 import type { NodeOptions } from './node-options.ts';
 import { PeerMessages } from './peer-messages.ts';
 import { PendingRequests, PendingTasks } from './pending.ts';
@@ -57,6 +58,7 @@ export class NodeEngine<Context> {
   readonly #options: NodeOptions<Context>;
   readonly #group: string;
   readonly #commits: CommitRecorder;
+  readonly #health: HealthMonitor;
   #lastRequestId = 0;
   #becomingVoter: { readonly requestId: RequestId; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
@@ -90,8 +92,9 @@ export class NodeEngine<Context> {
       send: (messages, immediately) => {
         this.messages.send(messages, immediately);
       },
-      onTick: () => {
+      onTick: (lateByMs) => {
         this.#commits.tick();
+        this.#health.check(lateByMs);
       },
       onFault: (error) => {
         this.fail({ type: 'log', error: asRaftError(error) });
@@ -139,10 +142,12 @@ export class NodeEngine<Context> {
     this.snapshots = this.#createSnapshots();
     this.space = this.#createSpace();
     this.snapshotSchedule = this.#createSchedule();
+    this.#health = this.#createHealth();
   }
 
   /** Starts the timers, unless the disk is superseded or being rolled back. */
   start(): void {
+    this.#reportConflict();
     if (this.#isClosedUntilRestart()) {
       this.close();
       return;
@@ -189,7 +194,7 @@ export class NodeEngine<Context> {
 
   #isClosedUntilRestart(): boolean {
     const closedReason = closedReasonOf(this.#options.storage.identity.current());
-    return closedReason !== undefined && closedReason.type !== 'prepared';
+    return closedReason?.type === 'superseded' || closedReason?.type === 'closed';
   }
 
   /** Resolves once a committed configuration of the log has this node as a voter. */
@@ -295,6 +300,23 @@ export class NodeEngine<Context> {
       },
       onFailure: (error) => {
         this.fail({ type: 'stable', error: asRaftError(error) });
+      },
+    });
+  }
+
+  #createHealth(): HealthMonitor {
+    const { logger } = this.#options;
+    return new HealthMonitor({
+      group: this.#group,
+      state: this.state,
+      persist: this.persist,
+      problems: this.problems,
+      logger,
+      submit: (event) => {
+        this.driver.submit(event);
+      },
+      transferLeadership: () => {
+        this.request({ type: 'transferLeadership', target: undefined }).catch(() => undefined);
       },
     });
   }
@@ -407,7 +429,14 @@ export class NodeEngine<Context> {
     effect: Extract<
       Effect,
       {
-        type: 'sendSnapshot' | 'downloadSnapshot' | 'roleChanged' | 'configurationChanged' | 'note';
+        type:
+          | 'sendSnapshot'
+          | 'downloadSnapshot'
+          | 'roleChanged'
+          | 'configurationChanged'
+          | 'logRegressed'
+          | 'historyConflict'
+          | 'note';
       }
     >,
   ): void {
@@ -420,6 +449,10 @@ export class NodeEngine<Context> {
         return this.#roleChanged(effect);
       case 'configurationChanged':
         return this.#bindDisk();
+      case 'logRegressed':
+        return this.#health.regressed(effect);
+      case 'historyConflict':
+        return this.#isolate(effect);
       case 'note':
         return this.#options.logger[effect.level](effect.message, effect.fields);
       default:
@@ -507,6 +540,27 @@ export class NodeEngine<Context> {
       new RaftError('EPERM', text, { outcome: 'unknown', leader }),
     );
     this.reads.failAbove(commitIndex, new RaftError('EPERM', text, { leader }));
+  }
+
+  /** Durably closes the disk, so that no leader can replace its entries, also after a restart. */
+  #isolate({ leader, term, entry }: HistoryConflict): void {
+    this.snapshots.abandonDownload();
+    this.driver.submit({ type: 'resign', now: this.now(), wakeSuccessor: false });
+    // If another change is in progress, the leader's next message retries this one.
+    this.messages
+      .changeIdentity({ conflict: { leader, term, entry } }, () => {
+        this.#reportConflict();
+      })
+      .catch(() => undefined);
+  }
+
+  #reportConflict(): void {
+    const { storage, logger } = this.#options;
+    const { conflict } = storage.identity.current();
+    if (conflict === undefined) return;
+    const message = conflictMessage(conflict);
+    this.problems.raise('HistoryConflict', message);
+    logger.error(message, { group: this.#group });
   }
 
   /** Marks the disk as bound once a configuration lists its incarnation. */

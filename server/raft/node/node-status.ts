@@ -4,8 +4,8 @@ import type { IndexedConfiguration } from '../core/membership.ts';
 import type { ResetPhase } from '../storage/meta/identity-storage.ts';
 
 /**
- * braft's State, in braft's order: the states before `error` are active. `superseded` and `closed`
- * are additions for a disk that serves no requests (closed-disk.ts).
+ * braft's State, in braft's order: the states before `error` are active. `superseded`, `closed`
+ * and `conflict` are additions for a disk that serves no requests (closed-disk.ts).
  */
 export type NodeState =
   | 'leader'
@@ -14,6 +14,7 @@ export type NodeState =
   | 'follower'
   | 'superseded'
   | 'closed'
+  | 'conflict'
   | 'error'
   | 'uninitialized'
   | 'shutting'
@@ -43,6 +44,10 @@ export type PeerStatus = {
   /** First index not sent to a read-only peer; 0 when writable. */
   readonly readonlyIndex: number;
   readonly consecutiveErrors: number;
+  /** The peer reports a full or stalled disk, or a stalled state machine. */
+  readonly impaired: boolean;
+  /** The peer acknowledges new entries within the stall timeout and has lost none. */
+  readonly keepsUp: boolean;
 };
 
 /** The phase of a planned reset on one member. */
@@ -71,6 +76,8 @@ export type NodeStatus = {
   readonly diskIndex: LogIndex;
   /** The volume has no space for new entries, so a leader rejects tasks with ENOSPC. */
   readonly diskFull: boolean;
+  /** This node's disk is full or stalled, or its state machine is stalled. */
+  readonly impaired: boolean;
   readonly snapshotIndex: LogIndex;
   readonly snapshotTerm: Term;
   readonly snapshotActivity: 'idle' | 'saving' | 'downloading' | 'loading';

@@ -1,6 +1,6 @@
 import { changeStage, deadlines, followersOf, isReadonly, leaseState } from '../core/observe.ts';
 import { LogIndex, Term } from '../../../proto/model/ids.ts';
-import type { Progress } from '../core/progress.ts';
+import { isRegressed, type Progress } from '../core/progress.ts';
 import type { RaftState } from '../core/state.ts';
 import { roleName } from '../core/step-down.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
@@ -26,7 +26,8 @@ export type NodeFacts = Pick<
 > & {
   /** Overrides the role while the node is starting, stopping or failed. */
   readonly lifecycle:
-    'active' | Extract<NodeState, 'error' | 'shutting' | 'shutdown' | 'superseded' | 'closed'>;
+    | 'active'
+    | Extract<NodeState, 'error' | 'shutting' | 'shutdown' | 'superseded' | 'closed' | 'conflict'>;
   readonly identity: Identity;
   readonly snapshotTimerMs: number | undefined;
   readonly now: number;
@@ -58,6 +59,7 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     peer: state.options.id,
     leader: state.leader,
     readonly: isReadonly(state),
+    impaired: state.impaired,
     term: state.hardState.term,
     committedIndex: state.commitIndex,
     knownAppliedIndex: state.appliedIndex,
@@ -129,5 +131,7 @@ function peerStatus(progress: Progress, now: number): PeerStatus {
     inFlightEntries: progress.inFlight.entries(),
     readonlyIndex: progress.readonlyIndex,
     consecutiveErrors: progress.consecutiveErrors,
+    impaired: progress.impaired,
+    keepsUp: progress.keepsUp && !isRegressed(progress) && progress.conflict === undefined,
   };
 }

@@ -9,7 +9,14 @@ import { closedReasonOf } from './closed-disk.ts';
 export type IdentityChange = Partial<
   Pick<
     Identity,
-    'clusterId' | 'lineage' | 'bound' | 'joined' | 'reset' | 'prepared' | 'supersededBy'
+    | 'clusterId'
+    | 'lineage'
+    | 'bound'
+    | 'joined'
+    | 'reset'
+    | 'prepared'
+    | 'supersededBy'
+    | 'conflict'
   >
 >;
 

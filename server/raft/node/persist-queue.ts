@@ -40,6 +40,8 @@ export class PersistQueue {
   #barriers = 0;
   #backlogBytes = 0;
   #failed = false;
+  #queued = 0;
+  #finished = 0;
 
   constructor(deps: PersistDependencies) {
     this.#deps = deps;
@@ -55,6 +57,11 @@ export class PersistQueue {
     return this.#backlogBytes;
   }
 
+  /** Returns how many writes and compactions have been queued, and how many of them are done. */
+  progress(): { readonly queued: number; readonly finished: number } {
+    return { queued: this.#queued, finished: this.#finished };
+  }
+
   push(write: Write, durable: Durable): void {
     if (this.#failed) return;
     const previous = this.#tail;
@@ -62,6 +69,7 @@ export class PersistQueue {
     const isBarrier = write.type === 'install' || write.hardState !== undefined;
     const bytes = bytesOf(write);
     this.#backlogBytes += bytes;
+    this.#queued++;
     let done: Promise<unknown>;
     if (isBarrier || this.#barriers > 0) {
       this.#barriers++;
@@ -72,6 +80,7 @@ export class PersistQueue {
     this.#tail = done.then(
       () => {
         this.#backlogBytes -= bytes;
+        this.#finished++;
         if (this.#failed) return;
         // Drop votes and acknowledgements that belong to a lineage that was reset meanwhile.
         const isSameLineage = this.#deps.lineage() === lineage;
@@ -85,8 +94,12 @@ export class PersistQueue {
 
   /** Deletes the entries before `firstKept`, after all queued writes. */
   compact(firstKept: LogIndex): void {
+    this.#queued++;
     this.#tail = this.#tail
-      .then(() => (this.#failed ? undefined : this.#deps.log.truncatePrefix(firstKept)))
+      .then(async () => {
+        if (!this.#failed) await this.#deps.log.truncatePrefix(firstKept);
+        this.#finished++;
+      })
       .catch((error: unknown) => {
         this.#fail(error, 'log');
       });

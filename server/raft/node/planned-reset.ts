@@ -214,7 +214,8 @@ function stalePlanError(
 
 function wrongStateError(disk: Identity, { leader, options, configurations }: RaftState) {
   const closedReason = closedReasonOf(disk);
-  if (closedReason !== undefined) return closedError(closedReason);
+  if (closedReason !== undefined && closedReason.type !== 'conflict')
+    return closedError(closedReason);
   if (disk.reset?.planned?.phase === 'committed') {
     return new RaftError(
       'EBUSY',

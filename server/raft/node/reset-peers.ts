@@ -3,7 +3,7 @@ import { peersText } from '../../../proto/model/peer-id.ts';
 import type { RaftState } from '../core/state.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { beganWithReset, lineageAfterReset } from './lineage.ts';
-import { readOnlyError } from './closed-disk.ts';
+import { closedReasonOf, readOnlyError } from './closed-disk.ts';
 import type { NodeEngine } from './node-engine.ts';
 import { switchLineage } from './switch-lineage.ts';
 
@@ -19,7 +19,9 @@ export async function resetPeers<Context>(
 ): Promise<void> {
   const { state } = engine;
   const disk = identity.current();
-  const rejection = engine.closedError() ?? readOnlyError(disk);
+  // A reset to other voters ends a conflict: this member's history continues as a new lineage.
+  const endsConflict = closedReasonOf(disk)?.type === 'conflict' && willReset(state, voters);
+  const rejection = endsConflict ? undefined : (engine.closedError() ?? readOnlyError(disk));
   if (rejection !== undefined) throw rejection;
   const { lineage } = disk;
   // The other survivors were reset first, and their leader has already adopted this empty disk.

@@ -30,7 +30,7 @@ export async function switchLineage<Context>(
   engine.snapshots.abandonDownload();
   let completed: Promise<unknown> = Promise.resolve();
   await engine.messages.changeIdentity(
-    { lineage, joined: true, reset, prepared: undefined },
+    { lineage, joined: true, reset, prepared: undefined, conflict: undefined },
     () => {
       completed = engine.request({
         type: 'resetPeers',
@@ -42,6 +42,7 @@ export async function switchLineage<Context>(
   );
   try {
     await completed;
+    engine.problems.resolve('HistoryConflict');
   } catch (error) {
     if (engine.failure() === undefined) {
       await engine.messages.changeIdentity({
@@ -49,6 +50,7 @@ export async function switchLineage<Context>(
         joined: before.joined,
         reset: before.reset,
         prepared: before.prepared,
+        conflict: before.conflict,
       });
     }
     throw error;

@@ -199,6 +199,8 @@ export interface JoinFreshRequest {
   peerId: string;
   /** The call is rejected unless this is the disk's current incarnation. */
   oldIncarnation: string;
+  /** Also leave a HistoryConflict, although the disk may hold the only copy of acknowledged writes. */
+  discardHistory?: boolean | undefined;
 }
 
 export interface JoinFreshResponse {
@@ -241,7 +243,10 @@ export interface GetStatusRequest {
 
 export interface GetStatusResponse {
   peerId: string;
-  /** LEADER, TRANSFERRING, CANDIDATE, FOLLOWER, ERROR, UNINITIALIZED, SHUTTING or SHUTDOWN. */
+  /**
+   * LEADER, TRANSFERRING, CANDIDATE, FOLLOWER, SUPERSEDED, CLOSED, CONFLICT, ERROR, UNINITIALIZED,
+   * SHUTTING or SHUTDOWN.
+   */
   state: string;
   leaderId: string;
   term: number;
@@ -2353,7 +2358,7 @@ export const BootstrapResponse: MessageFns<BootstrapResponse> = {
 };
 
 function createBaseJoinFreshRequest(): JoinFreshRequest {
-  return { groupId: "", peerId: "", oldIncarnation: "" };
+  return { groupId: "", peerId: "", oldIncarnation: "", discardHistory: undefined };
 }
 
 export const JoinFreshRequest: MessageFns<JoinFreshRequest> = {
@@ -2366,6 +2371,9 @@ export const JoinFreshRequest: MessageFns<JoinFreshRequest> = {
     }
     if (message.oldIncarnation !== "") {
       writer.uint32(26).string(message.oldIncarnation);
+    }
+    if (message.discardHistory !== undefined) {
+      writer.uint32(32).bool(message.discardHistory);
     }
     return writer;
   },
@@ -2407,6 +2415,14 @@ export const JoinFreshRequest: MessageFns<JoinFreshRequest> = {
             message.oldIncarnation = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.discardHistory = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2427,6 +2443,7 @@ export const JoinFreshRequest: MessageFns<JoinFreshRequest> = {
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
     message.oldIncarnation = object.oldIncarnation ?? "";
+    message.discardHistory = object.discardHistory ?? undefined;
     return message;
   },
 };

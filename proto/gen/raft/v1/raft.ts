@@ -140,6 +140,12 @@ export interface HeartbeatRequest {
   commitIndex: number;
   round: number;
   transferId: number;
+  /** The term of the entry at commit_index, or 0 if the leader has compacted it. */
+  commitTerm?:
+    | number
+    | undefined;
+  /** An entry that the follower reported and that is not part of the leader's history. */
+  conflict?: LogId | undefined;
 }
 
 export interface HeartbeatResponse {
@@ -151,6 +157,17 @@ export interface HeartbeatResponse {
   followerLeaseMs: number;
   /** The follower has free disk space, so a leader with a full disk may transfer leadership to it. */
   hasSpace: boolean;
+  /** The follower's log lacks the entry at the request's commit_index, which it had acknowledged. */
+  regressed?:
+    | boolean
+    | undefined;
+  /** The follower's disk is full or stalled, or its state machine is stalled. */
+  impaired?: boolean | undefined;
+  lastLog?:
+    | LogId
+    | undefined;
+  /** The last entry that the follower knows to be committed. */
+  committed?: LogId | undefined;
 }
 
 export interface InstallSnapshotRequest {
@@ -1484,7 +1501,7 @@ export const AppendResponse: MessageFns<AppendResponse> = {
 };
 
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return { commitIndex: 0, round: 0, transferId: 0 };
+  return { commitIndex: 0, round: 0, transferId: 0, commitTerm: undefined, conflict: undefined };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -1497,6 +1514,12 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
     if (message.transferId !== 0) {
       writer.uint32(24).int64(message.transferId);
+    }
+    if (message.commitTerm !== undefined) {
+      writer.uint32(32).int64(message.commitTerm);
+    }
+    if (message.conflict !== undefined) {
+      LogId.encode(message.conflict, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -1538,6 +1561,22 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
             message.transferId = longToNumber(reader.int64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.commitTerm = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.conflict = LogId.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1558,12 +1597,27 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.commitIndex = object.commitIndex ?? 0;
     message.round = object.round ?? 0;
     message.transferId = object.transferId ?? 0;
+    message.commitTerm = object.commitTerm ?? undefined;
+    message.conflict = (object.conflict !== undefined && object.conflict !== null)
+      ? LogId.fromPartial(object.conflict)
+      : undefined;
     return message;
   },
 };
 
 function createBaseHeartbeatResponse(): HeartbeatResponse {
-  return { round: 0, transferId: 0, readonly: false, installing: false, followerLeaseMs: 0, hasSpace: false };
+  return {
+    round: 0,
+    transferId: 0,
+    readonly: false,
+    installing: false,
+    followerLeaseMs: 0,
+    hasSpace: false,
+    regressed: undefined,
+    impaired: undefined,
+    lastLog: undefined,
+    committed: undefined,
+  };
 }
 
 export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
@@ -1585,6 +1639,18 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     }
     if (message.hasSpace !== false) {
       writer.uint32(48).bool(message.hasSpace);
+    }
+    if (message.regressed !== undefined) {
+      writer.uint32(56).bool(message.regressed);
+    }
+    if (message.impaired !== undefined) {
+      writer.uint32(64).bool(message.impaired);
+    }
+    if (message.lastLog !== undefined) {
+      LogId.encode(message.lastLog, writer.uint32(74).fork()).join();
+    }
+    if (message.committed !== undefined) {
+      LogId.encode(message.committed, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -1650,6 +1716,38 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
             message.hasSpace = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.regressed = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.impaired = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.lastLog = LogId.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.committed = LogId.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1673,6 +1771,14 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     message.installing = object.installing ?? false;
     message.followerLeaseMs = object.followerLeaseMs ?? 0;
     message.hasSpace = object.hasSpace ?? false;
+    message.regressed = object.regressed ?? undefined;
+    message.impaired = object.impaired ?? undefined;
+    message.lastLog = (object.lastLog !== undefined && object.lastLog !== null)
+      ? LogId.fromPartial(object.lastLog)
+      : undefined;
+    message.committed = (object.committed !== undefined && object.committed !== null)
+      ? LogId.fromPartial(object.committed)
+      : undefined;
     return message;
   },
 };

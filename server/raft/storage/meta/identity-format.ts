@@ -36,6 +36,7 @@ const fileSchema = z.object({
   reset: z.object({ voters, term, planned: planned.exactOptional() }).optional(),
   supersededBy: z.string().transform(Lineage).optional(),
   prepared: z.object({ voters, term, planHash, lineage, lastLog }).optional(),
+  conflict: z.object({ leader: z.string(), term, entry: lastLog }).exactOptional(),
   // The follower lease in milliseconds. Existing files use this key.
   loyalMs: z.number().optional(),
   formatVersion: z.number(),

@@ -22,6 +22,9 @@ export type ResetOrder = {
  */
 export type ResetPhase = 'committed' | 'closed' | 'undoing' | 'reopened';
 
+/** The `leader` of `term` lacked `entry`, which this disk holds and must keep. */
+export type Conflict = { readonly leader: string; readonly term: Term; readonly entry: LogId };
+
 /**
  * The identity of a data directory (identity.json; not in braft). It is created once and synced
  * before the node sends its first message.
@@ -64,6 +67,8 @@ export type Identity = {
    * A planned reset that awaits commit or abort. Until then the node is isolated from its peers.
    */
   readonly prepared: ResetOrder | undefined;
+  /** Isolates the node from its peers and clients until a reset or a fresh start. */
+  readonly conflict?: Conflict | undefined;
   /** The longest follower lease granted to a leader, in milliseconds (follower-lease.ts). */
   readonly followerLeaseMs?: number;
   /** Newest format version this directory has been written with. */

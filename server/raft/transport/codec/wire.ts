@@ -219,16 +219,20 @@ function appendOutcome({ matchIndex, previousIndex, hint }: wire.AppendResponse)
 }
 
 function heartbeatRequest(header: Header, request: wire.HeartbeatRequest): HeartbeatRequest {
+  const { commitTerm, conflict } = request;
   return {
     ...header,
     type: 'heartbeatRequest',
     commitIndex: LogIndex(request.commitIndex),
     round: counter(request.round),
     transferId: counter(request.transferId),
+    ...(commitTerm !== undefined && { commitTerm: Term(commitTerm) }),
+    ...(conflict !== undefined && { conflict: logId(conflict, 'conflicting entry') }),
   };
 }
 
 function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): HeartbeatResponse {
+  const { regressed, impaired, lastLog, committed } = response;
   return {
     ...header,
     type: 'heartbeatResponse',
@@ -238,6 +242,10 @@ function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): He
     installing: response.installing,
     followerLeaseMs: counter(response.followerLeaseMs),
     hasSpace: response.hasSpace,
+    ...(regressed !== undefined && { regressed }),
+    ...(impaired !== undefined && { impaired }),
+    ...(lastLog !== undefined && { lastLog: logId(lastLog, 'last entry') }),
+    ...(committed !== undefined && { committed: logId(committed, 'committed entry') }),
   };
 }
 

@@ -26,8 +26,8 @@ describe('a leader that reads entries from disk for a follower', () => {
     leader = cluster.state('a');
     last = leader.log.lastIndex();
     cluster.isolate('c');
-    cluster.event('a', { type: 'peerUnreachable', peer: peer('c') });
     for (let i = 0; i < BEHIND; i++) cluster.propose('a', String(i));
+    cluster.event('a', { type: 'peerUnreachable', peer: peer('c') });
     cluster.run(100);
   });
 

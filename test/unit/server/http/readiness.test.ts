@@ -12,10 +12,12 @@ type Facts = {
   readonly leader?: NodeStatus['leader'];
   readonly state?: NodeStatus['state'];
   readonly applied?: number;
+  readonly problem?: Partial<NodeStatus['problems'][number]>;
 };
 
 /** Returns the status fields that readiness reads, with defaults for a caught-up follower. */
-function statusOf({ members = {}, joined = true, leader, state, applied = 90_000 }: Facts) {
+function statusOf(facts: Facts) {
+  const { members = {}, joined = true, leader, state, applied = 90_000, problem } = facts;
   const configuration = { voters: new Set([SELF, OTHER]), learners: new Set(), ...members };
   return {
     state: state ?? 'follower',
@@ -24,6 +26,7 @@ function statusOf({ members = {}, joined = true, leader, state, applied = 90_000
     committedIndex: 100_000,
     knownAppliedIndex: applied,
     identity: { joined },
+    problems: problem === undefined ? [] : [{ peer: '', active: true, ...problem }],
     configuration: { configuration },
   } as unknown as NodeStatus;
 }
@@ -35,6 +38,8 @@ describe('readiness', () => {
   it.each<[string, Facts]>([
     ['a follower that knows its leader', { leader }],
     ['a leader', { state: 'leader', leader: SELF }],
+    ['a leader that repairs a follower', { state: 'leader', problem: { kind: 'LogRegressed', peer: OTHER } }],
+    ['a repaired follower', { leader, problem: { kind: 'LogRegressed', active: false } }],
     ['a learner', { leader, members: { voters: none, learners: new Set([SELF]) } }],
     ['a voter that is leaving', { leader, members: { voters: none, outgoing: new Set([SELF]) } }],
   ])('reports %s as ready', (_name, facts) => {
@@ -54,6 +59,9 @@ describe('readiness', () => {
     ['knows no leader', {}, 'no leader'],
     ['campaigns', { state: 'candidate' }, 'no leader'],
     ['lags', { leader, applied: 89_999 }, 'catching up: 10001 entries'],
+    ['has lost entries', { leader, problem: { kind: 'LogRegressed' } }, 'LogRegressed'],
+    ['cannot sync', { state: 'leader', problem: { kind: 'SyncStalled' } }, 'SyncStalled'],
+    ['has another history', { state: 'conflict' }, 'conflict'],
     ['failed', { state: 'error', leader }, 'failure'],
     ['stops', { state: 'shutting', leader }, 'shutting'],
   ])('reports a server that %s as not ready', (_name, facts, reason) => {

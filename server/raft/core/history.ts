@@ -1,0 +1,163 @@
+/**
+ * Detects what Raft assumes never happens: a log that loses acknowledged entries, as when an older
+ * copy of a disk is put back, and a leader that was elected with such a log and so lacks committed
+ * entries (leader completeness, §5.4.3). Not in braft.
+ */
+import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
+import type {
+  AppendRequest,
+  HeartbeatRequest,
+  HeartbeatResponse,
+  InstallSnapshotRequest,
+} from './message.ts';
+import type { Outbox } from './outbox.ts';
+import { becomeProbe, isRegressed, type Progress } from './progress.ts';
+import type { Leader, RaftState } from './state.ts';
+
+type LeaderRequest = AppendRequest | HeartbeatRequest | InstallSnapshotRequest;
+
+/** Returns the last entry that this node knows to be committed, if it knows the entry's term. */
+export function knownCommitted(state: RaftState): LogId | undefined {
+  // A reset may give up committed entries. Only those that were applied cannot be taken back.
+  const recovered = state.configurations.isOverridden() ? 0 : state.recoveredCommitIndex;
+  const index = LogIndex(Math.max(state.commitIndex, recovered));
+  const term = state.log.termAt(index);
+  return index === 0 || term === undefined ? undefined : { index, term };
+}
+
+/**
+ * Checks a request of the current leader against the entries that this follower must keep. Emits
+ * `historyConflict` and returns true if they contradict each other.
+ */
+export function detectConflict(state: RaftState, out: Outbox, request: LeaderRequest): boolean {
+  const entry = contradictedEntry(state, request);
+  if (entry === undefined) return false;
+  out.add({ type: 'historyConflict', leader: request.from, term: request.term, entry });
+  return true;
+}
+
+function contradictedEntry(state: RaftState, request: LeaderRequest): LogId | undefined {
+  if (request.type === 'heartbeatRequest') {
+    const { conflict } = request;
+    const isOwn = conflict !== undefined && state.log.holds(conflict);
+    return isOwn ? conflict : undefined;
+  }
+  const committed = knownCommitted(state);
+  if (committed === undefined) return undefined;
+  const isContradicted =
+    request.type === 'appendRequest'
+      ? contradicts(state, committed, closestEntry(request, committed.index))
+      : snapshotContradicts(state, committed, request);
+  return isContradicted ? committed : undefined;
+}
+
+/** Logs that agree at an entry agree before it (§5.3), so one entry of the request decides. */
+function closestEntry({ previous, entries }: AppendRequest, index: LogIndex): LogId {
+  return entries[Math.min(index - previous.index, entries.length) - 1]?.id ?? previous;
+}
+
+function snapshotContradicts(
+  state: RaftState,
+  committed: LogId,
+  { meta: { lastIncluded, configurationIndex } }: InstallSnapshotRequest,
+): boolean {
+  // Every term starts with a configuration, so all entries from the last one on have the same term.
+  const isInLastTerm =
+    configurationIndex > 0 &&
+    configurationIndex <= committed.index &&
+    committed.index <= lastIncluded.index;
+  if (isInLastTerm) return lastIncluded.term !== committed.term;
+  return contradicts(state, committed, lastIncluded);
+}
+
+/** Whether no log can hold both `theirs` and this node's entries up to `committed`. */
+function contradicts({ log }: RaftState, committed: LogId, theirs: LogId): boolean {
+  if (theirs.index > committed.index) return theirs.term < committed.term;
+  const term = log.termAt(theirs.index);
+  return term === undefined ? theirs.term > committed.term : theirs.term !== term;
+}
+
+/**
+ * Returns true, and records the loss, if this follower lacks the heartbeat's committed entry. The
+ * leader names only entries that the follower acknowledged in this term, and an intact log keeps
+ * those, so a delayed or duplicated heartbeat cannot cause a false alarm.
+ */
+export function detectOwnRegression(
+  state: RaftState,
+  out: Outbox,
+  { commitIndex: index, commitTerm = UNKNOWN_TERM }: HeartbeatRequest,
+): boolean {
+  if (index <= state.commitIndex) return false;
+  const isTermKnown = commitTerm !== UNKNOWN_TERM;
+  const own = state.log.termAt(index);
+  if (own !== undefined && (!isTermKnown || own === commitTerm)) return false;
+  if (state.lostEntry === undefined) {
+    out.add({ type: 'logRegressed', peer: state.options.id, acknowledged: index });
+    state.lostEntry = { index, term: isTermKnown ? commitTerm : state.log.lastId().term };
+  }
+  return true;
+}
+
+/** Compares what a follower reports about its log with what the leader knows. */
+export function checkFollowerLog(
+  state: RaftState,
+  out: Outbox,
+  { leader, progress }: { readonly leader: Leader; readonly progress: Progress },
+  response: HeartbeatResponse,
+): void {
+  const conflict = foreignEntry(state, leader, progress, response);
+  if (conflict !== undefined && progress.conflict === undefined) {
+    const fields = { peer: progress.peer, index: conflict.index, term: conflict.term };
+    out.note('error', "a follower holds entries that are not in this leader's history", fields);
+  }
+  progress.conflict = conflict;
+  // Responses to the rounds before the repair report the same loss again.
+  if (response.regressed === true && response.round > (progress.regression?.round ?? 0)) {
+    startRepair(out, leader, progress, response.lastLog);
+  }
+}
+
+function startRepair(
+  out: Outbox,
+  leader: Leader,
+  progress: Progress,
+  lastLog: LogId | undefined,
+): void {
+  const { peer, matchIndex } = progress;
+  if (!isRegressed(progress)) out.add({ type: 'logRegressed', peer, acknowledged: matchIndex });
+  const lost = LogIndex(Math.max(matchIndex, progress.regression?.matchIndex ?? 0));
+  progress.regression = { matchIndex: lost, round: leader.round };
+  progress.matchIndex = LogIndex(0);
+  becomeProbe(progress);
+  progress.nextIndex = next(LogIndex(Math.min(lastLog?.index ?? matchIndex, matchIndex)));
+}
+
+function foreignEntry(
+  state: RaftState,
+  leader: Leader,
+  progress: Progress,
+  { committed, lastLog }: HeartbeatResponse,
+): LogId | undefined {
+  const { term } = state.hardState;
+  // A disk that forgot its vote can elect a second leader of a term. The entries of the two leaders
+  // then have the same IDs, and only their origin tells them apart.
+  const isFromOtherLeader = (id: LogId): boolean =>
+    id.term === term && id.index > progress.sentIndex;
+  if (
+    committed !== undefined &&
+    (isFromOtherLeader(committed) || lacks(state, leader, committed))
+  ) {
+    return committed;
+  }
+  return lastLog !== undefined && isFromOtherLeader(lastLog) ? lastLog : undefined;
+}
+
+/** Whether the leader's history provably lacks `id`. A compacted entry's term is not always known. */
+function lacks({ log, hardState }: RaftState, leader: Leader, id: LogId): boolean {
+  if (id.index > log.lastIndex()) return true;
+  if (id.index >= leader.startIndex) return id.term !== hardState.term;
+  if (id.term === hardState.term) return true;
+  return (log.termAt(id.index) ?? id.term) !== id.term;
+}
+
+const UNKNOWN_TERM = Term(0);
