@@ -2,6 +2,7 @@
 
 const CORE = '^server/raft/core/';
 const ENCODING = '^server/raft/encoding/';
+const BACKUP = '^proto/backup/';
 const COUNTERS = '^proto/counters/';
 const GENERATED = '^proto/gen/';
 const MODEL = '^proto/model/';
@@ -104,6 +105,13 @@ module.exports = {
       allowed: [],
     }),
     layer({
+      name: 'backup',
+      comment: 'The format of a backup is shared by the command line and the server.',
+      from: BACKUP,
+      allowed: [],
+      packages: ['zod'],
+    }),
+    layer({
       name: 'security',
       comment: 'TLS and secret handling is shared by clients and servers and depends on neither.',
       from: SECURITY,
@@ -182,7 +190,7 @@ module.exports = {
       name: 'client',
       comment: 'The client shares only proto/ with the server.',
       from: '^client/',
-      allowed: [COUNTERS, GENERATED, MODEL, SECURITY, 'node_modules/'],
+      allowed: [BACKUP, COUNTERS, GENERATED, MODEL, SECURITY, 'node_modules/'],
     }),
     forbid(
       'client-package-is-small',

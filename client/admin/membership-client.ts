@@ -225,22 +225,29 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   /**
-   * Streams the files of a new snapshot of one member. `timeoutMs` limits the whole transfer. Throws
-   * gRPC errors.
+   * Streams the files of a new snapshot of one member; see Backup in atomic.proto. `timeoutMs` limits
+   * the whole transfer.
+   *
+   * @throws MembershipError EAGAIN if the member may be stale and `allowStale` is not set.
    */
-  async *backup(peer: string, timeoutMs: number): AsyncGenerator<BackupResponse> {
+  async *backup(
+    peer: string,
+    { timeoutMs, allowStale }: { readonly timeoutMs: number; readonly allowStale: boolean },
+  ): AsyncGenerator<BackupResponse> {
     const address = peerAddress(peerOf('peer', peer));
     const relay = await this.#findRelay(address);
     const route = relay === undefined ? { address } : { address: relay, relayTo: address };
     const stream = this.#pool
       .to(route.address)
-      .maintenance.backup({ group: this.#group }, this.#metadata(route), {
+      .maintenance.backup({ group: this.#group, allowStale }, this.#metadata(route), {
         deadline: Date.now() + timeoutMs,
       });
     // Cancelling emits an error after the reader has gone.
     stream.on('error', () => undefined);
     try {
       yield* relay === undefined ? stream : relayedBackup(stream, relay, address);
+    } catch (error) {
+      throw isServiceError(error) ? errorOf(error, address) : error;
     } finally {
       stream.cancel();
     }
@@ -418,6 +425,10 @@ function isTransient(error: unknown): boolean {
 function isNotRelayed(error: unknown): boolean {
   if (!(error instanceof MembershipError) || error.outcome === 'unknown') return false;
   return error.code === 'ENOENT' || error.code === 'EHOSTDOWN';
+}
+
+function isServiceError(error: unknown): error is ServiceError {
+  return typeof error === 'object' && error !== null && 'details' in error && 'metadata' in error;
 }
 
 function errorOf(error: ServiceError, address: string): MembershipError {

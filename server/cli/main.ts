@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The `atomic` program: the client's commands, plus `admin inspect`, which needs the server's storage.
+// The `atomic` program: the client's commands, with the server code that inspection and backups need.
 import { argv, exit, stderr, versions } from 'node:process';
 
 const [major = 0, minor = 0] = versions.node.split('.').map(Number);
@@ -14,6 +14,10 @@ const { packageVersion } = await import('../version.ts');
 await runCommandLine(argv.slice(2), packageVersion(), {
   inspect: async (dataPath) =>
     (await import('../data-dir/inspect-disk.ts')).inspectDataPath(dataPath),
+  replayDataPath: async (dataPath, options) =>
+    (await import('../data-dir/offline-backup.ts')).replayDataPath(dataPath, options),
+  validateContent: async (names, read) =>
+    (await import('../atomic/snapshot/files.ts')).validateSnapshotStreams(names, read),
 });
 
 // Flush and exit explicitly: a pending connection attempt could keep the process alive for minutes.

@@ -1,6 +1,8 @@
 import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { withoutFileSystemEntries } from '../../proto/backup/empty-directory.ts';
+import { RESTORE_REQUEST_FILE } from '../../proto/backup/manifest.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
 import { FORMAT_VERSION_MAX } from '../atomic/service/activation.ts';
@@ -24,7 +26,6 @@ export type InspectedDirectory = {
 
 /** Every data directory, including one written by braft, contains one of these files. */
 const MARKER_FILES = ['identity.json', 'raft_meta'];
-const RESTORE_REQUEST_FILE = 'restore.json';
 const NAMES_SHOWN_MAX = 5;
 
 /**
@@ -65,9 +66,9 @@ export async function inspectDirectory(directory: string): Promise<InspectedDire
 }
 
 /** Returns the path itself if it is a data directory, otherwise its per-group subdirectories. */
-async function dataDirectories(dataPath: string): Promise<readonly string[]> {
+export async function dataDirectories(dataPath: string): Promise<readonly string[]> {
   const entries = await entriesIn(dataPath);
-  const names = entries.map(({ name }) => name).sort();
+  const names = withoutFileSystemEntries(entries.map(({ name }) => name)).sort();
   if (hasMarkerFile(names)) return [dataPath];
   const groups: string[] = [];
   for (const entry of entries) {
@@ -109,14 +110,14 @@ async function entriesIn(path: string): Promise<readonly Dirent[]> {
 }
 
 /**
- * @throws RaftError EBUSY, with the command to query the server instead, if the directory is in
- * use.
+ * @param remedy - default: the command that queries the running server.
+ * @throws RaftError EBUSY if the directory is in use.
  */
-async function checkUnused(directory: string): Promise<void> {
+export async function checkUnused(directory: string, remedy?: string): Promise<void> {
   const holder = await lockHolder(directory);
   if (holder === undefined) return;
   const identity = await readIdentity(nodeFileSystem, directory).catch(() => undefined);
   const { group = 'GROUP', peer = 'PEER' } = identity ?? {};
-  const advice = `query it with: atomic admin get_replica --group=${group} --peer=${peer}`;
+  const advice = remedy ?? `query it with: atomic admin get_replica --group=${group} --peer=${peer}`;
   throw new RaftError('EBUSY', `a server is running on ${directory} (${holder}); ${advice}`);
 }

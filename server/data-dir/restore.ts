@@ -1,119 +1,113 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { copyFile, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import * as z from 'zod';
-import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
+import { createReadStream } from 'node:fs';
+import { copyFile, readFile, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import {
-  crc32c,
-  Lineage,
-  LogIndex,
-  peersText,
-  RaftError,
-  Term,
-  type Logger,
-} from '../raft/index.ts';
+  RESTORE_FOLDER,
+  RESTORE_REQUEST_FILE,
+  restoreRequestSchema,
+  type RestoreRequest,
+} from '../../proto/backup/manifest.ts';
+import { messageOf, systemErrorCode } from '../../proto/model/error.ts';
+import { validateSnapshotStreams } from '../atomic/snapshot/files.ts';
+import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
+import { Lineage, LogIndex, peersText, RaftError, Term, type Logger } from '../raft/index.ts';
 import { initialRecord } from '../raft/core/configuration.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../raft/storage/open-storage.ts';
+import { checkFiles } from '../raft/storage/snapshot/content.ts';
+import { storageError } from '../raft/storage/storage-error.ts';
 import { unsealedJson } from '../../proto/model/sealed-json.ts';
 
-/**
- * The request file that `atomic admin restore` writes to a data directory. It lists the files in
- * `FILES_FOLDER`.
- */
-const REQUEST_FILE = 'restore.json';
-const FILES_FOLDER = 'restore';
-const LOCK_FILES = ['lock', 'lock.pid'];
+/** What an interrupted restore may have written to the data directory. */
+const LEFTOVERS = ['identity.json', 'raft_meta', 'log', 'snapshot'];
 
-const requestSchema = z.object({
-  format: z.literal(1),
-  group: z.string(),
-  lastIncludedIndex: z.int().positive(),
-  lastIncludedTerm: z.int().positive(),
-  files: z
-    .array(
-      z.object({
-        name: z.string().regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,200}$/),
-        size: z.int().nonnegative(),
-        crc32c: z.string(),
-      }),
-    )
-    .min(1),
-});
-
-type RestoreRequest = z.output<typeof requestSchema>;
+const PREPARE_AGAIN = 'prepare a new directory with: atomic admin restore';
 
 /**
  * Executes a pending restore request. The backup becomes the first snapshot of a new lineage whose
- * voters are those of --conf. Members restored from the same backup with the same --conf derive the
- * same lineage, and reject messages from the original group.
+ * voters are those of --conf. Members derive the same lineage only if they have the same restore ID,
+ * backup and --conf, and they reject messages from any other.
  *
  * The request is removed last, so the next start repeats the restore after a crash.
  *
- * @throws RaftError EINVAL if the request does not match the flags; EIO if a file is corrupt.
+ * @throws RaftError EINVAL if the request does not match the flags or has no restore ID; EIO if a
+ * file is corrupt.
  */
 export async function restoreIfRequested(
   group: ServerGroup,
   options: ServerOptions,
   logger: Logger,
 ): Promise<void> {
-  const request = await readRequest(group.dataPath);
+  const { dataPath } = group;
+  const request = await readRequest(dataPath);
   if (request === undefined) {
-    await checkNotHalfPrepared(group.dataPath);
+    await checkNotUnprepared(group, options);
     return;
   }
   checkMatchesFlags(request, group, options);
-  const unlock = await lockDirectory(group.dataPath);
+  const lineage = lineageOf(request, group, options);
+  const unlock = await lockDirectory(dataPath);
   try {
-    for (const file of request.files) await checkFile(group.dataPath, file);
-    await removeLeftovers(group.dataPath);
-    await writeInitialState(request, group, options);
-    await rename(
-      join(group.dataPath, REQUEST_FILE),
-      join(group.dataPath, `${FILES_FOLDER}/done.json`),
-    );
-    await nodeFileSystem.syncDirectory(group.dataPath);
-    await rm(join(group.dataPath, FILES_FOLDER), { recursive: true });
+    await checkStagedFiles(dataPath, request);
+    // No server has run here while the request exists.
+    for (const name of LEFTOVERS) await rm(join(dataPath, name), { recursive: true, force: true });
+    await writeInitialState({ ...request, lineage }, group, options);
+    await rename(join(dataPath, RESTORE_REQUEST_FILE), join(dataPath, RESTORE_FOLDER, 'done.json'));
+    await nodeFileSystem.syncDirectory(dataPath);
+    await rm(join(dataPath, RESTORE_FOLDER), { recursive: true });
+  } catch (error) {
+    throw storageError(`cannot restore the backup in ${dataPath}`, error);
   } finally {
     await unlock();
   }
-  const { lastIncludedIndex: index, lastIncludedTerm: term } = request;
-  logger.info('restored from a backup as a new lineage', { group: group.name, index, term });
+  logger.info('restored from a backup as a new lineage', {
+    group: group.name,
+    index: request.lastIncludedIndex,
+    term: request.lastIncludedTerm,
+    consistency: request.consistency ?? 'unknown',
+    lineage,
+  });
 }
 
 async function readRequest(dataPath: string): Promise<RestoreRequest | undefined> {
-  const path = join(dataPath, REQUEST_FILE);
+  const path = join(dataPath, RESTORE_REQUEST_FILE);
   let text: string;
   try {
     text = await readFile(path, 'utf8');
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = systemErrorCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw new RaftError('EIO', `${path}: cannot be read (${String(code)})`, { cause: error });
+    throw new RaftError('EIO', `${path}: cannot be read (${code})`, { cause: error });
   }
   try {
-    return requestSchema.parse(unsealedJson(text));
+    return restoreRequestSchema.parse(unsealedJson(text));
   } catch (cause) {
-    const advice = 'prepare an empty directory again with: atomic admin restore';
-    throw new RaftError('EIO', `${path}: not a valid restore request; ${advice}`, { cause });
+    throw new RaftError('EIO', `${path}: not a valid restore request; ${PREPARE_AGAIN}`, { cause });
   }
 }
 
 /**
- * Rejects backup files without a request file, which mean that `atomic admin restore` was
- * interrupted.
+ * Rejects an empty directory that was evidently meant to be restored: `atomic admin restore` was
+ * interrupted, or it prepared a directory one level above or below the group's.
  */
-async function checkNotHalfPrepared(dataPath: string): Promise<void> {
-  const exists = async (name: string): Promise<boolean> =>
-    (await nodeFileSystem.stat(join(dataPath, name))) !== undefined;
-  // A completed restore may also leave the files behind, but then there is an identity file.
-  if (!(await exists(FILES_FOLDER)) || (await exists('identity.json'))) return;
-  const advice = 'remove the folder and prepare it again with: atomic admin restore';
-  throw new RaftError(
-    'EIO',
-    `${dataPath}: the preparation of a restore was interrupted; ${advice}`,
-  );
+async function checkNotUnprepared(
+  { name, dataPath }: ServerGroup,
+  { groups }: ServerOptions,
+): Promise<void> {
+  const exists = async (...path: string[]): Promise<boolean> =>
+    (await nodeFileSystem.stat(join(...path))) !== undefined;
+  // A completed restore may also leave its files behind.
+  if (await exists(dataPath, 'identity.json')) return;
+  if (await exists(dataPath, RESTORE_FOLDER)) {
+    const text = `${dataPath}: the preparation of a restore was interrupted`;
+    throw new RaftError('EIO', `${text}; ${PREPARE_AGAIN}`);
+  }
+  const misplaced = groups.length === 1 ? join(dataPath, name) : dirname(dataPath);
+  if (!(await exists(misplaced, RESTORE_REQUEST_FILE))) return;
+  const text = `${misplaced} is prepared from a backup, but group ${name} uses ${dataPath}`;
+  throw new RaftError('EINVAL', `${text}; move the prepared files to the directory of their group`);
 }
 
 function checkMatchesFlags(
@@ -132,28 +126,26 @@ function checkMatchesFlags(
   }
 }
 
-async function checkFile(dataPath: string, file: RestoreRequest['files'][number]): Promise<void> {
-  const path = join(dataPath, FILES_FOLDER, file.name);
-  const bytes = await readFile(path).catch((cause: unknown) => {
-    throw new RaftError('EIO', `${path}: cannot be read; restore again from the backup`, { cause });
-  });
-  const checksum = crc32c(bytes).toString(16).padStart(8, '0');
-  if (bytes.length === file.size && checksum === file.crc32c) return;
-  throw new RaftError('EIO', `${path}: size or checksum differ; restore again from the backup`);
-}
-
-/**
- * Removes the leftovers of an interrupted restore. No server has run here while the request exists.
- */
-async function removeLeftovers(dataPath: string): Promise<void> {
-  const kept = new Set([REQUEST_FILE, FILES_FOLDER, ...LOCK_FILES]);
-  for (const name of await readdir(dataPath)) {
-    if (!kept.has(name)) await rm(join(dataPath, name), { recursive: true });
+async function checkStagedFiles(dataPath: string, { files }: RestoreRequest): Promise<void> {
+  const folder = join(dataPath, RESTORE_FOLDER);
+  const expected = files.map(({ name, size, crc32c }) => ({ name, size, checksum: crc32c }));
+  try {
+    await checkFiles(nodeFileSystem, folder, expected);
+  } catch (cause) {
+    const text = `${folder}: a file is missing, or its size or checksum differ from the backup`;
+    throw new RaftError('EIO', `${text}; ${PREPARE_AGAIN}`, { cause });
+  }
+  try {
+    const names = files.map(({ name }) => name);
+    await validateSnapshotStreams(names, (name) => createReadStream(join(folder, name)));
+  } catch (cause) {
+    const text = `the content of ${folder} is invalid: ${messageOf(cause)}`;
+    throw new RaftError('EIO', `${text}; restore another backup`, { cause });
   }
 }
 
 async function writeInitialState(
-  request: RestoreRequest,
+  request: RestoreRequest & { readonly lineage: Lineage },
   group: ServerGroup,
   options: ServerOptions,
 ): Promise<void> {
@@ -175,20 +167,30 @@ async function writeInitialState(
   try {
     await storage.snapshots.save(meta, async (writer) => {
       for (const file of request.files) {
-        await copyFile(join(dataPath, FILES_FOLDER, file.name), join(writer.path, file.name));
+        await copyFile(join(dataPath, RESTORE_FOLDER, file.name), join(writer.path, file.name));
         writer.addFile(file.name);
       }
     });
     await storage.meta.save({ term, votedFor: undefined, votedIncarnation: undefined });
-    await storage.identity.update({ lineage: lineageOf(request, options), joined: true });
+    await storage.identity.update({ lineage: request.lineage, joined: true });
   } finally {
     await storage.close();
   }
 }
 
-function lineageOf(request: RestoreRequest, options: ServerOptions): Lineage {
+/**
+ * Returns `ID-HASH`. The restore ID is readable, so that the log shows why two members do not match.
+ *
+ * @throws RaftError EINVAL if the request has no restore ID.
+ */
+function lineageOf(request: RestoreRequest, group: ServerGroup, options: ServerOptions): Lineage {
+  const { restoreId } = request;
+  if (restoreId === undefined) {
+    const text = `an earlier build prepared ${group.dataPath} without a restore ID`;
+    throw new RaftError('EINVAL', `${text}; ${PREPARE_AGAIN} --restore-id=ID`);
+  }
   const content = request.files.map((file) => `${file.name} ${file.crc32c}`).join('\n');
   const position = `${request.lastIncludedIndex} ${request.lastIncludedTerm}`;
-  const text = `restore\n${request.group}\n${position}\n${content}\n${peersText(options.conf)}`;
-  return Lineage(createHash('sha256').update(text).digest('hex').slice(0, 32));
+  const text = `${request.group}\n${position}\n${content}\n${peersText(options.conf)}`;
+  return Lineage(`${restoreId}-${createHash('sha256').update(text).digest('hex').slice(0, 16)}`);
 }

@@ -19,7 +19,7 @@ import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
 import { sessionRequestFrom } from '../../server/atomic/grpc/definition.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
-import { RaftError } from '../../server/raft/index.ts';
+import { LogIndex, RaftError } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
 import { OTHER, peer } from '../support/atomic-node.ts';
 import { int64Column, int64Values, writes, type Write } from '../support/atomic-writes.ts';
@@ -349,6 +349,7 @@ describe('atomic.v1.MaintenanceService', () => {
     const hashes = new Map([[7, 2n ** 63n + 5n]]);
     await using rig = await AtomicGrpc.start(22_040, {
       node: {
+        readIndex: () => Promise.resolve(LogIndex(7)),
         snapshot: () => {
           saved++;
           return Promise.resolve();
@@ -370,7 +371,7 @@ describe('atomic.v1.MaintenanceService', () => {
 
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());
     const chunks: BackupResponse[] = [];
-    for await (const chunk of maintenance.backup({ group: 'Atomic' })) {
+    for await (const chunk of maintenance.backup({ group: 'Atomic', allowStale: false })) {
       chunks.push(chunk as BackupResponse);
     }
     maintenance.close();
@@ -395,14 +396,14 @@ describe('atomic.v1.MaintenanceService', () => {
       return Promise.resolve();
     };
     await using rig = await AtomicGrpc.start(22_041, {
-      node: { snapshot },
+      node: { snapshot, readIndex: () => Promise.resolve(LogIndex(8)) },
       stateMachine: new AtomicStateMachine(),
       desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(savedIndex),
     });
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());
-    const chunks: unknown[] = await maintenance.backup({ group: 'Atomic' }).toArray();
+    const chunks: unknown[] = await maintenance.backup({ group: 'Atomic', allowStale: false }).toArray();
     maintenance.close();
-    expect(chunks).toMatchObject([{ lastIncludedIndex: 9, last: true }]);
+    expect(chunks).toMatchObject([{ lastIncludedIndex: 9, linearizable: true, last: true }]);
   });
 });

@@ -45,7 +45,7 @@ describe('a backup', () => {
     for (const number of [0, 1, 2]) {
       const dataPath = join(restored.folder, String(number));
       const args = ['admin', 'restore', `--from=${from}`, `--data-path=${dataPath}`];
-      expect(await restored.atomic(...args)).toMatchObject({ code: 0 });
+      expect(await restored.atomic(...args, '--restore-id=first')).toMatchObject({ code: 0 });
     }
     await restored.start();
     await using client = connect({ servers: restored.conf, timeoutMs: 60_000 });
@@ -62,6 +62,7 @@ describe('a backup', () => {
       'restore',
       `--from=${from}`,
       `--data-path=${dataPath}`,
+      '--restore-id=first',
     ]);
     expect(staged.code).toBe(0);
     const file = join(dataPath, 'restore', 'counters.bin');

@@ -22,7 +22,7 @@ import {
   withTlsFlags,
   type TlsFlags,
 } from './arguments.ts';
-import { backupCommand } from './backup.ts';
+import { backupCommand, type BackupDependencies } from './backup.ts';
 import { inspectCommand, type InspectDataPath } from './inspect.ts';
 import { replicaText } from './replica-text.ts';
 import { restoreCommand } from './restore.ts';
@@ -203,10 +203,10 @@ const EXTRA_FLAGS = {
 } as const;
 
 /** Server functionality that the admin commands need. */
-export type AdminDependencies = { readonly inspect: InspectDataPath };
+export type AdminDependencies = BackupDependencies & { readonly inspect: InspectDataPath };
 
 /** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
-export function adminCommand(terminal: Terminal, { inspect }: AdminDependencies): Command {
+export function adminCommand(terminal: Terminal, deps: AdminDependencies): Command {
   const admin = new Command('admin').description(
     'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
       '--new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
@@ -214,9 +214,9 @@ export function adminCommand(terminal: Terminal, { inspect }: AdminDependencies)
   for (const [name, command] of Object.entries(COMMANDS)) {
     admin.addCommand(commandOf(name, command, terminal));
   }
-  admin.addCommand(backupCommand(terminal));
-  admin.addCommand(restoreCommand(terminal));
-  admin.addCommand(inspectCommand(terminal, inspect));
+  admin.addCommand(backupCommand(terminal, deps));
+  admin.addCommand(restoreCommand(terminal, deps.validateContent));
+  admin.addCommand(inspectCommand(terminal, deps.inspect));
   return admin;
 }
 

@@ -11,6 +11,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'verify',
   'if-absent',
   'add',
+  'allow-stale',
 ]);
 
 /** Addresses of the servers that `npm start` runs. */

@@ -14,7 +14,7 @@ import type {
   GetStateHashResponse,
   MaintenanceServiceServer,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { RaftError, type NodeApi, type SnapshotReader } from '../../raft/index.ts';
+import { RaftError, type LogIndex, type NodeApi, type SnapshotReader } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import type { Settings } from '../state/settings.ts';
@@ -22,7 +22,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
-  readonly node: Pick<NodeApi<Proposal>, 'snapshot'>;
+  readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex'>;
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
   readonly desiredSettings: Settings;
   /** Opens the newest snapshot on disk. The service closes the reader. */
@@ -70,21 +70,46 @@ export function createMaintenanceService(
   };
 }
 
-/** Takes a snapshot if the state has changed, then streams the files of the newest snapshot. */
+/** Waits until the member is up to date, takes a snapshot and streams its files. */
 async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
+  const readIndex = await confirmedIndex(group, call.request);
   // A snapshot that is already in progress may lack writes that were acknowledged before this call.
   while (!(await trySnapshot(group))) {
     await setTimeout(BUSY_RETRY_MS);
     if (call.cancelled) return;
   }
   const reader = await group.openSnapshot();
-  if (reader === undefined) throw new RaftError('ENODATA', 'there is nothing to back up yet');
+  if (reader === undefined) {
+    const remedy = 'back up another member, or stop this one and back up its data directory';
+    throw new RaftError('ENODATA', `this member has applied no entries; ${remedy}`);
+  }
   try {
-    await streamFiles(reader, call);
+    if (reader.meta.lastIncluded.index < (readIndex ?? 0)) {
+      throw new RaftError('EAGAIN', 'the newest snapshot is older than the read index');
+    }
+    await streamFiles(reader, call, readIndex !== undefined);
   } finally {
     await reader.close();
   }
   call.end();
+}
+
+/**
+ * Returns the read index once this member has applied it, or undefined for a stale backup.
+ *
+ * @throws RaftError EAGAIN if there is no read index and the request does not allow a stale backup.
+ */
+async function confirmedIndex(
+  { node }: MaintainedGroup,
+  { allowStale }: BackupRequest,
+): Promise<LogIndex | undefined> {
+  try {
+    return await node.readIndex({ consistency: 'member' });
+  } catch (cause) {
+    if (allowStale) return undefined;
+    const text = `the member cannot confirm that it has every acknowledged write: ${messageOf(cause)}`;
+    throw new RaftError('EAGAIN', text, { cause });
+  }
 }
 
 /** Returns false if another snapshot is being saved or installed. */
@@ -98,7 +123,7 @@ async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
   }
 }
 
-async function streamFiles(reader: SnapshotReader, call: BackupCall): Promise<void> {
+async function streamFiles(reader: SnapshotReader, call: BackupCall, isLinearizable: boolean): Promise<void> {
   const { index, term } = reader.meta.lastIncluded;
   const lastFile = reader.files.at(-1);
   let first = true;
@@ -122,6 +147,7 @@ async function streamFiles(reader: SnapshotReader, call: BackupCall): Promise<vo
         fileChecksum: start === 0 ? file.checksum : '',
         lastIncludedIndex: first ? index : 0,
         lastIncludedTerm: first ? term : 0,
+        linearizable: first && isLinearizable,
         last: file === lastFile && ended,
       });
       first = false;
@@ -148,10 +174,10 @@ function unknownGroup(group: string): StatusObject {
 }
 
 function backupFailed(error: unknown): StatusObject {
-  const details = messageOf(error);
-  return {
-    code: status.UNAVAILABLE,
-    details: `backup failed: ${details}`,
-    metadata: new Metadata(),
-  };
+  const metadata = new Metadata();
+  if (error instanceof RaftError) {
+    metadata.set('raft-error', error.code);
+    metadata.set('raft-error-number', String(error.number));
+  }
+  return { code: status.UNAVAILABLE, details: messageOf(error), metadata };
 }

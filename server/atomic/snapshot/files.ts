@@ -1,11 +1,10 @@
-import { createReadStream } from 'node:fs';
-import { open, readdir } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock, type SnapshotFiles, type SnapshotWriter } from '../../raft/index.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { loadBraftText, loadSnapshot } from './load.ts';
 import { SnapshotFormatError } from './format.ts';
-import { snapshotBlocks, type FrozenState } from './save.ts';
+import { freezeState, snapshotBlocks, type FrozenState } from './save.ts';
 import { parseBraftText, type FileChunks } from './parse.ts';
 import { validateSnapshot } from './validate.ts';
 import { TurnBudget } from '../turn-budget.ts';
@@ -37,21 +36,34 @@ export async function writeSnapshotFile(
 ): Promise<void> {
   const file = await createFile(join(writer.path, COUNTERS_FILE));
   try {
-    let waiting: Uint8Array[] = [];
-    let bytes = 0;
-    for await (const block of snapshotBlocks(frozen, budget)) {
-      waiting.push(block);
-      bytes += block.length;
-      if (bytes < WRITE_BYTES) continue;
-      await file.appendFile(Buffer.concat(waiting));
-      waiting = [];
-      bytes = 0;
-    }
-    await file.appendFile(Buffer.concat(waiting));
+    for await (const chunk of fileChunks(frozen, budget)) await file.appendFile(chunk);
   } finally {
     await file.close();
   }
   writer.addFile(COUNTERS_FILE);
+}
+
+/** Returns the name and the bytes of the state file for a state that no longer changes. */
+export function stateFileOf(state: AtomicState): {
+  readonly name: string;
+  readonly bytes: AsyncIterable<Uint8Array>;
+} {
+  const bytes = fileChunks(freezeState(state), new TurnBudget(systemClock));
+  return { name: COUNTERS_FILE, bytes };
+}
+
+async function* fileChunks(frozen: FrozenState, budget: TurnBudget): AsyncGenerator<Uint8Array> {
+  let waiting: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const block of snapshotBlocks(frozen, budget)) {
+    waiting.push(block);
+    bytes += block.length;
+    if (bytes < WRITE_BYTES) continue;
+    yield Buffer.concat(waiting);
+    waiting = [];
+    bytes = 0;
+  }
+  yield Buffer.concat(waiting);
 }
 
 /**
@@ -81,14 +93,13 @@ export async function validateSnapshotFiles(
   await validateStateFile(name, readChunks(snapshot, name), budget);
 }
 
-/**
- * As `validateSnapshotFiles`, for a folder on the real file system, such as a backup. Other files
- * in the folder are ignored.
- */
-export async function validateSnapshotFolder(path: string): Promise<void> {
-  const name = stateFileAmong(await readdir(path));
-  const chunks = createReadStream(join(path, name), { highWaterMark: READ_BYTES });
-  await validateStateFile(name, chunks, new TurnBudget(systemClock));
+/** As `validateSnapshotFiles`, for files that can only be read in order, such as a backup's. */
+export async function validateSnapshotStreams(
+  names: readonly string[],
+  read: (name: string) => FileChunks,
+): Promise<void> {
+  const name = stateFileAmong(names);
+  await validateStateFile(name, read(name), new TurnBudget(systemClock));
 }
 
 function validateStateFile(name: string, chunks: FileChunks, budget: TurnBudget): Promise<void> {

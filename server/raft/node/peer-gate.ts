@@ -1,5 +1,5 @@
 import type { Lineage } from '../../../proto/model/ids.ts';
-import { supersedes } from '../../../proto/model/lineage-path.ts';
+import { rootOf, supersedes } from '../../../proto/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 import type { AddressedMessage, RejectionReason } from '../transport/transport.ts';
@@ -44,12 +44,18 @@ export function checkMessage(identity: Identity, addressed: AddressedMessage): G
     if (identity.clusterId !== addressed.clusterId) return reject('clusterMismatch');
   }
   if (toIncarnation === undefined ? identity.bound : toIncarnation !== identity.incarnation) {
-    return reject('incarnationMismatch');
+    // A member of an unrelated group also has another incarnation, but that is not the cause.
+    const isUnrelated = areUnrelated(identity.lineage, addressed.lineage);
+    return reject(isUnrelated ? 'lineageMismatch' : 'incarnationMismatch');
   }
   return (
     checkLineage(identity.lineage, addressed.lineage) ??
     (isFromLeader(message) ? adopt(identity, addressed) : { type: 'pass' })
   );
+}
+
+function areUnrelated(own: Lineage | undefined, theirs: Lineage | undefined): boolean {
+  return own !== undefined && theirs !== undefined && rootOf(own) !== rootOf(theirs);
 }
 
 function checkLineage(

@@ -466,6 +466,8 @@ export interface GetDesiredSettingsResponse {
 
 export interface BackupRequest {
   group: string;
+  /** Sends the member's state even if it cannot confirm that it is up to date. */
+  allowStale: boolean;
 }
 
 /**
@@ -483,6 +485,11 @@ export interface BackupResponse {
   lastIncludedTerm: number;
   /** True in the very last chunk. */
   last: boolean;
+  /**
+   * The snapshot includes every write acknowledged before the call. Set only in the first chunk, and
+   * never by earlier builds.
+   */
+  linearizable: boolean;
 }
 
 function createBaseWriteId(): WriteId {
@@ -3494,13 +3501,16 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
 };
 
 function createBaseBackupRequest(): BackupRequest {
-  return { group: "" };
+  return { group: "", allowStale: false };
 }
 
 export const BackupRequest: MessageFns<BackupRequest> = {
   encode(message: BackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.group !== "") {
       writer.uint32(10).string(message.group);
+    }
+    if (message.allowStale !== false) {
+      writer.uint32(16).bool(message.allowStale);
     }
     return writer;
   },
@@ -3526,6 +3536,14 @@ export const BackupRequest: MessageFns<BackupRequest> = {
             message.group = reader.string();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.allowStale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3544,6 +3562,7 @@ export const BackupRequest: MessageFns<BackupRequest> = {
   fromPartial<I extends Exact<DeepPartial<BackupRequest>, I>>(object: I): BackupRequest {
     const message = createBaseBackupRequest();
     message.group = object.group ?? "";
+    message.allowStale = object.allowStale ?? false;
     return message;
   },
 };
@@ -3558,6 +3577,7 @@ function createBaseBackupResponse(): BackupResponse {
     lastIncludedIndex: 0,
     lastIncludedTerm: 0,
     last: false,
+    linearizable: false,
   };
 }
 
@@ -3600,6 +3620,9 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
     if (message.last !== false) {
       writer.uint32(64).bool(message.last);
+    }
+    if (message.linearizable !== false) {
+      writer.uint32(72).bool(message.linearizable);
     }
     return writer;
   },
@@ -3681,6 +3704,14 @@ export const BackupResponse: MessageFns<BackupResponse> = {
             message.last = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.linearizable = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3706,6 +3737,7 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     message.lastIncludedIndex = object.lastIncludedIndex ?? 0;
     message.lastIncludedTerm = object.lastIncludedTerm ?? 0;
     message.last = object.last ?? false;
+    message.linearizable = object.linearizable ?? false;
     return message;
   },
 };
@@ -4068,7 +4100,10 @@ export const MaintenanceServiceService = {
       Buffer.from(GetDesiredSettingsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetDesiredSettingsResponse => GetDesiredSettingsResponse.decode(value),
   },
-  /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
+  /**
+   * Streams a snapshot that includes every write acknowledged before the call. Any member can serve
+   * it. Fails with UNAVAILABLE if the member cannot confirm with the leader that it is up to date.
+   */
   backup: {
     path: "/atomic.v1.MaintenanceService/Backup" as const,
     requestStream: false as const,
@@ -4088,7 +4123,10 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    * replicates the smallest sizes and the longest window among the members.
    */
   getDesiredSettings: handleUnaryCall<GetDesiredSettingsRequest, GetDesiredSettingsResponse>;
-  /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
+  /**
+   * Streams a snapshot that includes every write acknowledged before the call. Any member can serve
+   * it. Fails with UNAVAILABLE if the member cannot confirm with the leader that it is up to date.
+   */
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
 }
 
@@ -4128,7 +4166,10 @@ export interface MaintenanceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetDesiredSettingsResponse) => void,
   ): ClientUnaryCall;
-  /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
+  /**
+   * Streams a snapshot that includes every write acknowledged before the call. Any member can serve
+   * it. Fails with UNAVAILABLE if the member cannot confirm with the leader that it is up to date.
+   */
   backup(request: BackupRequest, options?: Partial<CallOptions>): ClientReadableStream<BackupResponse>;
   backup(
     request: BackupRequest,

@@ -258,10 +258,10 @@ export class NetworkTransport implements Transport, AsyncDisposable {
       }
       const rejection = this.#deliver(batch, 'request');
       if (rejection === undefined) continue;
-      const { reason } = rejection;
       notices.push({ group, peer: to, ...rejection });
       const about = `${group} ${from}`;
-      this.#context.traffic.warn('rejectedByUs', 'rejected messages from a peer', about, reason);
+      const why = rejectionText(rejection.reason, batch.envelope.lineage);
+      this.#context.traffic.warn('rejectedByUs', 'rejected messages from a peer', about, why);
     }
     return notices;
   }
@@ -271,7 +271,8 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     for (const { group, peer, reason, lineage } of frame.rejections) {
       // A rejection does not name the sender, so notify every local node of the group.
       for (const receiver of registry.receiversOf(group)) receiver.rejected({ reason, lineage });
-      traffic.warn('rejectedByPeer', 'a peer rejected our messages', `${group} ${peer}`, reason);
+      const why = rejectionText(reason, lineage);
+      traffic.warn('rejectedByPeer', 'a peer rejected our messages', `${group} ${peer}`, why);
     }
     for (const batch of frame.batches) {
       const rejection = this.#deliver(batch, 'response');
@@ -317,4 +318,11 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     for (const link of this.#links.values()) link.sendHello();
     for (const stream of this.#incoming) stream.sendHello();
   }
+}
+
+/** Explains a lineage mismatch, whose usual cause is a mistake during a restore. */
+function rejectionText(reason: string, peerLineage: string | undefined): string {
+  if (reason !== 'lineageMismatch') return reason;
+  const cause = 'one side predates a reset or restore, or the restore ID, backup or --conf differed';
+  return `${reason}: the peer has lineage ${peerLineage ?? 'unknown'}; ${cause}`;
 }

@@ -6,7 +6,7 @@ import type { Logger } from '../../node/logger.ts';
 const REPEAT_AFTER_MS = 10_000;
 /** Bounds the number of distinct warnings, because remote callers control their text. */
 const WARNINGS_MAX = 512;
-const TEXT_LENGTH_MAX = 200;
+const TEXT_LENGTH_MAX = 256;
 
 /** The transport's traffic counters. */
 export type TrafficEvent =

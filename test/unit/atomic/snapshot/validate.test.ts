@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { writeFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { validateSnapshotFolder } from '../../../../server/atomic/snapshot/files.ts';
+import { validateSnapshotStreams } from '../../../../server/atomic/snapshot/files.ts';
 import {
   KEYS_BLOCK,
   SESSION_BLOCK,
@@ -48,6 +49,10 @@ async function blocksOf(log: StateLog): Promise<Block[]> {
 function write(folder: SnapshotFolder, blocks: readonly Block[]): Promise<void> {
   const bytes = Buffer.concat(blocks.map(({ type, payload }) => encodeBlock(type, payload)));
   return writeFile(join(folder.path, 'counters.bin'), bytes);
+}
+
+async function validateSnapshotFolder(path: string): Promise<void> {
+  await validateSnapshotStreams(await readdir(path), (name) => createReadStream(join(path, name)));
 }
 
 async function isAccepted(attempt: Promise<void>): Promise<boolean> {

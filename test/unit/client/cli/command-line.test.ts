@@ -422,6 +422,7 @@ describe('backup and restore', () => {
       fileChecksum: checksumText(crc32c(data)),
       lastIncludedIndex: 12,
       lastIncludedTerm: 3,
+      linearizable: true,
       last: false,
       ...part,
     };
@@ -429,13 +430,16 @@ describe('backup and restore', () => {
   const first = chunk({ data: data.subarray(0, 5) });
   const second = chunk({ data: data.subarray(5), offset: 5, last: true });
 
+  const restore = (from: string, to: string): Promise<Exit> =>
+    atomic('admin', 'restore', `--from=${from}`, `--data_path=${to}`, '--restore_id=first');
+
   it('save a snapshot and prepare a data directory from it', async () => {
     server.backup = [first, second];
     const backup = join(folder, 'backup');
     const target = join(folder, 'restored');
     expect((await atomic('admin', 'backup', '--group=G', CONF, `--to=${backup}`)).code).toBe(0);
     expect(await readFile(join(backup, 'data'))).toEqual(data);
-    const restored = await atomic('admin', 'restore', `--from=${backup}`, `--data_path=${target}`);
+    const restored = await restore(backup, target);
     expect(restored.code).toBe(0);
     expect(await readFile(join(target, 'restore/data'))).toEqual(data);
     expect(JSON.parse(await readFile(join(target, 'restore.json'), 'utf8'))).toEqual({
@@ -443,10 +447,12 @@ describe('backup and restore', () => {
       group: 'G',
       lastIncludedIndex: 12,
       lastIncludedTerm: 3,
+      consistency: 'linearizable',
+      restoreId: 'first',
       files: [{ name: 'data', size: data.length, crc32c: first.fileChecksum }],
       crc32c: expect.stringMatching(/^[0-9a-f]{8}$/),
     });
-    const again = await atomic('admin', 'restore', `--from=${backup}`, `--data_path=${target}`);
+    const again = await restore(backup, target);
     expect(again.code).toBe(255);
     expect(again.stderr).toContain('is not empty');
   });
@@ -462,15 +468,58 @@ describe('backup and restore', () => {
     const exit = await atomic('admin', 'backup', '--group=G', CONF, `--to=${to}`);
     expect(exit.code).toBe(255);
     expect(exit.stderr).toContain(message);
-    expect(await readdir(to)).not.toContain('manifest.json');
+    expect(await readdir(to)).toEqual([]);
+  });
+
+  it('reject a backup whose checksum is correct but whose content is invalid', async () => {
+    const invalid = Buffer.from('1 2\n3 x\n');
+    const fileChecksum = checksumText(crc32c(invalid));
+    server.backup = [chunk({ data: invalid, fileChecksum, last: true })];
+    const to = join(folder, 'invalid');
+    const exit = await atomic('admin', 'backup', '--group=G', CONF, `--to=${to}`);
+    expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('is invalid') });
+    expect(await readdir(to)).toEqual([]);
+  });
+
+  it('accept the backup of an earlier build only if its status confirms it', async () => {
+    server.backup = [{ ...first, linearizable: false }, second];
+    const backUp = () => atomic('admin', 'backup', CONF, `--to=${folder}/earlier`, '--json');
+    const status = (knownAppliedIndex: number) => {
+      server.adminReplies.set('getStatus', () => ({
+        response: GetStatusResponse.fromPartial({ knownAppliedIndex }),
+      }));
+    };
+    server.adminReplies.set('getStatus', () => ({
+      error: { code: 'EPERM', number: 1, message: 'is not leader' },
+    }));
+    expect((await backUp()).stderr).toContain('does not confirm that it is up to date');
+    status(13);
+    expect((await backUp()).stderr).toContain('older than its state');
+    status(12);
+    expect(JSON.parse((await backUp()).stdout)).toMatchObject({ consistency: 'linearizable' });
   });
 
   it.each([
-    ['data', ['3 4', '3 5'], 'data: the checksum does not match; the backup is corrupt'],
+    ['a target that is not empty', ['backup', CONF, '--to=test'], 'test is not empty'],
+    ['a file as the target', ['backup', CONF, '--to=package.json/x'], 'is not a directory'],
+    ['an unreachable group', ['backup', UNREACHABLE_CONF], 'no member knows a leader'],
+    ['an unreachable member', ['backup', CONF, '--peer=127.0.0.1:23990'], '127.0.0.1:23990'],
+    ['no restore ID', ['restore', '--from=x', '--data-path=y'], 'use --restore-id=20'],
+  ])('print one line for %s', async (_name, [command = '', ...flags], message) => {
+    const defaults = command === 'backup' ? [`--to=${folder}/unused`, '--max-retry=0'] : [];
+    const { code, stderr } = await atomic('admin', command, ...defaults, ...flags);
+    expect({ code, lines: stderr.split('\n') }).toEqual({
+      code: 255,
+      lines: [expect.stringContaining(message)],
+    });
+  });
+
+  it.each([
+    ['data', ['3 4', '3 5'], 'is corrupt: the checksum does not match; use another backup'],
     [
       'manifest.json',
       ['"lastIncludedIndex": 12', '"lastIncludedIndex": 13'],
-      'the checksum does not match; the directory is not a backup, or the backup is corrupt',
+      'the checksum does not match; it is not a backup, or the backup is incomplete or corrupt',
     ],
   ] as const)('reject a restore from a backup whose %s is corrupt', async (name, change, why) => {
     const [before, after] = change;
@@ -480,12 +529,7 @@ describe('backup and restore', () => {
     const text = await readFile(join(backup, name), 'utf8');
     expect(text).toContain(before);
     await writeFile(join(backup, name), text.replace(before, after));
-    const exit = await atomic(
-      'admin',
-      'restore',
-      `--from=${backup}`,
-      `--data_path=${folder}/never`,
-    );
+    const exit = await restore(backup, `${folder}/never`);
     expect(exit.code).toBe(255);
     expect(exit.stderr).toContain(why);
   });

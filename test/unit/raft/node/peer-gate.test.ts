@@ -70,6 +70,12 @@ describe('checkMessage', () => {
       addressed(vote(), { lineage: other }),
       'lineageMismatch',
     ],
+    [
+      'another incarnation in an unrelated lineage',
+      identity,
+      addressed(append(Incarnation('x')), { lineage: other }),
+      'lineageMismatch',
+    ],
     ['another incarnation', identity, addressed(append(Incarnation('x'))), 'incarnationMismatch'],
     [
       'no incarnation, once the disk is bound',

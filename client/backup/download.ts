@@ -1,0 +1,154 @@
+import { setTimeout } from 'node:timers/promises';
+import { isPlainName, type BackupManifest } from '../../proto/backup/manifest.ts';
+import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
+import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
+import { messageOf } from '../../proto/model/error.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
+import type { MembershipClient } from '../admin/membership-client.ts';
+import { MembershipError } from '../errors/membership-error.ts';
+import { backoffMs } from '../routing/retry.ts';
+import type { BackupSource, SourceFile } from './backup.ts';
+
+export type DownloadOptions = {
+  readonly group: string;
+  /** The member to back up. Default: the leader. */
+  readonly peer: PeerId | undefined;
+  /** Accepts a snapshot that may lack acknowledged writes, and marks it as stale. */
+  readonly allowStale: boolean;
+  /** Maximum retries while the member or its quorum is unavailable. */
+  readonly maxRetry: number;
+  /** Limits the whole transfer, in milliseconds. */
+  readonly timeoutMs: number;
+};
+
+/** A snapshot that a member has begun to send. Disposing of it cancels the transfer. */
+export type Download = BackupSource & AsyncDisposable & { readonly peer: PeerId };
+
+/** Failures after which a new attempt may find a leader or reach the member. */
+const TRANSIENT = ['EAGAIN', 'EHOSTDOWN', 'EHOSTUNREACH', 'EPERM', 'UNAVAILABLE'];
+
+/**
+ * Starts to download a new snapshot of a running member. Unless `allowStale` is set, it includes
+ * every write that was acknowledged before this call. `client` should not retry by itself.
+ */
+export async function startDownload(
+  client: MembershipClient,
+  options: DownloadOptions,
+): Promise<Download> {
+  for (let failures = 1; ; failures++) {
+    try {
+      return await download(client, options.peer ?? (await client.getLeader()), options);
+    } catch (error) {
+      const isTransient = error instanceof MembershipError && TRANSIENT.includes(error.code);
+      if (!isTransient || failures > options.maxRetry) throw error;
+      await setTimeout(10 * backoffMs(failures, Math.random()));
+    }
+  }
+}
+
+async function download(
+  client: MembershipClient,
+  peer: PeerId,
+  options: DownloadOptions,
+): Promise<Download> {
+  const open = () => Transfer.open(peer, client.backup(peer, options));
+  const first = await open();
+  if (first.isLinearizable) return first.as(options.group, 'linearizable');
+  if (options.allowStale) return first.as(options.group, 'stale');
+  // Only a server of an earlier build sends an unconfirmed snapshot without being asked to.
+  await first[Symbol.asyncDispose]();
+  const appliedIndex = await confirmedIndexOf(client, peer);
+  const second = await open();
+  if (second.lastIncludedIndex >= appliedIndex) return second.as(options.group, 'linearizable');
+  await second[Symbol.asyncDispose]();
+  throw new Error(`${peer} sent a snapshot that is older than its state; try again`);
+}
+
+/** Returns a leader's applied index after a quorum has confirmed it. */
+async function confirmedIndexOf(client: MembershipClient, peer: PeerId): Promise<number> {
+  try {
+    return (await client.getStatus(peer, { linearizable: true })).knownAppliedIndex;
+  } catch (cause) {
+    throw new Error(
+      `${peer} runs an earlier build, and its status does not confirm that it is up to date ` +
+        `(${messageOf(cause)}); back up the leader, with --auth-secret-file if it has a secret, ` +
+        'or accept a stale backup with --allow-stale',
+      { cause },
+    );
+  }
+}
+
+/** Splits the responses of a Backup call into files and checks that they are complete. */
+class Transfer implements AsyncDisposable {
+  readonly isLinearizable: boolean;
+  readonly lastIncludedIndex: number;
+  readonly #lastIncludedTerm: number;
+  readonly #peer: PeerId;
+  readonly #responses: AsyncGenerator<BackupResponse>;
+  /** The next chunk to consume. Undefined after the last one. */
+  #chunk: BackupResponse | undefined;
+
+  private constructor(
+    peer: PeerId,
+    responses: AsyncGenerator<BackupResponse>,
+    first: BackupResponse,
+  ) {
+    this.#peer = peer;
+    this.#responses = responses;
+    this.#chunk = first;
+    this.isLinearizable = first.linearizable;
+    this.lastIncludedIndex = first.lastIncludedIndex;
+    this.#lastIncludedTerm = first.lastIncludedTerm;
+  }
+
+  static async open(peer: PeerId, responses: AsyncGenerator<BackupResponse>): Promise<Transfer> {
+    return new Transfer(peer, responses, await nextOf(responses));
+  }
+
+  as(group: string, consistency: BackupManifest['consistency']): Download {
+    const { lastIncludedIndex } = this;
+    const lastIncludedTerm = this.#lastIncludedTerm;
+    return {
+      peer: this.#peer,
+      description: { group, lastIncludedIndex, lastIncludedTerm, consistency },
+      files: this.#files(),
+      [Symbol.asyncDispose]: () => this[Symbol.asyncDispose](),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#responses.return(undefined);
+  }
+
+  *#files(): Generator<SourceFile> {
+    while (this.#chunk !== undefined) {
+      const { file: name } = this.#chunk;
+      if (!isPlainName(name)) throw new Error(`the server sent an invalid file name: ${name}`);
+      yield { name, bytes: this.#bytes(this.#chunk) };
+    }
+  }
+
+  async *#bytes({ file, fileSize, fileChecksum }: BackupResponse): AsyncGenerator<Uint8Array> {
+    let size = 0;
+    let checksum = 0;
+    while (this.#chunk?.file === file) {
+      const { data, offset, last } = this.#chunk;
+      if (offset !== size) throw new Error(`${file}: a chunk is missing at offset ${size}`);
+      checksum = crc32c(data, checksum);
+      size += data.length;
+      yield data;
+      this.#chunk = last ? undefined : await nextOf(this.#responses);
+    }
+    if (size !== fileSize) throw new Error(`${file}: got ${size} bytes instead of ${fileSize}`);
+    if (fileChecksum === '' || fileChecksum === checksumText(checksum)) return;
+    throw new Error(
+      `${file} of ${this.#peer} does not match its checksum; back up another member with --peer`,
+    );
+  }
+}
+
+async function nextOf(responses: AsyncGenerator<BackupResponse>): Promise<BackupResponse> {
+  const next = await responses.next();
+  if (next.done === true) throw new Error('the server ended the backup before its last chunk');
+  return next.value;
+}

@@ -1,0 +1,20 @@
+/** The bytes of one file, in order. The consumer may keep each chunk. */
+export type ByteStream = AsyncIterable<Uint8Array>;
+
+/** The named files of one backup. Errors name the location and the cause. */
+export type BackupReader = {
+  /** Identifies the backup in messages. */
+  readonly location: string;
+  /** The stream throws if the file is missing or unreadable. */
+  readonly read: (name: string) => ByteStream;
+};
+
+/** A location that held no backup when it was opened. Errors name the location and the cause. */
+export type BackupWriter = BackupReader & {
+  /** Creates a file and resolves once it is durable. Never overwrites a file. */
+  readonly write: (name: string, bytes: ByteStream) => Promise<void>;
+  /** Completes the backup by storing its manifest, atomically and durably. */
+  readonly commit: (manifest: Uint8Array) => Promise<void>;
+  /** Removes what this writer has written, as far as possible. Never rejects. */
+  readonly discard: () => Promise<void>;
+};

@@ -1,0 +1,53 @@
+import { z } from 'zod';
+
+/** The file that describes a backup. It is written last, so a backup without it is incomplete. */
+export const MANIFEST_FILE = 'manifest.json';
+
+/** The file in a data directory that requests a restore at the server's next start. */
+export const RESTORE_REQUEST_FILE = 'restore.json';
+/** The folder in a data directory that holds the files of the backup until then. */
+export const RESTORE_FOLDER = 'restore';
+
+/** Matches a restore ID. It excludes the separators of a lineage, whose root contains the ID. */
+export const RESTORE_ID_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
+
+/** Returns whether an untrusted name is a plain file name, which cannot escape its directory. */
+export function isPlainName(name: string): boolean {
+  return /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,200}$/.test(name) && name !== MANIFEST_FILE;
+}
+
+const fileSchema = z.object({
+  name: z.string().refine(isPlainName),
+  /** In bytes. */
+  size: z.int().nonnegative(),
+  /** CRC-32C of the file in lower-case hex. */
+  crc32c: z.string().regex(/^[0-9a-f]{8}$/),
+});
+
+/** The content of `MANIFEST_FILE`, which is stored with `sealedJson`. */
+export const manifestSchema = z.object({
+  format: z.literal(1),
+  group: z.string(),
+  /** Index of the last log entry that the backup includes. */
+  lastIncludedIndex: z.int().positive(),
+  lastIncludedTerm: z.int().positive(),
+  /**
+   * Which writes the backup includes. Absent in the backups of earlier builds, which may be stale.
+   * - `linearizable`: every write that was acknowledged before the backup began.
+   * - `offline`: every entry in the data directory of one stopped member.
+   * - `stale`: the state of a member that may be arbitrarily far behind its group.
+   */
+  consistency: z.enum(['linearizable', 'offline', 'stale']).optional(),
+  /** The entries from this index to `lastIncludedIndex` were not known to be committed. */
+  firstUnconfirmedIndex: z.int().positive().optional(),
+  files: z.array(fileSchema).min(1),
+});
+
+/** The content of `RESTORE_REQUEST_FILE`. Earlier builds wrote no restore ID. */
+export const restoreRequestSchema = manifestSchema.extend({
+  restoreId: z.string().regex(RESTORE_ID_PATTERN).optional(),
+});
+
+export type BackupFile = Readonly<z.output<typeof fileSchema>>;
+export type BackupManifest = Readonly<z.output<typeof manifestSchema>>;
+export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;
