@@ -16,6 +16,7 @@ import { inspectDirectory, type InspectedDirectory } from './data-dir/inspect-di
 import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.ts';
 import { checkMayLeave, guardedBy } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
+import { REPLACE_MEMBER } from './raft/storage/storage-error.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import { rejectingService } from './grpc/rejecting-service.ts';
 import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
@@ -91,7 +92,7 @@ export class InspectServer {
     this.#http = await openHttpPort(this.#options, routesOf(cause.message), this.#logger);
     // Pass the startup probe; otherwise the kubelet would eventually kill the process.
     this.#healthPort?.started();
-    const advice = 'repair it and restart the server, or replace this member';
+    const advice = `fix the cause and restart the server; or, ${REPLACE_MEMBER}`;
     this.#logger.error(
       `the disk cannot be used, so the server only reports its contents: ${advice}`,
       {

@@ -7,7 +7,7 @@ import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { JOURNAL_ID_FILE } from '../raft/storage/legacy-journal.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
-import { isOutOfSpace } from '../raft/storage/storage-error.ts';
+import { corruptFile, isOutOfSpace } from '../raft/storage/storage-error.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
@@ -106,7 +106,7 @@ async function incarnationOf(dataPath: string): Promise<string | undefined> {
   try {
     return identitySchema.parse(JSON.parse(text)).incarnation;
   } catch (cause) {
-    throw new RaftError('EIO', `${path}: corrupt; restore this directory from a copy`, { cause });
+    throw corruptFile(path, 'it has no valid incarnation', cause);
   }
 }
 

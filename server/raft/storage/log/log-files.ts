@@ -4,7 +4,7 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { parseSegmentName } from './segment.ts';
-import { corruptFile } from '../storage-error.ts';
+import { corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
 
 /** A segment file and the index range in its name. */
 export type SegmentName = {
@@ -43,8 +43,7 @@ export async function loadFirstIndex(
   const message = await loadMetaFile(fileSystem, path, LogPBMeta);
   if (message !== undefined) return firstIndexFrom(path, message);
   if (segments.length === 0 && !mustExist) return undefined;
-  const remedy = 'restore the file, or wipe this member and add it to the group again';
-  throw new RaftError('EIO', `${path} is missing although the log was in use; ${remedy}`);
+  throw new RaftError('EIO', `${path} is missing although the log was in use; ${REPLACE_MEMBER}`);
 }
 
 function firstIndexFrom(path: string, { firstLogIndex }: LogPBMeta): LogIndex {

@@ -7,7 +7,7 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from './meta-file.ts';
 import type { MetaStorage } from './meta-storage.ts';
-import { corruptFile } from '../storage-error.ts';
+import { corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
 
 /** Evidence from the rest of the data directory about whether the member may have voted. */
 export type VoteEvidence = {
@@ -77,9 +77,8 @@ function startingFrom(
 function lostVote(path: string, stored: HardState | undefined): RaftError {
   const what = stored === undefined ? 'is missing' : 'is older than the log';
   const danger = 'a member that lost its vote could elect two leaders in one term';
-  const remedy = 'restore the file, or wipe this member and add it to the group again';
-  const last = 'if neither is possible, start once with --accept_lost_vote=true';
-  return new RaftError('EIO', `${path} ${what}: ${danger}; ${remedy}; ${last}`);
+  const last = 'as a last resort, start it once with --accept_lost_vote=true';
+  return new RaftError('EIO', `${path} ${what}: ${danger}; ${REPLACE_MEMBER}; ${last}`);
 }
 
 function noVote(term: Term): HardState {
