@@ -140,6 +140,7 @@ export async function startGroup(
       clockDriftMaxMs: options.maxClockDriftMs,
       leaderLease: options.raftEnableLeaderLease,
       snapshotIntervalMs: options.snapshotInterval * MILLISECONDS,
+      scrubIntervalMs: options.scrubIntervalS * MILLISECONDS,
       snapshotLogBytes: options.snapshotLogBytes,
       pendingTasksMax: options.pendingTasksMax,
       pendingBytesMax: options.pendingBytesMax,

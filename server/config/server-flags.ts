@@ -190,6 +190,15 @@ const STORAGE_FLAGS = {
         'snapshot if that is larger. 0 disables this trigger.',
     },
   ),
+  scrubIntervalS: integer(
+    { min: 0, max: 1_000_000, fallback: 60 },
+    {
+      section: storage,
+      help:
+        'Seconds between the passes that verify the data files at 8 MiB per second and repair ' +
+        'corrupt ones from memory. 0 disables periodic passes.',
+    },
+  ),
   snapshotFetchMibPerSecond: integer(
     { min: 0, max: 100_000, fallback: 32 },
     {

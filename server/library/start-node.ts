@@ -48,6 +48,7 @@ export type StartNodeOptions<Context = unknown> = Pick<
   | 'clockDriftMaxMs'
   | 'snapshotIntervalMs'
   | 'snapshotLogBytes'
+  | 'scrubIntervalMs'
   | 'pendingTasksMax'
   | 'pendingBytesMax'
 > & {

@@ -8,6 +8,7 @@ const MIB = 1_048_576;
 export type Limits = {
   readonly snapshotIntervalMs: number;
   readonly snapshotLogBytes: number;
+  readonly scrubIntervalMs: number;
   readonly pendingTasksMax: number;
   readonly pendingBytesMax: number;
 };
@@ -16,6 +17,7 @@ export function resolveLimits<Context>(options: NodeOptions<Context>): Limits {
   return {
     snapshotIntervalMs: options.snapshotIntervalMs ?? 3_600_000,
     snapshotLogBytes: options.snapshotLogBytes ?? 64 * MIB,
+    scrubIntervalMs: options.scrubIntervalMs ?? 60_000,
     pendingTasksMax: options.pendingTasksMax ?? 100_000,
     pendingBytesMax: options.pendingBytesMax ?? 64 * MIB,
   };

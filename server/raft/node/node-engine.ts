@@ -28,6 +28,7 @@ import { PendingRequests, PendingTasks } from './pending.ts';
 import { PersistQueue } from './persist-queue.ts';
 import { Problems } from './problems.ts';
 import { ReadRequests } from './read-requests.ts';
+import { Scrubber } from './scrubber.ts';
 import { SnapshotExecutor } from './snapshot-executor.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { NodeError } from './state-machine.ts';
@@ -52,6 +53,7 @@ export class NodeEngine<Context> {
   readonly snapshots: SnapshotExecutor<Context>;
   readonly snapshotSchedule: SnapshotSchedule;
   readonly space: DiskSpace;
+  readonly #scrubber: Scrubber | undefined;
   readonly messages: PeerMessages;
   readonly limits: Limits;
   readonly problems: Problems;
@@ -143,6 +145,7 @@ export class NodeEngine<Context> {
     this.space = this.#createSpace();
     this.snapshotSchedule = this.#createSchedule();
     this.#health = this.#createHealth();
+    this.#scrubber = this.#createScrubber();
   }
 
   /** Starts the timers, unless the disk is superseded or being rolled back. */
@@ -154,6 +157,7 @@ export class NodeEngine<Context> {
     }
     this.#startedAt = this.now();
     this.driver.start();
+    this.#scrubber?.start();
     this.snapshotSchedule.start(createPrng(this.#options.seed));
     this.space.start();
   }
@@ -245,6 +249,7 @@ export class NodeEngine<Context> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.snapshotSchedule.stop();
     this.space.stop();
+    this.#scrubber?.stop();
     this.#failPending(`the node failed: ${error.error.message}`, 'EBADNODE');
     this.fsm.fail(error);
   }
@@ -255,6 +260,7 @@ export class NodeEngine<Context> {
     this.#stopping = true;
     this.snapshotSchedule.stop();
     this.space.stop();
+    this.#scrubber?.stop();
     this.#failPending('Node is down', 'EPERM');
     await this.persist.drain();
     if (this.#failure === undefined) this.#commits.finish();
@@ -262,11 +268,19 @@ export class NodeEngine<Context> {
     const last = this.fsm.shutdown();
     await this.snapshots.settled();
     await last;
+    await this.#scrubber?.settled();
     // A snapshot that finished meanwhile may have queued a log compaction.
     await this.persist.drain();
     const { identity } = this.#options.storage;
     const ranMs = this.now() - (this.#startedAt ?? this.now());
     await shortenPersistedLease(this.state.options, identity, ranMs);
+  }
+
+  /** Saves a snapshot on request. If the newest one is up to date, verifies it instead. */
+  async saveRequestedSnapshot(): Promise<void> {
+    const before = this.state.snapshot;
+    await this.snapshots.save();
+    if (this.state.snapshot === before) await this.#scrubber?.checkSnapshot();
   }
 
   /** Saves a scheduled snapshot. Failures are at most logged, because the schedule retries. */
@@ -361,12 +375,38 @@ export class NodeEngine<Context> {
     });
   }
 
+  #createScrubber(): Scrubber | undefined {
+    const { storage, stateMachine, clock, logger } = this.#options;
+    if (storage.scrub === undefined) return undefined;
+    return new Scrubber({
+      group: this.#group,
+      scrub: storage.scrub,
+      snapshots: storage.snapshots,
+      stateMachine,
+      state: this.state,
+      clock,
+      logger,
+      problems: this.problems,
+      intervalMs: this.limits.scrubIntervalMs,
+      mayWrite: () => this.closedError() === undefined,
+      save: () => this.snapshots.save(),
+      compact: (lastRemoved) => {
+        this.driver.submit({ type: 'compactLog', lastRemoved });
+        return this.persist.drain();
+      },
+      onFailure: (error) => {
+        this.fail(error);
+      },
+    });
+  }
+
   #createSnapshots(): SnapshotExecutor<Context> {
     const options = this.#options;
     const { storage, stateMachine, clock, logger, transport } = options;
     const { id: local } = this.state.options;
     return new SnapshotExecutor({
       snapshots: storage.snapshots,
+      isCorrupt: () => storage.scrub?.isSnapshotCorrupt() === true,
       stateMachine,
       fsm: this.fsm,
       clock,
@@ -482,14 +522,30 @@ export class NodeEngine<Context> {
         this.driver.submit({ type: 'fetched', peer, entries });
       },
       (error: unknown) => {
-        this.fail({ type: 'log', error: asRaftError(error) });
+        this.#fetchFailed(peer, from, asRaftError(error));
       },
     );
+  }
+
+  /** A snapshot can replace unreadable entries only if they have been applied. */
+  #fetchFailed(peer: PeerId, from: LogIndex, error: RaftError): void {
+    const { storage, stateMachine } = this.#options;
+    const canSave = storage.snapshots !== undefined && stateMachine.onSnapshotSave !== undefined;
+    if (this.#scrubber === undefined || !canSave || from > this.fsm.appliedIndex()) {
+      this.fail({ type: 'log', error });
+      return;
+    }
+    this.#scrubber.logUnreadable(from, error);
+    this.driver.submit({ type: 'fetched', peer, entries: undefined });
   }
 
   #offerSnapshot(effect: Extract<Effect, { type: 'sendSnapshot' }>): void {
     const { id: from, incarnation: fromIncarnation } = this.state.options;
     const { to, toIncarnation, term } = effect;
+    if (this.#scrubber?.mayOfferSnapshot() === false) {
+      this.driver.submit({ type: 'snapshotSendFailed', peer: to });
+      return;
+    }
     this.snapshots
       .offer({ term, from, fromIncarnation, to, toIncarnation }, (request) => {
         this.driver.sendNow([request]);

@@ -4,6 +4,7 @@ import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import type { LogStorage } from '../storage/log/log-storage.ts';
 import type { MetaStorage } from '../storage/meta/meta-storage.ts';
 import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
+import type { StorageScrub } from '../storage/storage-scrub.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 import type { Logger } from './logger.ts';
@@ -18,6 +19,8 @@ export type NodeStorage = {
   /** If absent, snapshots are disabled (braft: no snapshot_uri). */
   readonly snapshots?: SnapshotStorage;
   readonly identity: IdentityStorage;
+  /** If absent, the node neither scrubs nor repairs its files. */
+  readonly scrub?: StorageScrub;
   /** Copies the member's data so that a planned reset can be rolled back. Optional. */
   readonly safetyCopy?: (planHash: string) => Promise<void>;
   /** Removes the copy from an earlier attempt at the same plan. */
@@ -72,6 +75,11 @@ export type NodeOptions<Context> = {
    * `snapshotBytes`; 0 disables this trigger. Default: 64 MiB.
    */
   readonly snapshotLogBytes?: number;
+  /**
+   * The pause between two passes of the scrub, which verifies the node's files and repairs them from
+   * memory; 0 disables periodic passes. Default: 1 minute.
+   */
+  readonly scrubIntervalMs?: number;
   /** `apply` fails with EBUSY above this many unapplied tasks. Default: 100,000. */
   readonly pendingTasksMax?: number;
   /** `apply` fails with EBUSY above this many unapplied payload bytes. Default: 64 MiB. */

@@ -237,7 +237,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   async snapshot(): Promise<void> {
-    await this.#servingEngine().snapshots.save();
+    await this.#servingEngine().saveRequestedSnapshot();
   }
 
   async vote(electionTimeoutMs: number): Promise<void> {

@@ -23,6 +23,8 @@ export type CopySnapshot = (copy: {
 
 export type SnapshotDependencies<Context> = {
   readonly snapshots: SnapshotStorage | undefined;
+  /** Whether the newest snapshot is known to be corrupt. */
+  readonly isCorrupt: () => boolean;
   readonly stateMachine: StateMachine<Context>;
   readonly fsm: FsmCaller<Context>;
   readonly clock: Clock;
@@ -74,7 +76,7 @@ export class SnapshotExecutor<Context> {
 
   /**
    * Saves a snapshot of the applied state (braft do_snapshot). Succeeds without saving if nothing
-   * was applied since the last one.
+   * was applied since the last one, unless that one is corrupt.
    *
    * @throws RaftError EINVAL if snapshots are disabled; EPERM if stopped; EBUSY while saving or
    * loading; or the error from the state machine or the disk.
@@ -82,7 +84,7 @@ export class SnapshotExecutor<Context> {
   async save(): Promise<void> {
     const { fsm } = this.#deps;
     const snapshots = this.#storageToSaveTo();
-    if (fsm.appliedIndex() <= (this.#last?.index ?? 0)) return;
+    if (fsm.appliedIndex() <= (this.#last?.index ?? 0) && !this.#deps.isCorrupt()) return;
     this.#activity = 'saving';
     const saving = fsm.save((applied, captured) => this.#saveAt(snapshots, applied, captured));
     this.#saving = saving.catch(() => undefined);

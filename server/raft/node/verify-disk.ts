@@ -15,12 +15,15 @@ type Validator = Pick<StateMachine, 'validateSnapshot'>;
  * modifying them. Returns a description of the first problem, or '' if there is none.
  */
 export async function verifyDisk(
-  { log, snapshots }: NodeStorage,
+  { log, snapshots, scrub }: NodeStorage,
   { first, last }: { readonly first: LogIndex; readonly last: LogIndex },
   stateMachine: Validator,
 ): Promise<string> {
   try {
     await verifyLog(log, first, last);
+    // The log reads through open files, so it does not notice that one was deleted or replaced.
+    const corruption = await scrub?.verifyLog(() => Promise.resolve());
+    if (corruption !== undefined) return corruption.description;
     const reader = await snapshots?.open();
     return reader === undefined ? '' : await verifySnapshot(reader, stateMachine);
   } catch (error) {
@@ -39,7 +42,11 @@ async function verifyLog(log: NodeStorage['log'], first: LogIndex, last: LogInde
   }
 }
 
-async function verifySnapshot(reader: SnapshotReader, stateMachine: Validator): Promise<string> {
+/** Verifies the checksums and the content of a snapshot like `verifyDisk`, and closes `reader`. */
+export async function verifySnapshot(
+  reader: SnapshotReader,
+  stateMachine: Validator,
+): Promise<string> {
   try {
     for (const file of reader.files) {
       const corruption = await verifyFile(reader, file);

@@ -1,8 +1,9 @@
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
 import { rejectJournaledLog } from './legacy-journal.ts';
-import { openIdentity } from './meta/identity-file.ts';
-import type { IdentityStorage } from './meta/identity-storage.ts';
+import type { StorageScrub } from './storage-scrub.ts';
+import { storageError } from './storage-error.ts';
+import { openIdentity, type IdentityFile } from './meta/identity-file.ts';
 import type { LogStorage } from './log/log-storage.ts';
 import { openRaftMeta } from './meta/raft-meta-file.ts';
 import { keepReserve, settleExchange } from './meta/reserve.ts';
@@ -76,12 +77,43 @@ export async function openStorage(
       makeSafetyCopy(fileSystem, dataPath, planHash);
     const dropSafetyCopy = (planHash: string): Promise<void> =>
       removeSafetyCopy(fileSystem, dataPath, planHash);
-    return { log, meta, snapshots, identity, safetyCopy, dropSafetyCopy, close };
+    const scrub = scrubOf({ log, meta, snapshots, identity });
+    return { log, meta, snapshots, identity, scrub, safetyCopy, dropSafetyCopy, close };
   } catch (error) {
     await opened?.close();
     await unlock?.();
     throw error;
   }
+}
+
+function scrubOf({
+  log,
+  meta,
+  snapshots,
+  identity,
+}: {
+  readonly log: SegmentedLog;
+  readonly meta: Awaited<ReturnType<typeof openRaftMeta>>;
+  readonly snapshots: SnapshotDirectory;
+  readonly identity: IdentityFile;
+}): StorageScrub {
+  return {
+    repairMetadata: async (onCorrupt) => {
+      try {
+        // Repair the identity first: it makes the next start notice that other files are missing.
+        await identity.repair(onCorrupt);
+        await meta.repair(onCorrupt);
+        await log.repairMetadata(onCorrupt);
+      } catch (error) {
+        throw storageError('cannot repair the metadata', error);
+      }
+    },
+    verifyLog: (pace) => log.verify(pace),
+    retireSegment: (index) => log.retireSegment(index),
+    hasIntactMeta: (snapshot) => snapshots.hasIntactMeta(snapshot),
+    markCorrupt: (snapshot) => snapshots.markCorrupt(snapshot),
+    isSnapshotCorrupt: () => snapshots.isCorrupt(),
+  };
 }
 
 function entriesOf({ recovered: log }: LogStorage, { recovered: snapshot }: SnapshotStorage) {
@@ -93,9 +125,9 @@ function entriesOf({ recovered: log }: LogStorage, { recovered: snapshot }: Snap
 async function identifyRestored(
   fileSystem: FileSystem,
   options: StorageOptions,
-): Promise<IdentityStorage> {
+): Promise<IdentityFile> {
   const { dataPath } = options;
-  const identify = (directory: string): Promise<IdentityStorage> =>
+  const identify = (directory: string): Promise<IdentityFile> =>
     identityIn(fileSystem, { ...options, dataPath: directory }, true);
   const identity = await identify(dataPath);
   const planned = identity.current().reset?.planned;

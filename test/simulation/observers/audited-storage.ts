@@ -18,7 +18,7 @@ type Owner = {
 
 /** Wraps a node's storage and records everything that it reports as durable. */
 export function auditedStorage(storage: NodeStorage, owner: Owner): NodeStorage {
-  const { snapshots, safetyCopy, dropSafetyCopy } = storage;
+  const { snapshots, scrub, safetyCopy, dropSafetyCopy } = storage;
   const { tracker, verifier } = owner;
   verifier.verify(() => {
     tracker.identified(storage.identity.current());
@@ -33,6 +33,7 @@ export function auditedStorage(storage: NodeStorage, owner: Owner): NodeStorage 
     meta: auditedMeta(storage.meta, owner),
     ...(snapshots === undefined ? {} : { snapshots: auditedSnapshots(snapshots, owner) }),
     identity: auditedIdentity(storage.identity, owner),
+    ...(scrub === undefined ? {} : { scrub }),
     ...(safetyCopy === undefined ? {} : { safetyCopy }),
     ...(dropSafetyCopy === undefined ? {} : { dropSafetyCopy }),
     close: () => storage.close(),

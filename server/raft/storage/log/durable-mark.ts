@@ -2,6 +2,8 @@ import { assert } from '../../core/assert.ts';
 import { LogIndex, type LogId } from '../../../../proto/model/ids.ts';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
+import { isIntact } from '../fs/is-intact.ts';
+import type { OnCorruptFile } from '../storage-scrub.ts';
 import { replaceFile } from '../meta/meta-file.ts';
 import { decodeCommitRecord, encodeCommitRecord } from './commit-record.ts';
 
@@ -90,6 +92,28 @@ export class DurableMark {
     // A commit that was recorded during the save went to the replaced file.
     const latest = this.#committed;
     if (latest !== undefined && latest !== committed) this.recordCommitted(latest);
+  }
+
+  /** Rewrites the file if it differs from memory. Must not overlap `update` or `save`. */
+  async repair(onCorrupt: OnCorruptFile): Promise<void> {
+    if (await isIntact(this.#path, () => this.#matchesFile())) return;
+    onCorrupt(this.#path);
+    this.#savedIndex = undefined;
+    await this.save(this.#index);
+  }
+
+  async #matchesFile(): Promise<boolean> {
+    const committed = this.#committed;
+    const bytes = await this.#fileSystem.readFile(this.#path);
+    const isSlotValid = (at: number): boolean => {
+      const slot = bytes.subarray(at, at + SLOT_BYTES);
+      return Buffer.compare(slot, slotOf(decodeDurableMark(slot))) === 0;
+    };
+    if (!isSlotValid(0) || !isSlotValid(SLOT_BYTES)) return false;
+    // A commit that was recorded during the read may or may not be in the bytes.
+    const recorded = decodeCommitRecord(bytes.subarray(COMMIT_RECORD_AT));
+    if (committed === this.#committed && recorded?.index !== committed?.index) return false;
+    return decodeDurableMark(bytes) === this.#index;
   }
 
   async close(): Promise<void> {

@@ -68,7 +68,12 @@ export class SegmentFactory {
   /** Durably creates an empty open segment. Throws the file system's error on failure. */
   async create(first: LogIndex): Promise<Segment> {
     await this.settled();
-    if (this.#spareBytes === 0) await this.#exclusively(() => this.#allocate());
+    // The spare may have been deleted or truncated since it was created.
+    const found = await this.#fileSystem.stat(this.#path);
+    await this.settled();
+    if (this.#spareBytes === 0 || found?.size !== this.#spareBytes) {
+      await this.#exclusively(() => this.#allocate());
+    }
     const path = `${this.#directory}/${openName(first)}`;
     await this.#fileSystem.rename(this.#path, path);
     await this.#fileSystem.syncDirectory(this.#directory);

@@ -104,6 +104,19 @@ export class Segment {
     throw new RaftError('EIO', text);
   }
 
+  /** Locates the records from `from` on: at least one, and at most `bytesMax` bytes otherwise. */
+  extent(
+    from: LogIndex,
+    bytesMax: number,
+  ): { readonly start: number; readonly length: number; readonly last: LogIndex } {
+    const start = this.#offsetOf(from);
+    let last = from;
+    while (last < this.lastIndex() && this.#offsetOf(LogIndex(last + 2)) - start <= bytesMax) {
+      last = LogIndex(last + 1);
+    }
+    return { start, length: this.#offsetOf(LogIndex(last + 1)) - start, last };
+  }
+
   /** Removes the records from `index` on and overwrites them with zeros. Durable after a sync. */
   truncateFrom(index: LogIndex): void {
     const offset = this.#offsetOf(index);

@@ -8,10 +8,13 @@ import { recordBytes } from '../../encoding/record.ts';
 import { DurableMark } from './durable-mark.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import type { LogRange, LogSpace, LogStorage } from './log-storage.ts';
-import { saveFirstIndex } from './log-files.ts';
+import { loadFirstIndex, saveFirstIndex } from './log-files.ts';
 import { recoverLog } from './log-recovery.ts';
 import { closedName, openName, type Segment } from './segment.ts';
 import { SegmentFactory } from './segment-factory.ts';
+import { verifySegment, type ScrubbedLog } from './segment-scrub.ts';
+import { isIntact } from '../fs/is-intact.ts';
+import type { LogCorruption, OnCorruptFile, Pace } from '../storage-scrub.ts';
 import { storageError } from '../storage-error.ts';
 
 export type SegmentedLogOptions = {
@@ -31,6 +34,7 @@ const RESERVE_BYTES = 65_536;
 type Operation =
   | { readonly type: 'write'; readonly write: LogWrite }
   | { readonly type: 'truncatePrefix'; readonly firstKept: LogIndex }
+  | { readonly type: 'task'; readonly run: () => Promise<void> }
   | { readonly type: 'reset'; readonly next: LogIndex };
 type Waiter = Operation & { readonly resolve: () => void; readonly reject: (e: RaftError) => void };
 
@@ -162,6 +166,56 @@ export class SegmentedLog implements LogStorage {
     if (this.#failure === undefined) this.#mark.recordCommitted(committed);
   }
 
+  /** See `StorageScrub.repairMetadata`. */
+  repairMetadata(onCorrupt: OnCorruptFile): Promise<void> {
+    return this.#exclusively(async () => {
+      await this.#fileSystem.makeDirectory(this.#directory);
+      // Repair the mark first: without it, a log that has lost its segments would look valid.
+      await this.#mark.repair(onCorrupt);
+      const path = `${this.#directory}/log_meta`;
+      const load = () => loadFirstIndex(this.#fileSystem, this.#directory, [], true);
+      if (await isIntact(path, async () => (await load()) === this.#firstIndex)) return;
+      onCorrupt(path);
+      await this.#saveFirstIndex(this.#firstIndex);
+    });
+  }
+
+  /** See `StorageScrub.verifyLog`. */
+  async verify(pace: Pace): Promise<LogCorruption | undefined> {
+    const log: ScrubbedLog = {
+      fileSystem: this.#fileSystem,
+      fileOf: (segment) =>
+        this.#segments.includes(segment)
+          ? { path: this.#pathOf(segment), isClosed: segment !== this.#open }
+          : undefined,
+      exclusively: (task) => this.#exclusively(task),
+    };
+    for (const segment of this.#segments.toReversed()) {
+      const corruption = await verifySegment(log, segment, pace);
+      if (corruption !== undefined) return corruption;
+    }
+    return undefined;
+  }
+
+  /** See `StorageScrub.retireSegment`. */
+  async retireSegment(index: LogIndex): Promise<LogIndex> {
+    if (!this.hasSpace()) throw new RaftError('ENOSPC', 'the disk has no space for a new segment');
+    let last = LogIndex(0);
+    const run = async (): Promise<void> => {
+      const segment = this.#segments.find((one) => one.first <= index && index <= one.lastIndex());
+      if (segment === undefined) return;
+      last = segment.lastIndex();
+      const path = this.#pathOf(segment);
+      // An empty file takes the place of a deleted one, so that it can be renamed and removed.
+      if ((await this.#fileSystem.stat(path)) === undefined) {
+        await (await this.#fileSystem.open(path, 'create')).close();
+      }
+      if (segment === this.#open) await this.#closeSegment(segment);
+    };
+    await this.#enqueue({ type: 'task', run });
+    return last;
+  }
+
   async close(): Promise<void> {
     while (this.#running !== undefined) await this.#running;
     const isHealthy = this.#failure === undefined;
@@ -193,6 +247,19 @@ export class SegmentedLog implements LogStorage {
   #closedUpTo(index: LogIndex): LogIndex {
     const closed = this.#segments.findLast((one) => one !== this.#open && one.lastIndex() <= index);
     return closed?.lastIndex() ?? LogIndex(0);
+  }
+
+  /** Runs `task` between two writes. Its error does not fail the log. */
+  #exclusively<Result>(task: () => Promise<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#enqueue({ type: 'task', run: () => task().then(resolve, reject) }).catch(reject);
+    });
+  }
+
+  #pathOf(segment: Segment): string {
+    const { first } = segment;
+    const name = segment === this.#open ? openName(first) : closedName(first, segment.lastIndex());
+    return `${this.#directory}/${name}`;
   }
 
   #enqueue(operation: Operation): Promise<void> {
@@ -231,6 +298,7 @@ export class SegmentedLog implements LogStorage {
   /** Performs an operation. Returns a promise only if it has to wait for the disk. */
   #perform(operation: Operation): Promise<void> | undefined {
     if (operation.type === 'truncatePrefix') return this.#dropBefore(operation.firstKept);
+    if (operation.type === 'task') return operation.run();
     if (operation.type === 'reset') return this.#restart(operation.next);
     const { truncateFrom, entries } = operation.write;
     if (truncateFrom !== undefined) return this.#truncateThenAppend(truncateFrom, entries);
@@ -357,11 +425,11 @@ export class SegmentedLog implements LogStorage {
 
   async #removeSegment(segment: Segment): Promise<void> {
     const isOpen = segment === this.#open;
-    const name = isOpen ? openName(segment.first) : closedName(segment.first, segment.lastIndex());
+    const path = this.#pathOf(segment);
     this.#segments = this.#segments.filter((other) => other !== segment);
     if (isOpen) this.#open = undefined;
     await segment.file.close();
-    await this.#factory.discard(`${this.#directory}/${name}`);
+    await this.#factory.discard(path);
   }
 
   #saveFirstIndex(firstLogIndex: LogIndex): Promise<void> {

@@ -1,6 +1,9 @@
+import { isDeepStrictEqual } from 'node:util';
 import { Incarnation } from '../../../../proto/model/ids.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
+import { isIntact } from '../fs/is-intact.ts';
+import type { OnCorruptFile } from '../storage-scrub.ts';
 import type { Identity, IdentityStorage } from './identity-storage.ts';
 import { decodeIdentity, encodeIdentity, formatVersionFor } from './identity-format.ts';
 import { replaceFile } from './meta-file.ts';
@@ -16,6 +19,11 @@ export type FreshIdentity = {
   readonly hasData: boolean;
 };
 
+/** An open identity file. `repair` rewrites it if it differs from memory. */
+export type IdentityFile = IdentityStorage & {
+  readonly repair: (onCorrupt: OnCorruptFile) => Promise<void>;
+};
+
 /**
  * Opens DIR/identity.json. If it does not exist, creates a new identity and syncs it first.
  *
@@ -26,7 +34,7 @@ export async function openIdentity(
   fileSystem: FileSystem,
   directory: string,
   fresh: FreshIdentity,
-): Promise<IdentityStorage> {
+): Promise<IdentityFile> {
   const save = (identity: Identity): Promise<void> =>
     replaceFile(fileSystem, pathIn(directory), encodeIdentity(identity));
   const found = await readIdentity(fileSystem, directory);
@@ -45,7 +53,26 @@ export async function openIdentity(
     });
     return tail;
   };
-  return { current: () => current, update, settled: () => tail.catch(() => undefined) };
+  const path = pathIn(directory);
+  const matches = async (): Promise<boolean> => {
+    const bytes = await fileSystem.readFile(path);
+    // An older version may have encoded the same identity differently.
+    return (
+      Buffer.compare(bytes, encodeIdentity(current)) === 0 ||
+      isDeepStrictEqual(decodeIdentity(path, bytes), current)
+    );
+  };
+  const repair: IdentityFile['repair'] = (onCorrupt) => {
+    const done = tail.then(async () => {
+      if (await isIntact(path, matches)) return;
+      onCorrupt(path);
+      await save(current);
+    });
+    // Unlike a failed update, a failed repair does not fail the later updates.
+    tail = tail.then(() => done.catch(() => undefined));
+    return Promise.all([done, tail]).then(() => undefined);
+  };
+  return { current: () => current, update, repair, settled: () => tail.catch(() => undefined) };
 }
 
 /**

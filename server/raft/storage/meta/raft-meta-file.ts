@@ -5,6 +5,8 @@ import { Incarnation, Term } from '../../../../proto/model/ids.ts';
 import { ANY_PEER, parsePeerId } from '../../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
+import { isIntact } from '../fs/is-intact.ts';
+import type { OnCorruptFile } from '../storage-scrub.ts';
 import { loadMetaFile, saveMetaFile } from './meta-file.ts';
 import type { MetaStorage } from './meta-storage.ts';
 import { corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
@@ -31,14 +33,40 @@ export async function openRaftMeta(
   fileSystem: FileSystem,
   directory: string,
   evidence: VoteEvidence,
-): Promise<MetaStorage> {
+): Promise<MetaStorage & { readonly repair: (onCorrupt: OnCorruptFile) => Promise<void> }> {
   await makeDurableDirectory(fileSystem, directory);
-  const save = (hardState: HardState): Promise<void> =>
+  const write = (hardState: HardState): Promise<void> =>
     saveMetaFile(fileSystem, pathIn(directory), encodeHardState(hardState));
   const stored = await load(fileSystem, directory);
   const recovered = startingFrom(stored, directory, evidence);
-  if (recovered !== stored) await save(recovered);
-  return { recovered, save };
+  if (recovered !== stored) await write(recovered);
+  let current = recovered;
+  // A repair must not overlap a save, or it could write an older vote over a newer one.
+  let tail: Promise<void> = Promise.resolve();
+  const inTurn = (task: () => Promise<void>): Promise<void> => {
+    const done = tail.then(task);
+    tail = done.catch(() => undefined);
+    return done;
+  };
+  const save = (hardState: HardState): Promise<void> =>
+    inTurn(() => {
+      current = hardState;
+      return write(hardState);
+    });
+  const matches = async (): Promise<boolean> => {
+    const found = await load(fileSystem, directory);
+    return (
+      found !== undefined && Buffer.compare(encodeHardState(found), encodeHardState(current)) === 0
+    );
+  };
+  const repair = (onCorrupt: OnCorruptFile): Promise<void> =>
+    inTurn(async () => {
+      if (await isIntact(pathIn(directory), matches)) return;
+      onCorrupt(pathIn(directory));
+      await makeDurableDirectory(fileSystem, directory);
+      await write(current);
+    });
+  return { recovered, save, repair };
 }
 
 /**

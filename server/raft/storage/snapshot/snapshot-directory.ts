@@ -3,6 +3,7 @@ import { LogIndex } from '../../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../core/message.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
+import { isIntact } from '../fs/is-intact.ts';
 import { snapshotChecksum } from './checksum.ts';
 import { checkFiles, loadMeta, saveMeta, snapshotFiles, snapshotsAmong } from './content.ts';
 import { checkFileName } from './file-name.ts';
@@ -23,6 +24,7 @@ type Saved = {
   readonly files: readonly SnapshotFile[];
   /** Reference count: one per open reader, plus one while this is the newest snapshot. */
   references: number;
+  isCorrupt?: boolean;
 };
 
 /**
@@ -87,10 +89,34 @@ export class SnapshotDirectory implements SnapshotStorage {
     });
   }
 
+  /** See `StorageScrub.hasIntactMeta`. */
+  hasIntactMeta({ path, meta }: SnapshotReader): Promise<boolean> {
+    return isIntact(path, async () => {
+      const { lastIncluded } = (await loadMeta(this.#fileSystem, path)).meta;
+      return (
+        lastIncluded.index === meta.lastIncluded.index &&
+        lastIncluded.term === meta.lastIncluded.term
+      );
+    });
+  }
+
+  /** See `StorageScrub.markCorrupt`. */
+  markCorrupt({ files }: SnapshotReader): boolean {
+    if (this.#newest?.files !== files) return false;
+    this.#newest.isCorrupt = true;
+    return true;
+  }
+
+  isCorrupt(): boolean {
+    return this.#newest?.isCorrupt === true;
+  }
+
   async save(meta: SnapshotMeta, fill: (writer: SnapshotWriter) => Promise<void>): Promise<void> {
     const path = `${this.#directory}/temp`;
     const names = new Set<string>();
     try {
+      // The whole directory may have been deleted.
+      if (this.isCorrupt()) await makeDurableDirectory(this.#fileSystem, this.#directory);
       await this.#fileSystem.remove(path);
       await this.#fileSystem.makeDirectory(path);
       await fill({
@@ -173,7 +199,8 @@ export class SnapshotDirectory implements SnapshotStorage {
     files: readonly SnapshotFile[],
   ): Promise<void> {
     const { index } = meta.lastIncluded;
-    if (index <= this.lastIndex()) {
+    const isRepair = index === this.lastIndex() && this.isCorrupt();
+    if (index <= this.lastIndex() && !isRepair) {
       await this.#fileSystem.remove(from);
       throw new RaftError('ESTALE', `a snapshot at index ${this.lastIndex()} already exists`);
     }
@@ -184,7 +211,8 @@ export class SnapshotDirectory implements SnapshotStorage {
     await this.#fileSystem.syncDirectory(this.#directory);
     const before = this.#newest;
     this.#newest = { meta, path, files, references: 1 };
-    if (before !== undefined) await this.#release(before);
+    // A repair reuses the path, so the reference that remains keeps old readers from removing it.
+    if (before !== undefined && !isRepair) await this.#release(before);
   }
 
   async #release(saved: Saved): Promise<void> {
