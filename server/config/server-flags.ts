@@ -204,8 +204,9 @@ const STORAGE_FLAGS = {
     {
       section: storage,
       help:
-        'Rate limit for fetching a snapshot from the leader, per group. Not applied if the ' +
-        'group needs another snapshot within a minute. 0 means no limit.',
+        'Rate limit for fetching a snapshot from the leader, per group. Not applied while ' +
+        'writes wait for this member, or if the group needs another snapshot within a minute. ' +
+        '0 means no limit.',
     },
   ),
 };

@@ -99,6 +99,7 @@ export class MemoryNetwork {
       list: () => Promise.resolve().then(() => source().files),
       read: (name, offset, { bytesMax }) =>
         Promise.resolve().then(() => source().read(name, offset, bytesMax)),
+      isUrgent: () => source().isUrgent?.() ?? false,
       close: () => undefined,
     };
   }

@@ -11,6 +11,7 @@ import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
 import { commitPositionOf, lacksPosition } from './commit-position.ts';
+import { commitsWaitFor } from './commit-waits.ts';
 import type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node-api.ts';
 import { NodeEngine } from './node-engine.ts';
 import type { NodeOptions, Task } from './node-options.ts';
@@ -375,7 +376,12 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       announced: (peer, announcement) => {
         engine.announced(peer, announcement);
       },
-      openCopy: (copyId, reader) => engine.snapshots.copySource(copyId, reader),
+      openCopy: (copyId, reader) =>
+        engine.snapshots.copySource(
+          copyId,
+          reader,
+          (peer) => this.#lifecycle === 'active' && commitsWaitFor(this.status(), peer),
+        ),
     };
   }
 

@@ -115,8 +115,12 @@ export class SnapshotExecutor<Context> {
   }
 
   /** Returns the snapshot that the host `fetcher` may download under `copyId`, if any. */
-  copySource(copyId: string, fetcher: string): SnapshotCopySource | undefined {
-    return this.#offers.source(copyId, fetcher);
+  copySource(
+    copyId: string,
+    fetcher: string,
+    isAwaited: (peer: PeerId) => boolean,
+  ): SnapshotCopySource | undefined {
+    return this.#offers.source(copyId, fetcher, isAwaited);
   }
 
   /** Downloads an offered snapshot and reports the result to the core. */

@@ -40,7 +40,11 @@ export class SnapshotOffers {
   }
 
   /** Returns the snapshot that the host `fetcher` may download under `copyId`, if any. */
-  source(copyId: string, fetcher: string): SnapshotCopySource | undefined {
+  source(
+    copyId: string,
+    fetcher: string,
+    isAwaited: (peer: PeerId) => boolean = () => false,
+  ): SnapshotCopySource | undefined {
     const offer = this.#offers.get(copyId);
     if (offer === undefined || (offer.fetchedBy ??= fetcher) !== fetcher) return undefined;
     this.#extend(copyId, offer);
@@ -48,6 +52,7 @@ export class SnapshotOffers {
     return {
       files: reader.files,
       read: (name, offset, bytesMax) => reader.read(name, offset, bytesMax),
+      isUrgent: () => isAwaited(offer.to),
     };
   }
 

@@ -119,5 +119,6 @@ async function readFrom(
 ): Promise<ReadSnapshotFileResponse> {
   const data = await source.read(name, offset, bytesMax);
   const size = source.files.find((listed) => listed.name === name)?.size ?? 0;
-  return { data, checksum: crc32c(data), last: offset + data.length >= size };
+  const urgent = source.isUrgent?.() ?? false;
+  return { data, checksum: crc32c(data), last: offset + data.length >= size, urgent };
 }

@@ -57,6 +57,8 @@ export type PeerAnnouncement = {
 export type SnapshotCopySource = {
   readonly files: readonly SnapshotFile[];
   read(name: string, offset: number, bytesMax: number): Promise<Uint8Array>;
+  /** Whether commits currently wait for the follower. */
+  readonly isUrgent?: () => boolean;
 };
 
 /** Downloads the files of an offered snapshot in bounded, checksummed chunks. */
@@ -67,6 +69,8 @@ export type SnapshotCopyClient = {
     offset: number,
     options: { readonly bytesMax: number; readonly signal: AbortSignal },
   ): Promise<Uint8Array>;
+  /** Whether the leader reported with the latest chunk that commits wait for this node. */
+  isUrgent?(): boolean;
   close(): void;
 };
 

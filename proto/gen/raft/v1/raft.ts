@@ -228,6 +228,8 @@ export interface ReadSnapshotFileResponse {
   /** CRC32C of data. */
   checksum: number;
   last: boolean;
+  /** Commits wait for the caller, so it should not throttle the download. */
+  urgent: boolean;
 }
 
 function createBasePeerFrame(): PeerFrame {
@@ -2449,7 +2451,7 @@ export const ReadSnapshotFileRequest: MessageFns<ReadSnapshotFileRequest> = {
 };
 
 function createBaseReadSnapshotFileResponse(): ReadSnapshotFileResponse {
-  return { data: new Uint8Array(0), checksum: 0, last: false };
+  return { data: new Uint8Array(0), checksum: 0, last: false, urgent: false };
 }
 
 export const ReadSnapshotFileResponse: MessageFns<ReadSnapshotFileResponse> = {
@@ -2462,6 +2464,9 @@ export const ReadSnapshotFileResponse: MessageFns<ReadSnapshotFileResponse> = {
     }
     if (message.last !== false) {
       writer.uint32(24).bool(message.last);
+    }
+    if (message.urgent !== false) {
+      writer.uint32(32).bool(message.urgent);
     }
     return writer;
   },
@@ -2503,6 +2508,14 @@ export const ReadSnapshotFileResponse: MessageFns<ReadSnapshotFileResponse> = {
             message.last = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.urgent = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2523,6 +2536,7 @@ export const ReadSnapshotFileResponse: MessageFns<ReadSnapshotFileResponse> = {
     message.data = object.data ?? new Uint8Array(0);
     message.checksum = object.checksum ?? 0;
     message.last = object.last ?? false;
+    message.urgent = object.urgent ?? false;
     return message;
   },
 };

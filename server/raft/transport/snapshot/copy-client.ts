@@ -1,5 +1,8 @@
 import type { ChannelCredentials, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
-import { RaftServiceClient } from '../../../../proto/gen/raft/v1/raft.ts';
+import {
+  RaftServiceClient,
+  type ReadSnapshotFileResponse,
+} from '../../../../proto/gen/raft/v1/raft.ts';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
@@ -29,6 +32,7 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
 export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   readonly #target: CopyTarget;
   readonly #client: RaftServiceClient;
+  #isUrgent = false;
 
   constructor(target: CopyTarget) {
     this.#target = target;
@@ -53,7 +57,7 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   ): Promise<Uint8Array> {
     const { group, peer, copyId } = this.#target;
     const request = { group, peer, copyId, name, offset, bytesMax };
-    const { data, checksum } = await this.#call<{ data: Uint8Array; checksum: number }>(
+    const { data, checksum, urgent } = await this.#call<ReadSnapshotFileResponse>(
       signal,
       (callback) =>
         this.#client.readSnapshotFile(request, metadataWith(this.#target.secret), callback),
@@ -65,7 +69,12 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
         `the chunk of ${name} at offset ${offset} was corrupted in transit`,
       );
     }
+    this.#isUrgent = urgent;
     return data;
+  }
+
+  isUrgent(): boolean {
+    return this.#isUrgent;
   }
 
   close(): void {

@@ -10,7 +10,8 @@ type Copy = { readonly client: SnapshotCopyClient; readonly clock: Clock };
 
 /**
  * Limits one node's snapshot downloads to `bytesPerSecond`, so that the leader keeps capacity for
- * clients (braft ThroughputSnapshotThrottle). 0 disables the limit.
+ * clients (braft ThroughputSnapshotThrottle). 0 disables the limit. It is lifted while commits wait
+ * for this node.
  *
  * During a download the leader may change or compact its log, which requires another snapshot. That
  * one is not throttled, so that the limit cannot keep a member behind forever.
@@ -37,6 +38,7 @@ function paced({ client, clock }: Copy, bytesPerSecond: number): SnapshotCopyCli
   return {
     list: (signal) => client.list(signal),
     async read(name, offset, options) {
+      if (client.isUrgent?.() === true) return client.read(name, offset, options);
       const now = clock.now();
       const dueAt = Math.max(now, nextAt);
       nextAt = dueAt + (options.bytesMax * MILLISECONDS) / bytesPerSecond;

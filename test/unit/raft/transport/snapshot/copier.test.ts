@@ -226,6 +226,21 @@ describe('a snapshot copied over gRPC', () => {
     client.close();
   });
 
+  it('reports with each chunk whether commits wait for the receiver', async () => {
+    await using host = await TransportHost.start({ port: 21103 });
+    const copyId = newCopyId();
+    const urgency = [false, true, false];
+    const isUrgent = (): boolean => urgency.shift() ?? false;
+    host.receiver.copies.set(copyId, { ...sourceOf({ data: patterned(100) }), isUrgent });
+    const { peer } = host;
+    const client = host.transport.openCopy({ group: 'g', local: peer, peer, copyId });
+    for (const expected of [...urgency]) {
+      await client.read('data', 0, { bytesMax: 10, signal });
+      expect(client.isUrgent?.()).toBe(expected);
+    }
+    client.close();
+  });
+
   it.each([
     ['an unknown copy id', { copyId: newCopyId() }, 'ENOENT'],
     ['a file that is not listed', { name: '../../etc/passwd' }, 'EACCES'],
