@@ -12,6 +12,7 @@ import { EntryIterator } from '../raft/node/entry-iterator.ts';
 import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import type { DiskContent } from '../raft/storage/disk-content.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
+import { readIdentity } from '../raft/storage/meta/identity-file.ts';
 import { openStoredSnapshot, readStoredEntries } from '../raft/storage/read-data.ts';
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { divergenceOnDisk } from './corruption-marker.ts';
@@ -39,8 +40,7 @@ export async function replayDataPath(
   options: ReplayOptions,
 ): Promise<BackupSource> {
   const directory = await directoryOf(resolve(dataPath), options.group);
-  const checkStopped = () => checkUnused(directory, 'stop it, or back it up with --peer');
-  await checkStopped();
+  await checkNotChanging(directory);
   const content = await readDisk(nodeFileSystem, directory);
   const group = groupOf(directory, content, options.group);
   const { status, corruption } = await inspectedDisk(content, FORMAT_VERSION_MAX);
@@ -55,7 +55,7 @@ export async function replayDataPath(
   const range = { to: status.lastIndex, mayEndEarly: corruption !== '' };
   const { stateMachine, last } = await replay(directory, range);
   // Check again: a server that started in the meantime may have changed the files.
-  await checkStopped();
+  await checkNotChanging(directory);
   const { committedIndex } = content;
   return {
     description: {
@@ -67,6 +67,13 @@ export async function replayDataPath(
     },
     files: [stateFileOf(stateMachine.state)],
   };
+}
+
+/** A member in a history conflict may keep running, because it accepts no entries. */
+async function checkNotChanging(directory: string): Promise<void> {
+  const identity = await readIdentity(nodeFileSystem, directory).catch(() => undefined);
+  if (identity?.conflict !== undefined) return;
+  await checkUnused(directory, 'stop it, or back it up with --peer');
 }
 
 async function directoryOf(dataPath: string, group: string | undefined): Promise<string> {

@@ -2,11 +2,12 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Lineage } from '../../../../proto/model/ids.ts';
+import { Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { loadSnapshot } from '../../../../server/atomic/snapshot/load.ts';
 import { TurnBudget } from '../../../../server/atomic/turn-budget.ts';
 import { replayDataPath, type ReplayOptions } from '../../../../server/data-dir/offline-backup.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
+import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../../../server/raft/storage/fs/node-file-system.ts';
 import { openIdentity } from '../../../../server/raft/storage/meta/identity-file.ts';
 
@@ -82,6 +83,19 @@ describe('an offline backup', () => {
     await identity.update({ supersededBy: Lineage('later') });
     await expect(replay(folder)).rejects.toThrow(/continued as lineage later/);
     expect((await replay(folder, { allowStale: true })).description.consistency).toBe('stale');
+  });
+
+  it('of a running server is allowed only during a history conflict', async () => {
+    const identity = await adopt('127.0.0.1:1:0:0');
+    const unlock = await lockDirectory(folder);
+    try {
+      await expect(replay(folder, { allowStale: true })).rejects.toThrow(/a server is running/);
+      const entry = { index: LogIndex(2), term: Term(2) };
+      await identity.update({ conflict: { leader: '127.0.0.1:2:0:0', term: Term(3), entry } });
+      await expect(replay(folder, { allowStale: true })).resolves.toBeDefined();
+    } finally {
+      await unlock();
+    }
   });
 
   it('takes the group from the directory, and rejects another', async () => {
