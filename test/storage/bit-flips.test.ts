@@ -25,6 +25,8 @@ const WRITERS = [
   'server/raft/storage/meta/reserve.ts',
   'server/raft/storage/safety-copy.ts',
   'server/raft/storage/log/segment-factory.ts',
+  // Creates only an empty file in place of a deleted segment.
+  'server/raft/storage/log/segmented-log.ts',
   'server/raft/storage/snapshot/content.ts',
   // Downloaded files are verified before they are used.
   'server/raft/storage/snapshot/intake.ts',

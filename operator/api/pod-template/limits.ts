@@ -25,6 +25,7 @@ export const TUNING_FLAGS = [
   'raft_max_segment_size',
   'in_flight_entries_max',
   'in_flight_bytes_max',
+  'scrub_interval_s',
   'snapshot_log_bytes',
   'snapshot_fetch_mib_per_second',
 ];
