@@ -114,9 +114,16 @@ export class ReplicaClient implements Disposable {
     await this.#call(timeoutMs, (...rest) => this.#cli.bootstrap(request, ...rest));
   }
 
-  /** Makes a removed member quarantine its data and restart. */
-  async joinFresh(peerId: string, oldIncarnation: string, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, peerId, oldIncarnation };
+  /**
+   * Makes a removed member quarantine its data and restart. A member in a history conflict rejects
+   * the call unless `discardHistory` is set.
+   */
+  async joinFresh(
+    peerId: string,
+    disk: { readonly oldIncarnation: string; readonly discardHistory?: boolean },
+    timeoutMs: number,
+  ): Promise<void> {
+    const request = { groupId: this.#groupId, peerId, ...disk };
     await this.#call(timeoutMs, (...rest) => this.#cli.joinFresh(request, ...rest));
   }
 

@@ -356,12 +356,14 @@ export class ModelOperator {
     }
   }
 
-  #joinFresh({ ordinal, incarnation }: ActionOf<'joinFresh'>): void {
+  #joinFresh({ ordinal, incarnation, discardHistory }: ActionOf<'joinFresh'>): void {
     const { world } = this.#options;
     const pod = this.#cache.pods.find((one) => one.ordinal === ordinal);
     const corrupt = pod && world.inspectedBy(pod);
     if (corrupt?.incarnation === incarnation) return wipe(corrupt);
     const server = this.#server(ordinal);
+    if (server.disk.conflict === true && discardHistory !== true)
+      throw new Rejected('this disk may hold the only copy');
     world.group.joinFresh(server, incarnation, world.nowMs);
     world.group.stop(server.podUid);
   }

@@ -253,10 +253,10 @@ async function callServer(
       await serverOf(0).bootstrap(peerId(observation, 0), action.clusterId, CALL_TIMEOUT_MS);
       return markFirstClaim(observation, action.clusterId, api);
     case 'joinFresh': {
-      const { ordinal, incarnation } = action;
+      const { ordinal, incarnation, discardHistory = false } = action;
       return serverOf(ordinal).joinFresh(
         peerId(observation, ordinal),
-        incarnation,
+        { oldIncarnation: incarnation, discardHistory },
         CALL_TIMEOUT_MS,
       );
     }

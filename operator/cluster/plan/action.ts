@@ -8,7 +8,13 @@ export type Action =
   | { readonly type: 'setReplicas'; readonly replicas: number }
   | { readonly type: 'bootstrap'; readonly clusterId: string }
   | { readonly type: 'claimFence'; readonly fence: number; readonly configurationIndex: number }
-  | { readonly type: 'joinFresh'; readonly ordinal: number; readonly incarnation: string }
+  | {
+      readonly type: 'joinFresh';
+      readonly ordinal: number;
+      readonly incarnation: string;
+      /** Set for a member in a history conflict, which otherwise rejects the call. */
+      readonly discardHistory?: true;
+    }
   | MembershipAction
   | { readonly type: 'transferLeader'; readonly to: number }
   | { readonly type: 'applyTemplate' }

@@ -12,7 +12,7 @@ import {
   quorumOf,
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
-import { hasIntactQuorum } from '../../observation/problems.ts';
+import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { podLimit } from './room.ts';
@@ -120,8 +120,10 @@ function planFreshStart(
   const name = `${observed.name}-${ordinal}`;
   const keeping = planKeepingData(observed, name);
   if (keeping !== undefined) return keeping;
+  // This step is reached only after an administrator's decision (history-conflict.ts).
+  const discards = isInConflict(podOf(observed, ordinal));
   return {
-    action: { type: 'joinFresh', ordinal, incarnation },
+    action: { type: 'joinFresh', ordinal, incarnation, ...(discards && { discardHistory: true }) },
     operation: { type: 'ScaleUp', message: `${name} is quarantining its old data` },
     requeueAfterMs: REQUEUE_SOON_MS,
   };

@@ -186,7 +186,7 @@ export class KillableOperator {
         this.#request('bootstrap', { type: 'bootstrap', clusterId }, () => {
           group.bootstrap(world.at(ip), clusterId, world.nowMs);
         }),
-      joinFresh: (peer, incarnation) => {
+      joinFresh: (peer, { oldIncarnation: incarnation }) => {
         const ordinal = this.#ordinalOf(peer);
         const action: Action = { type: 'joinFresh', ordinal, incarnation };
         return this.#request(`joinFresh ${String(ordinal)}`, action, () => {

@@ -52,5 +52,7 @@ it('rejects all calls when the admin service is disabled', async () => {
   const disabled = { code: 'EACCES' };
   const report = client.replica({ verify: false, timeoutMs: TIMEOUT_MS });
   await expect(report).rejects.toMatchObject(disabled);
-  await expect(client.joinFresh('', 'disk', TIMEOUT_MS)).rejects.toMatchObject(disabled);
+  await expect(client.joinFresh('', { oldIncarnation: 'disk' }, TIMEOUT_MS)).rejects.toMatchObject(
+    disabled,
+  );
 });

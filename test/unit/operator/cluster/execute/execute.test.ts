@@ -308,6 +308,7 @@ describe('a member', () => {
   it('is told to quarantine only the observed incarnation', async () => {
     const action = { type: 'joinFresh', ordinal: 1, incarnation: 'disk-1' } as const;
     await execute(action, seen(), deps());
-    expect(calls).toEqual([['joinFresh', peerId(CLUSTER, 1), 'disk-1', expect.any(Number)]]);
+    const disk = { oldIncarnation: 'disk-1', discardHistory: false };
+    expect(calls).toEqual([['joinFresh', peerId(CLUSTER, 1), disk, expect.any(Number)]]);
   });
 });

@@ -149,7 +149,10 @@ describe("an administrator's decision", () => {
   it('lets the operator replace the member in conflict', () => {
     const next = accepted(inConflict);
     expect(plan(next).action).toMatchObject({ type: 'removePeer', ordinal: 2 });
-    expect(plan({ ...next, group: group([0, 1]) }).action).toMatchObject({ type: 'joinFresh' });
+    expect(plan({ ...next, group: group([0, 1]) }).action).toMatchObject({
+      type: 'joinFresh',
+      discardHistory: true,
+    });
   });
 
   it('has no effect with another ID or without a leader', () => {
