@@ -11,6 +11,7 @@ import { apply, kubectlError, restrictedNamespace } from './support/kubectl.ts';
 import { startLoadPod, underLoad } from './support/load.ts';
 import { OperatorProcess } from './support/operator-process.ts';
 import { forwardPort } from './support/port-forward.ts';
+import { loseWriteOfMajority } from './support/stale-majority.ts';
 import { whileStockClientAdds } from './support/stock-client.ts';
 
 const NAMESPACE = 'operator-test';
@@ -163,6 +164,27 @@ describe('a member that loses its disk', () => {
         'remove_peer: counters-1 has lost its disk: removing counters-1 from the group',
       ]);
       expect(await cluster.events('AddPeer')).toEqual(['add_peer: adding counters-1']);
+    },
+    10 * MINUTES,
+  );
+});
+
+describe('older copies of two volumes that form a majority', () => {
+  requires('expendableNodes')(
+    'stall the operator, which keeps the intact member until an administrator decides',
+    async () => {
+      const intact = await cluster.incarnation(1);
+      await loseWriteOfMajority(cluster);
+      expect(await cluster.condition('Stalled')).toBe('True/HistoryConflict');
+      expect(await cluster.condition('DataIntact')).toBe('False/HistoryConflict');
+      const { historyConflict } = await cluster.status();
+      expect(historyConflict?.disks).toEqual([{ member: 'counters-1', incarnation: intact }]);
+
+      const decision = `atomicraft.dev/accept-history=${historyConflict?.id ?? ''}`;
+      await cluster.kubectl('annotate', 'ac/counters', decision);
+      await cluster.replaced(1, intact);
+      expect(await cluster.events('HistoryAccepted')).toHaveLength(1);
+      expect((await cluster.status()).watermark?.position).toBeDefined();
     },
     10 * MINUTES,
   );

@@ -170,7 +170,7 @@ export class ClusterUnderTest {
   }
 
   /** Sends a signal from the host to the server process of a pod. */
-  async kill(pod: string, signal: 'KILL' | 'STOP' | 'TERM'): Promise<void> {
+  async kill(pod: string, signal: 'CONT' | 'KILL' | 'STOP' | 'TERM'): Promise<void> {
     for (const pid of this.serverProcesses(pod)) process.kill(pid, `SIG${signal}`);
     await Promise.resolve();
   }
