@@ -150,6 +150,19 @@ describe('the intact member, after an older copy has formed a majority with a la
     expect(progressOf(cluster.leaderOf('b'), peer('a')).matchIndex).toBe(LogIndex(0));
   });
 
+  it.each([false, true])('keeps its entries after later terms (same term: %s)', (inSameTerm) => {
+    const [cluster, restartIntact] = forked({ inSameTerm });
+    cluster.write('b', 20);
+    cluster.transfer('b', 'c');
+    cluster.run(300);
+    cluster.compact('c');
+    restartIntact();
+    const before = [...cluster.node('a').disk.entries];
+    cluster.run(500);
+    expect(cluster.alarms).toEqual(['a historyConflict']);
+    expect(cluster.node('a').disk.entries).toEqual(before);
+  });
+
   it.each(['entries', 'a snapshot'])('rejects %s from a leader of an older version', (means) => {
     const [cluster, restartIntact] = forked();
     cluster.write('b', 20);

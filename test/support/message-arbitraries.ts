@@ -142,6 +142,8 @@ export const messagesByType = {
         impaired: fc.boolean(),
         lastLog: logId,
         committed: logId,
+        lastElectionId: fc.nat(),
+        committedElectionId: fc.nat(),
       },
       {
         requiredKeys: [

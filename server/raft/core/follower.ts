@@ -1,7 +1,7 @@
 import { commitTo } from './commit.ts';
 import type { LogEntry, LogWrite } from './entry.ts';
 import type { OfferedSnapshot } from './event.ts';
-import { detectConflict, detectOwnRegression, knownCommitted } from './history.ts';
+import { detectConflict, detectOwnRegression, logReport } from './history.ts';
 import { LogIndex, type LogId } from '../../../proto/model/ids.ts';
 import type {
   AppendOutcome,
@@ -75,7 +75,6 @@ function respondToHeartbeat(
   request: HeartbeatRequest,
   { followed, regressed }: { readonly followed: boolean; readonly regressed: boolean },
 ): void {
-  const committed = knownCommitted(state);
   const respond: Message = {
     ...replyEnvelope(state, request),
     type: 'heartbeatResponse',
@@ -86,8 +85,7 @@ function respondToHeartbeat(
     installing: state.downloading !== undefined,
     followerLeaseMs: followerLeaseMs(state),
     hasSpace: state.hasSpace,
-    lastLog: state.log.lastId(),
-    ...(committed && { committed }),
+    ...logReport(state),
     ...(regressed && { regressed }),
     ...(state.impaired && { impaired: true }),
   };

@@ -16,8 +16,27 @@ import type { Leader, RaftState } from './state.ts';
 
 type LeaderRequest = AppendRequest | HeartbeatRequest | InstallSnapshotRequest;
 
+type LogReport = Pick<
+  HeartbeatResponse,
+  'lastLog' | 'lastElectionId' | 'committed' | 'committedElectionId'
+>;
+
+/** Describes this follower's log, so that the leader can check it against its own history. */
+export function logReport(state: RaftState): LogReport {
+  const lastLog = state.log.lastId();
+  const committed = knownCommitted(state);
+  const lastElectionId = electionIdOf(state, lastLog.term);
+  const committedElectionId = committed && electionIdOf(state, committed.term);
+  return {
+    lastLog,
+    ...(committed && { committed }),
+    ...(lastElectionId !== undefined && { lastElectionId }),
+    ...(committedElectionId !== undefined && { committedElectionId }),
+  };
+}
+
 /** Returns the last entry that this node knows to be committed, if it knows the entry's term. */
-export function knownCommitted(state: RaftState): LogId | undefined {
+function knownCommitted(state: RaftState): LogId | undefined {
   // A reset may give up committed entries. Only those that were applied cannot be taken back.
   const recovered = state.configurations.isOverridden() ? 0 : state.recoveredCommitIndex;
   const index = LogIndex(Math.max(state.commitIndex, recovered));
@@ -105,7 +124,7 @@ export function checkFollowerLog(
   { leader, progress }: { readonly leader: Leader; readonly progress: Progress },
   response: HeartbeatResponse,
 ): void {
-  const conflict = foreignEntry(state, leader, progress, response);
+  const conflict = foreignEntry(state, response);
   if (conflict !== undefined && progress.conflict === undefined) {
     const fields = { peer: progress.peer, index: conflict.index, term: conflict.term };
     out.note('error', "a follower holds entries that are not in this leader's history", fields);
@@ -132,32 +151,29 @@ function startRepair(
   progress.nextIndex = next(LogIndex(Math.min(lastLog?.index ?? matchIndex, matchIndex)));
 }
 
-function foreignEntry(
-  state: RaftState,
-  leader: Leader,
-  progress: Progress,
-  { committed, lastLog }: HeartbeatResponse,
-): LogId | undefined {
-  const { term } = state.hardState;
-  // A disk that forgot its vote can elect a second leader of a term. The entries of the two leaders
-  // then have the same IDs, and only their origin tells them apart.
-  const isFromOtherLeader = (id: LogId): boolean =>
-    id.term === term && id.index > progress.sentIndex;
-  if (
-    committed !== undefined &&
-    (isFromOtherLeader(committed) || lacks(state, leader, committed))
-  ) {
-    return committed;
+function foreignEntry(state: RaftState, report: LogReport): LogId | undefined {
+  const { committed, committedElectionId, lastLog, lastElectionId } = report;
+  const isFromOtherLeader = ({ term }: LogId, electionId: number | undefined): boolean =>
+    electionId !== undefined && (electionIdOf(state, term) ?? electionId) !== electionId;
+  if (committed !== undefined) {
+    if (lacks(state, committed) || isFromOtherLeader(committed, committedElectionId))
+      return committed;
   }
-  return lastLog !== undefined && isFromOtherLeader(lastLog) ? lastLog : undefined;
+  // A disk that forgot its vote can elect a second leader of a term. Replication cannot tell the
+  // entries of the two leaders apart, so it cannot replace them even if they are uncommitted.
+  return lastLog !== undefined && isFromOtherLeader(lastLog, lastElectionId) ? lastLog : undefined;
 }
 
-/** Whether the leader's history provably lacks `id`. A compacted entry's term is not always known. */
-function lacks({ log, hardState }: RaftState, leader: Leader, id: LogId): boolean {
+/** Whether this node's history provably lacks `id`. The terms of very old entries are unknown. */
+function lacks({ log, configurations }: RaftState, id: LogId): boolean {
   if (id.index > log.lastIndex()) return true;
-  if (id.index >= leader.startIndex) return id.term !== hardState.term;
-  if (id.term === hardState.term) return true;
-  return (log.termAt(id.index) ?? id.term) !== id.term;
+  const { elections = [] } = configurations.latest();
+  const term = log.termAt(id.index) ?? elections.findLast(({ index }) => index <= id.index)?.term;
+  return term === undefined ? id.term >= (elections[0]?.term ?? Infinity) : term !== id.term;
+}
+
+function electionIdOf({ configurations }: RaftState, term: Term): number | undefined {
+  return configurations.latest().elections?.findLast((election) => election.term === term)?.id;
 }
 
 const UNKNOWN_TERM = Term(0);

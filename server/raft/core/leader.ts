@@ -193,8 +193,8 @@ function acceptResponse(state: RaftState, out: Outbox, response: Message): Respo
 
 function accept(state: RaftState, out: Outbox, responder: Responder, matchIndex: LogIndex): void {
   const { leader, progress } = responder;
-  // Only a follower with entries from another history acknowledges more than it was sent.
-  if (matchIndex > Math.min(progress.sentIndex, state.log.lastIndex())) return;
+  // Only a follower with entries from another history acknowledges more than the leader has.
+  if (matchIndex > state.log.lastIndex()) return;
   const advanced = matchIndex > progress.matchIndex;
   if (advanced) progress.matchIndex = matchIndex;
   trackLag(state, progress);

@@ -115,6 +115,9 @@ export type HeartbeatResponse = Envelope & {
   readonly lastLog?: LogId;
   /** The last entry that the follower knows to be committed. */
   readonly committed?: LogId;
+  /** The `Election.id` of the terms of `lastLog` and `committed`, if the follower knows it. */
+  readonly lastElectionId?: number;
+  readonly committedElectionId?: number;
 };
 
 /** Offers a snapshot. The follower downloads its files using `copyId` (§7; braft's uri). */

@@ -53,8 +53,6 @@ export type Progress = {
   consecutiveErrors: number;
   /** When the snapshot was last offered. */
   snapshotOfferedAt: MonotonicMs;
-  /** The follower cannot have received a later entry from this leader. */
-  sentIndex: number;
   /** An entry of the follower that contradicts this leader's history. Appends pause meanwhile. */
   conflict: LogId | undefined;
   /** The match index and the leader's round when the follower last reported a regressed log. */
@@ -94,7 +92,6 @@ export function createProgress(
     readonlyIndex: 0,
     consecutiveErrors: 0,
     snapshotOfferedAt: start.now,
-    sentIndex: start.lastIndex,
     conflict: undefined,
     regression: undefined,
     impaired: false,

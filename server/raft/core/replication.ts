@@ -109,8 +109,6 @@ export function offerSnapshot(state: RaftState, out: Outbox, progress: Progress)
   progress.mode = 'snapshot';
   progress.inFlight.clear();
   progress.snapshotOfferedAt = state.now;
-  // The driver offers its newest snapshot, which may end after the current last index.
-  progress.sentIndex = Infinity;
   const { to, toIncarnation, term } = envelope(state, progress.peer);
   out.add({ type: 'sendSnapshot', to, toIncarnation, term });
 }
@@ -168,7 +166,6 @@ function sendAppend(
     entries,
     commitIndex: state.commitIndex,
   });
-  progress.sentIndex = Math.max(progress.sentIndex, index + entries.length);
   if (progress.mode === 'probe') {
     progress.probing = true;
     return true;

@@ -167,7 +167,12 @@ export interface HeartbeatResponse {
     | LogId
     | undefined;
   /** The last entry that the follower knows to be committed. */
-  committed?: LogId | undefined;
+  committed?:
+    | LogId
+    | undefined;
+  /** The random IDs of the elections whose leaders wrote last_log and committed, if known. */
+  lastElectionId?: number | undefined;
+  committedElectionId?: number | undefined;
 }
 
 export interface InstallSnapshotRequest {
@@ -1619,6 +1624,8 @@ function createBaseHeartbeatResponse(): HeartbeatResponse {
     impaired: undefined,
     lastLog: undefined,
     committed: undefined,
+    lastElectionId: undefined,
+    committedElectionId: undefined,
   };
 }
 
@@ -1653,6 +1660,12 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     }
     if (message.committed !== undefined) {
       LogId.encode(message.committed, writer.uint32(82).fork()).join();
+    }
+    if (message.lastElectionId !== undefined) {
+      writer.uint32(93).fixed32(message.lastElectionId);
+    }
+    if (message.committedElectionId !== undefined) {
+      writer.uint32(101).fixed32(message.committedElectionId);
     }
     return writer;
   },
@@ -1750,6 +1763,22 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
             message.committed = LogId.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 93) {
+              break;
+            }
+
+            message.lastElectionId = reader.fixed32();
+            continue;
+          }
+          case 12: {
+            if (tag !== 101) {
+              break;
+            }
+
+            message.committedElectionId = reader.fixed32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1781,6 +1810,8 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     message.committed = (object.committed !== undefined && object.committed !== null)
       ? LogId.fromPartial(object.committed)
       : undefined;
+    message.lastElectionId = object.lastElectionId ?? undefined;
+    message.committedElectionId = object.committedElectionId ?? undefined;
     return message;
   },
 };

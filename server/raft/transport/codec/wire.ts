@@ -232,7 +232,7 @@ function heartbeatRequest(header: Header, request: wire.HeartbeatRequest): Heart
 }
 
 function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): HeartbeatResponse {
-  const { regressed, impaired, lastLog, committed } = response;
+  const { regressed, impaired, lastLog, committed, lastElectionId, committedElectionId } = response;
   return {
     ...header,
     type: 'heartbeatResponse',
@@ -246,6 +246,8 @@ function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): He
     ...(impaired !== undefined && { impaired }),
     ...(lastLog !== undefined && { lastLog: logId(lastLog, 'last entry') }),
     ...(committed !== undefined && { committed: logId(committed, 'committed entry') }),
+    ...(lastElectionId !== undefined && { lastElectionId }),
+    ...(committedElectionId !== undefined && { committedElectionId }),
   };
 }
 
