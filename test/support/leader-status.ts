@@ -20,6 +20,7 @@ export const FOLLOWER_STATUS: PeerStatus = {
   consecutiveErrors: 0,
   impaired: false,
   keepsUp: true,
+  unreachableVoters: [],
 };
 
 /** The status of a leader with a learner, during a change from one voter to two. */

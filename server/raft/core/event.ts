@@ -118,6 +118,8 @@ export type Event =
   | { readonly type: 'setSpace'; readonly hasSpace: boolean }
   /** Reports whether the disk is full or stalled, or the state machine is stalled. */
   | { readonly type: 'setImpaired'; readonly impaired: boolean }
+  /** Reports the other voters that do not respond to this follower. */
+  | { readonly type: 'setUnreachable'; readonly voters: readonly PeerId[] }
   /**
    * Step down because of a shutdown or an error. `wakeSuccessor` makes a follower campaign at once.
    */

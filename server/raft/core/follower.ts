@@ -88,6 +88,7 @@ function respondToHeartbeat(
     ...logReport(state),
     ...(regressed && { regressed }),
     ...(state.impaired && { impaired: true }),
+    ...(state.unreachableVoters.length > 0 && { unreachableVoters: state.unreachableVoters }),
   };
   // Persist the term first. Otherwise the node could restart without its follower lease.
   // Responses are dropped meanwhile if the disk is stalled, because they would pile up.

@@ -85,6 +85,7 @@ export function handleHeartbeatResponse(
   progress.followerLeaseMs = response.followerLeaseMs;
   progress.hasSpace = response.hasSpace;
   progress.impaired = response.impaired === true;
+  progress.unreachableVoters = response.unreachableVoters ?? [];
   progress.ackedTransfer = Math.max(progress.ackedTransfer, response.transferId);
   updateReadonly(state, leader, progress, response.readonly);
   checkFollowerLog(state, out, responder, response);

@@ -118,6 +118,8 @@ export type HeartbeatResponse = Envelope & {
   /** The `Election.id` of the terms of `lastLog` and `committed`, if the follower knows it. */
   readonly lastElectionId?: number;
   readonly committedElectionId?: number;
+  /** The other voters that do not respond to this follower. Absent if there are none. */
+  readonly unreachableVoters?: readonly PeerId[];
 };
 
 /** Offers a snapshot. The follower downloads its files using `copyId` (§7; braft's uri). */

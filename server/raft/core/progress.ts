@@ -59,6 +59,8 @@ export type Progress = {
   regression: { readonly matchIndex: LogIndex; readonly round: number } | undefined;
   /** Whether the follower reported a full or stalled disk or a stalled state machine. */
   impaired: boolean;
+  /** The other voters that the follower reported as unreachable. */
+  unreachableVoters: readonly PeerId[];
   /** Whether the follower acknowledges new entries within the stall timeout. */
   keepsUp: boolean;
   /** The entry whose acknowledgement decides `keepsUp`, and since when the leader waits for it. */
@@ -95,6 +97,7 @@ export function createProgress(
     conflict: undefined,
     regression: undefined,
     impaired: false,
+    unreachableVoters: [],
     keepsUp: false,
     awaitedIndex: LogIndex(Math.max(1, start.lastIndex)),
     awaitedSince: start.now,

@@ -155,6 +155,8 @@ export type RaftState = {
   hasSpace: boolean;
   /** The value of the last `setImpaired` event. */
   impaired: boolean;
+  /** The value of the last `setUnreachable` event. */
+  unreachableVoters: readonly PeerId[];
   /**
    * A committed entry that this node had acknowledged and then lost, until it has committed it
    * again. The node votes as if it still had the entry, and so does not campaign.
@@ -227,6 +229,7 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
     readonly: false,
     hasSpace: true,
     impaired: false,
+    unreachableVoters: [],
     lostEntry: undefined,
     role: { type: 'follower' },
     leader: undefined,

@@ -130,7 +130,7 @@ function handleLocalEvent(
     Event,
     {
       readonly type:
-        'resetPeers' | 'undoReset' | 'setTiming' | 'setReadonly' | 'setSpace' | 'setImpaired';
+        'resetPeers' | 'undoReset' | 'setTiming' | 'setReadonly' | 'setSpace' | 'setImpaired' | 'setUnreachable';
     }
   >,
 ): void {
@@ -147,6 +147,9 @@ function handleLocalEvent(
       return;
     case 'setImpaired':
       state.impaired = event.impaired;
+      return;
+    case 'setUnreachable':
+      state.unreachableVoters = event.voters;
       return;
     default:
       return unreachable(event);

@@ -20,22 +20,40 @@ export function faultTolerance(status: NodeStatus): number | undefined {
   if (!leads(status)) return undefined;
   if (status.readonly) return 0;
   const { voters, outgoing = voters } = status.configuration.configuration;
-  return Math.min(spareVoters(status, voters), spareVoters(status, outgoing));
+  const unavailable = unavailableVoters(status);
+  return Math.min(spareVoters(voters, unavailable), spareVoters(outgoing, unavailable));
 }
 
 /** Returns the voters that do not count towards the fault tolerance. Empty unless this node leads. */
 export function unavailableVoters(status: NodeStatus): PeerId[] {
   if (!leads(status)) return [];
   const { voters, outgoing = voters } = status.configuration.configuration;
-  return [...new Set([...voters, ...outgoing])].filter((peer) => !isAvailable(status, peer));
+  const all = [...new Set([...voters, ...outgoing])];
+  const counted = fullyConnected(status, all.filter((peer) => isAvailable(status, peer)));
+  return all.filter((peer) => !counted.includes(peer));
+}
+
+/**
+ * Drops voters until the rest all reach each other, so that any quorum of them can elect a leader.
+ * The voter with the most broken links goes first.
+ */
+function fullyConnected(status: NodeStatus, voters: readonly PeerId[]): readonly PeerId[] {
+  const misses = (from: PeerId, to: PeerId): boolean =>
+    status.stableFollowers.get(from)?.unreachableVoters.includes(to) === true;
+  // A voter that has just restarted is the target of outdated reports, so incoming links weigh more.
+  const weightOf = (peer: PeerId): number =>
+    voters.reduce((sum, other) => sum + 2 * Number(misses(other, peer)) + Number(misses(peer, other)), 0);
+  const weights = voters.map(weightOf);
+  const highest = Math.max(0, ...weights);
+  return highest === 0 ? voters : fullyConnected(status, voters.toSpliced(weights.indexOf(highest), 1));
 }
 
 function leads({ state }: NodeStatus): boolean {
   return state === 'leader' || state === 'transferring';
 }
 
-function spareVoters(status: NodeStatus, voters: ReadonlySet<PeerId>): number {
-  const counted = [...voters].filter((peer) => isAvailable(status, peer)).length;
+function spareVoters(voters: ReadonlySet<PeerId>, unavailable: readonly PeerId[]): number {
+  const counted = [...voters].filter((peer) => !unavailable.includes(peer)).length;
   return Math.max(0, counted - (Math.floor(voters.size / 2) + 1));
 }
 

@@ -32,6 +32,7 @@ import { Scrubber } from './scrubber.ts';
 import { SnapshotExecutor } from './snapshot-executor.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { NodeError } from './state-machine.ts';
+import { VoterProbes } from './voter-probes.ts';
 
 /** An event that the core responds to, without its time and request ID. */
 type RequestEvent<E = Event> = E extends { requestId: RequestId }
@@ -61,6 +62,7 @@ export class NodeEngine<Context> {
   readonly #group: string;
   readonly #commits: CommitRecorder;
   readonly #health: HealthMonitor;
+  readonly #probes: VoterProbes;
   #lastRequestId = 0;
   #becomingVoter: { readonly requestId: RequestId; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
@@ -97,6 +99,7 @@ export class NodeEngine<Context> {
       onTick: (lateByMs) => {
         this.#commits.tick();
         this.#health.check(lateByMs);
+        this.#probes.tick();
       },
       onFault: (error) => {
         this.fail({ type: 'log', error: asRaftError(error) });
@@ -146,6 +149,7 @@ export class NodeEngine<Context> {
     this.snapshotSchedule = this.#createSchedule();
     this.#health = this.#createHealth();
     this.#scrubber = this.#createScrubber();
+    this.#probes = new VoterProbes(this.state, this.driver);
   }
 
   /** Starts the timers, unless the disk is superseded or being rolled back. */
@@ -306,6 +310,7 @@ export class NodeEngine<Context> {
       isActive: () => this.#failure === undefined && !this.#stopping,
       isMember: (peer) => membersOf(this.state.configurations.latest().configuration).has(peer),
       deliver: (message) => {
+        if (this.#probes.takeResponse(message)) return;
         if (!this.space.admits(message)) return;
         this.driver.submit({ type: 'message', now: this.now(), message });
       },

@@ -48,6 +48,8 @@ export type PeerStatus = {
   readonly impaired: boolean;
   /** The peer acknowledges new entries within the stall timeout and has lost none. */
   readonly keepsUp: boolean;
+  /** The other voters that do not respond to the peer. */
+  readonly unreachableVoters: readonly PeerId[];
 };
 
 /** The phase of a planned reset on one member. */

@@ -132,6 +132,7 @@ function peerStatus(progress: Progress, now: number): PeerStatus {
     readonlyIndex: progress.readonlyIndex,
     consecutiveErrors: progress.consecutiveErrors,
     impaired: progress.impaired,
+    unreachableVoters: progress.unreachableVoters,
     keepsUp: progress.keepsUp && !isRegressed(progress) && progress.conflict === undefined,
   };
 }

@@ -74,7 +74,8 @@ function bodyToWire(message: Message): wire.PeerMessage['body'] {
       return { $case: type, heartbeatRequest: message };
     case 'heartbeatResponse': {
       const followerLeaseMs = Math.floor(message.followerLeaseMs);
-      return { $case: type, heartbeatResponse: { ...message, followerLeaseMs } };
+      const unreachableVoters = [...(message.unreachableVoters ?? [])];
+      return { $case: type, heartbeatResponse: { ...message, followerLeaseMs, unreachableVoters } };
     }
     case 'voteRequest':
       return { $case: type, voteRequest: message };
@@ -233,6 +234,7 @@ function heartbeatRequest(header: Header, request: wire.HeartbeatRequest): Heart
 
 function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): HeartbeatResponse {
   const { regressed, impaired, lastLog, committed, lastElectionId, committedElectionId } = response;
+  const unreachableVoters = response.unreachableVoters.map(peer);
   return {
     ...header,
     type: 'heartbeatResponse',
@@ -248,6 +250,7 @@ function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): He
     ...(committed !== undefined && { committed: logId(committed, 'committed entry') }),
     ...(lastElectionId !== undefined && { lastElectionId }),
     ...(committedElectionId !== undefined && { committedElectionId }),
+    ...(unreachableVoters.length > 0 && { unreachableVoters }),
   };
 }
 

@@ -65,6 +65,16 @@ describe('the fault tolerance', () => {
     await expectFullTolerance(group);
   });
 
+  it('is 0 while the followers reach the leader but not each other', async () => {
+    const group = await started('abc');
+    const { peer } = (await group.leader()).node;
+    group.network.deliver = ({ message }) => message.from === peer || message.to === peer;
+    await writeFor(group, 5_000);
+    expect(await writeFor(group, 4_000)).toEqual([0]);
+    group.heal();
+    await expectFullTolerance(group);
+  });
+
   it.each(['leader', 'follower'])('is 0 while a %s is read-only', async (role) => {
     const group = await started('abc');
     const leader = await group.leader();
