@@ -179,3 +179,23 @@ describe('the intact member, after an older copy has formed a majority with a la
     expect(cluster.node('a').disk.entries).toEqual(before);
   });
 });
+
+describe('a member that is left over from before its group was created again', () => {
+  it.each(['entries', 'a snapshot'])('rejects %s of a history with the same terms', (means) => {
+    const leftOver = new WatchedCluster().copyOf('a');
+    const cluster = new WatchedCluster();
+    cluster.crash('a');
+    for (const letter of 'bc') cluster.start(letter);
+    cluster.elect('b');
+    cluster.write('b', 5);
+    cluster.restart('b');
+    cluster.elect('c');
+    if (means === 'a snapshot') cluster.compact('c');
+    const before = [...leftOver.entries];
+    const log = { ...leftOver.recovered().log, committedIndex: LogIndex(before.length) };
+    cluster.start('a', { disk: leftOver, log });
+    cluster.run(500);
+    expect(cluster.alarms).toEqual(['a historyConflict']);
+    expect(leftOver.entries).toEqual(before);
+  });
+});

@@ -4,6 +4,7 @@
  * entries (leader completeness, §5.4.3). Not in braft.
  */
 import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
+import { foreignElection } from './elections.ts';
 import type {
   AppendRequest,
   HeartbeatRequest,
@@ -62,7 +63,8 @@ function contradictedEntry(state: RaftState, request: LeaderRequest): LogId | un
     return isOwn ? conflict : undefined;
   }
   const committed = knownCommitted(state);
-  if (committed === undefined) return undefined;
+  const foreign = foreignElection(state, committed, request);
+  if (foreign !== undefined || committed === undefined) return foreign;
   const isContradicted =
     request.type === 'appendRequest'
       ? contradicts(state, committed, closestEntry(request, committed.index))

@@ -1,6 +1,6 @@
 import type { LogEntry } from './entry.ts';
 import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
-import type { ConfigurationRecord } from './membership.ts';
+import type { ConfigurationRecord, Election } from './membership.ts';
 
 /**
  * The fields common to all messages. `term` is the sender's current term, except in a pre-vote
@@ -57,6 +57,8 @@ export type AppendRequest = Envelope & {
   readonly previous: LogId;
   readonly entries: readonly LogEntry[];
   readonly commitIndex: LogIndex;
+  /** Only in a probe: the latest elections in the leader's log. */
+  readonly elections?: readonly Election[];
 };
 
 export type AppendResponse = Envelope & {

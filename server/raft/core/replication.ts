@@ -159,12 +159,15 @@ function sendAppend(
   },
 ): true {
   const { term, index, entries } = append;
+  // Once a probe has shown that the histories agree, terms and indexes identify the entries.
+  const elections = progress.mode === 'probe' ? state.configurations.latest().elections : undefined;
   out.send({
     ...envelope(state, progress.peer),
     type: 'appendRequest',
     previous: { term, index },
     entries,
     commitIndex: state.commitIndex,
+    ...(elections && { elections }),
   });
   if (progress.mode === 'probe') {
     progress.probing = true;

@@ -96,14 +96,19 @@ function recordFrom({ peers, oldPeers, extension }: ConfigurationFields): Config
     fence: extension?.fence ?? 0,
     operations: (extension?.operations ?? []).map(operationFrom),
     formatVersion: extension?.formatVersion ?? 0,
-    ...electionsFrom(extension),
+    ...electionsFrom(extension?.elections),
   };
 }
 
-function electionsFrom(
-  extension: braft.ConfigurationExtension | undefined,
+/**
+ * Converts decoded elections to the optional field of a record or a message.
+ *
+ * @throws RaftError EIO if a term or an index is out of range.
+ */
+export function electionsFrom(
+  messages: readonly braft.Election[] = [],
 ): Pick<ConfigurationRecord, 'elections'> {
-  const elections = (extension?.elections ?? []).map(({ term, index, id }): Election =>
+  const elections = messages.map(({ term, index, id }): Election =>
     decoded(() => ({ term: Term(term), index: LogIndex(index), id }), 'a configuration'),
   );
   return elections.length === 0 ? {} : { elections };

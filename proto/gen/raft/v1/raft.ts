@@ -20,7 +20,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { SnapshotMeta } from "../../braft/storage.ts";
+import { Election, SnapshotMeta } from "../../braft/storage.ts";
 
 export const protobufPackage = "raft.v1";
 
@@ -123,6 +123,8 @@ export interface AppendRequest {
   commitIndex: number;
   /** The entries from previous + 1 on, as consecutive records in the log's storage format. */
   records: Uint8Array;
+  /** Only in a probe: the latest elections in the leader's log. */
+  elections: Election[];
 }
 
 export interface AppendResponse {
@@ -1336,7 +1338,7 @@ export const VoteResponse: MessageFns<VoteResponse> = {
 };
 
 function createBaseAppendRequest(): AppendRequest {
-  return { previous: undefined, commitIndex: 0, records: new Uint8Array(0) };
+  return { previous: undefined, commitIndex: 0, records: new Uint8Array(0), elections: [] };
 }
 
 export const AppendRequest: MessageFns<AppendRequest> = {
@@ -1349,6 +1351,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.records.length !== 0) {
       writer.uint32(26).bytes(message.records);
+    }
+    for (const v of message.elections) {
+      Election.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -1390,6 +1395,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.records = reader.bytes();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.elections.push(Election.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1412,6 +1425,7 @@ export const AppendRequest: MessageFns<AppendRequest> = {
       : undefined;
     message.commitIndex = object.commitIndex ?? 0;
     message.records = object.records ?? new Uint8Array(0);
+    message.elections = object.elections?.map((e) => Election.fromPartial(e)) || [];
     return message;
   },
 };

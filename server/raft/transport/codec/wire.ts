@@ -15,6 +15,7 @@ import type {
 } from '../../core/message.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
 import {
+  electionsFrom,
   snapshotMetaFromMessage,
   snapshotMetaToMessage,
 } from '../../encoding/configuration-payload.ts';
@@ -66,7 +67,8 @@ function bodyToWire(message: Message): wire.PeerMessage['body'] {
       // An entry caches its record, so it is encoded once for the log and all followers.
       const { previous, commitIndex, entries } = message;
       const records = Buffer.concat(entries.map(recordOf));
-      return { $case: type, appendRequest: { previous, commitIndex, records } };
+      const elections = [...(message.elections ?? [])];
+      return { $case: type, appendRequest: { previous, commitIndex, records, elections } };
     }
     case 'appendResponse':
       return { $case: type, appendResponse: { ...message.outcome, readonly: message.readonly } };
@@ -184,7 +186,14 @@ function appendRequest(header: Header, request: wire.AppendRequest): AppendReque
   const entries = decodeRecords(request.records, LogIndex(previous.index + 1));
   checkEntries(entries, { previous, term: header.term, recordsBytes: request.records.length });
   const commitIndex = LogIndex(request.commitIndex);
-  return { ...header, type: 'appendRequest', previous, entries, commitIndex };
+  return {
+    ...header,
+    type: 'appendRequest',
+    previous,
+    entries,
+    commitIndex,
+    ...electionsFrom(request.elections),
+  };
 }
 
 /** Checks that entry terms never decrease and do not exceed the leader's term (§5.3). */
