@@ -23,7 +23,10 @@ const STEADY_KINDS = [
 /** Further fault kinds, drawn from a separate stream so that they do not change existing seeds. */
 const OTHER_KINDS = ['membership', 'diskLoss', 'corruption', 'slowReads'] as const;
 
-export const FAULT_KINDS = [...STEADY_KINDS, ...OTHER_KINDS, 'shutdown'] as const;
+/** Faults that leave a member responsive, so that it appears healthy unless they are detected. */
+const SILENT_KINDS = ['stalledSync', 'staleCopy'] as const;
+
+export const FAULT_KINDS = [...STEADY_KINDS, ...OTHER_KINDS, ...SILENT_KINDS, 'shutdown'] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
@@ -99,6 +102,8 @@ export function drawSettings(seed: number): Settings {
   const spares = kinds.includes('membership') ? random.integer(1, 3) : 0;
   const hugeValues = random.chance(0.5);
   if (random.chance(0.5)) faultKinds.add('shutdown');
+  const silent = new SimulationRandom(seed, 'silent faults');
+  for (const kind of SILENT_KINDS) if (silent.chance(0.5)) faultKinds.add(kind);
   const sessionsMax = random.chance(0.2) ? 2 : steady.sessionsMax;
   const otherTimeouts = random.chance(0.2);
   const memberReads = new SimulationRandom(seed, 'member reads').chance(0.5);

@@ -1,15 +1,20 @@
 import { decide } from '../../client/routing/retry.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { parsePeerId } from '../../proto/model/peer-id.ts';
+import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
+import { checkTolerance, type ReportedTolerance } from './checkers/fault-tolerance.ts';
 import { disagreement } from './checkers/agreement.ts';
 import { BlackBox } from './checkers/black-box.ts';
 import type { StepListener } from './report/branches.ts';
 import type { Bug } from './mutants/bug.ts';
 import type { ClientRecord } from './clients/client-record.ts';
+import type { ClientProfile } from './clients/client-workload.ts';
 import { check, checkerOf } from './checkers/violation.ts';
 import { startCounterNode, type CounterNode } from './servers/counter-node.ts';
 import { ClientNetwork } from './clients/counter-service.ts';
-import { planFaults } from './faults/fault-plan.ts';
+import { planFaults, planLastingFault, type Fault } from './faults/fault-plan.ts';
+import type { FaultTargets } from './faults/fault-targets.ts';
+import { FaultTimers } from './faults/fault-timers.ts';
 import { flipSomeBit } from './faults/corruption.ts';
 import { inject } from './faults/faults.ts';
 import { Lineages } from './observers/lineages.ts';
@@ -45,6 +50,8 @@ export type SimulationResult = {
   readonly events: number;
   /** The number of committed configurations that changed the membership. */
   readonly memberChanges: number;
+  /** 1 if members were stopped to check the reported fault tolerance, otherwise 0. */
+  readonly toleranceChecks: number;
   readonly faultsByKind: Readonly<Partial<Record<FaultKind, number>>>;
   /** Whether the run had enough faults and activity to be meaningful. */
   readonly counted: boolean;
@@ -77,6 +84,8 @@ const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
 const BLACK_BOX_EVERY = 5;
 const RETRIES = ['none', 'session', 'requestId'] as const;
+/** The workload of the client that checks whether writes succeed. Every format supports it. */
+const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;
 
 /** Runs one seed to completion. Returns a violation in the result instead of rejecting. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
@@ -95,6 +104,10 @@ class Simulation {
   readonly #servers: readonly SimulatedServer[];
   readonly #serversByPeer: ReadonlyMap<PeerId, SimulatedServer>;
   readonly #clients: readonly SimulatedClient[];
+  /** A client that runs only while the fault tolerance is checked. */
+  readonly #probe: SimulatedClient;
+  readonly #timers: FaultTimers;
+  readonly #toleranceOf: ReportedTolerance;
   readonly #healthyNetwork: NetworkQuality;
   readonly #random: SimulationRandom;
   readonly #initialVoters: ReadonlySet<PeerId>;
@@ -103,6 +116,7 @@ class Simulation {
   readonly #upgrade: RollingUpgrade;
   readonly #blackBox: BlackBox | undefined;
   readonly #faults = new Map<FaultKind, number>();
+  #toleranceChecks = 0;
   readonly #processes = {
     stop: (server: SimulatedServer): void => {
       server.kill();
@@ -120,6 +134,8 @@ class Simulation {
     this.#random = new SimulationRandom(seed, 'processes');
     this.#blackBox = blackBoxFor(this.#settings);
     this.#scheduler = new Scheduler(new SimulationRandom(seed, 'order'));
+    this.#timers = new FaultTimers(this.#scheduler);
+    this.#toleranceOf = options.bug?.faultTolerance ?? faultTolerance;
     this.#trace = new Trace(() => this.#scheduler.now(), options.readable ?? false);
     const { latencyMs, servers, spares } = this.#settings;
     this.#healthyNetwork = {
@@ -152,7 +168,9 @@ class Simulation {
     });
     this.#servers = peers.map((peer, number) => this.#newServer(peer, number));
     this.#serversByPeer = new Map(this.#servers.map((server) => [server.peer, server]));
-    this.#clients = this.#newClients();
+    const newClient = this.#clientFactory();
+    this.#clients = Array.from({ length: this.#settings.clients }, (_, at) => newClient(at));
+    this.#probe = newClient(this.#settings.clients, PROBE);
     this.#operator = this.#newOperator();
     this.#upgrade = this.#newUpgrade();
     this.#recovery = this.#settings.recovery ? this.#newRecovery() : undefined;
@@ -166,6 +184,7 @@ class Simulation {
       this.#scheduleFaults(endMs);
       this.#recovery?.start();
       await this.#scheduler.run(endMs);
+      await this.#checkTolerance();
       await this.#heal();
       await this.#shutDownAll();
       if (this.#verifier.failure() === undefined) this.#blackBox?.check();
@@ -239,9 +258,8 @@ class Simulation {
     });
   }
 
-  #newClients(): readonly SimulatedClient[] {
-    const { seed, clients, thinkMs, registers, leaderLease, memberReads, hugeValues } =
-      this.#settings;
+  #clientFactory(): (number: number, overrides?: Partial<ClientProfile>) => SimulatedClient {
+    const { seed, thinkMs, registers, leaderLease, memberReads, hugeValues } = this.#settings;
     const random = new SimulationRandom(seed, 'client network');
     const network = new ClientNetwork({
       scheduler: this.#scheduler,
@@ -264,7 +282,7 @@ class Simulation {
       },
       servers: () => this.#servers.map(({ peer }) => peer),
     };
-    return Array.from({ length: clients }, (_, number) => {
+    return (number, overrides) => {
       const profile = {
         number,
         thinkMs,
@@ -275,10 +293,11 @@ class Simulation {
         namedShare: this.#settings.namedShare,
         retries: RETRIES[number % RETRIES.length] ?? 'none',
         anyMember: (seed + number) % 2 === 1,
+        ...overrides,
       };
       const own = new SimulationRandom(seed, `client ${number}`);
       return new SimulatedClient(deps, profile, own);
-    });
+    };
   }
 
   #startNode(server: SimulatedServer, gate: ProcessGate): Promise<CounterNode> {
@@ -353,13 +372,20 @@ class Simulation {
 
   #restartAfter(server: SimulatedServer, delayMs: number): void {
     this.#scheduler.after(delayMs, () => {
-      if (server.gate() === undefined && !server.isOff) this.#start(server);
+      this.#restart(server);
     });
   }
 
-  #scheduleFaults(endMs: number): void {
-    const targets = {
+  #restart(server: SimulatedServer): void {
+    if (!server.isOff) this.#start(server);
+  }
+
+  #faultTargets(): FaultTargets {
+    return {
       scheduler: this.#scheduler,
+      timers: this.#timers,
+      trace: this.#trace,
+      stop: this.#processes.stop,
       network: this.#network,
       servers: this.#servers,
       healthyNetwork: this.#healthyNetwork,
@@ -367,21 +393,60 @@ class Simulation {
       operator: this.#operator,
       corrupt: (server: SimulatedServer, random: SimulationRandom) => this.#corrupt(server, random),
       restartAfter: (server: SimulatedServer, delayMs: number) => {
-        this.#restartAfter(server, delayMs);
+        this.#timers.endAfter(delayMs, () => {
+          this.#restart(server);
+        });
       },
       shutDown: (server: SimulatedServer) => this.#shutDown(server),
       count: (kind: FaultKind) => {
         this.#count(kind);
       },
     };
+  }
+
+  #scheduleFaults(endMs: number): void {
     const { faults: chosen } = this.#options;
     for (const fault of planFaults(this.#settings, endMs)) {
       if (chosen?.has(fault.number) === false) continue;
       this.#scheduler.after(fault.atMs, () => {
-        this.#trace.event(`fault ${fault.number}`, () => fault.kind);
-        if (inject(fault, targets)) this.#count(fault.kind);
+        this.#inject(fault);
       });
     }
+  }
+
+  #inject(fault: Fault): void {
+    this.#trace.event(`fault ${fault.number}`, () => fault.kind);
+    if (inject(fault, this.#faultTargets())) this.#count(fault.kind);
+  }
+
+  /** Keeps the faults of members and links in place, and checks the reported fault tolerance. */
+  async #checkTolerance(): Promise<void> {
+    if (this.#verifier.failure() !== undefined || this.#recovery !== undefined) return;
+    const { seed, electionTimeoutMs } = this.#settings;
+    for (const client of this.#clients) client.stop();
+    this.#probe.start();
+    this.#timers.hold();
+    const fault = planLastingFault(this.#settings, this.#scheduler.now());
+    if (fault !== undefined) this.#inject(fault);
+    const stopped = await checkTolerance({
+      servers: this.#servers,
+      network: this.#network,
+      trace: this.#trace,
+      random: new SimulationRandom(seed, 'fault tolerance'),
+      toleranceOf: this.#toleranceOf,
+      advance: async () => {
+        await this.#scheduler.run(this.#scheduler.now() + electionTimeoutMs);
+        return this.#verifier.failure() === undefined;
+      },
+      isSettled: () => this.#operator.isIdle(),
+      written: () => this.#probe.written(),
+      stop: (server) => {
+        this.#processes.stop(server);
+        this.#faultTargets().restartAfter(server, 0);
+      },
+    });
+    this.#probe.stop();
+    if (stopped > 0) this.#toleranceChecks++;
   }
 
   #count(kind: FaultKind): void {
@@ -406,6 +471,7 @@ class Simulation {
     if (this.#verifier.failure() !== undefined) return;
     for (const client of this.#clients) client.stop();
     this.#recovery?.stopFaults();
+    this.#timers.release();
     this.#clearFaults();
     await this.#runUntilResolved(() => this.#disagreement());
     const written = this.#clients.map((client) => client.written());
@@ -464,6 +530,7 @@ class Simulation {
       server.speed.syncMs = this.#settings.syncMs;
       server.speed.otherMs = OTHER_MS;
       server.failingSyncs = 0;
+      server.resumeSyncs();
       server.gate()?.resume();
       // A node made read-only by a plan may have missed the call to leave that mode.
       server
@@ -478,9 +545,9 @@ class Simulation {
     if (!this.#operator.isIdle()) return 'the operator has not finished';
     const unfinished = this.#recovery?.unfinished();
     if (unfinished !== undefined) return unfinished;
-    if (this.#clients.some((client) => client.isBusy()))
+    if ([...this.#clients, this.#probe].some((client) => client.isBusy()))
       return 'a client operation is still pending';
-    return disagreement(this.#servers, this.#lineages);
+    return disagreement(this.#servers, this.#lineages, this.#toleranceOf);
   }
 
   #result(): SimulationResult {
@@ -506,6 +573,7 @@ class Simulation {
       traceHash: this.#trace.hash(),
       events: this.#scheduler.events(),
       memberChanges: sum(observers, ({ configurations }) => configurations.changes()),
+      toleranceChecks: this.#toleranceChecks,
       faultsByKind: Object.fromEntries(this.#faults),
       violation: failure?.message,
       foundBy: failure && checkerOf(failure),

@@ -1,4 +1,5 @@
 import type { GroupObserver } from '../observers/group-observer.ts';
+import { missingTolerance, type ReportedTolerance } from './fault-tolerance.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 
@@ -6,6 +7,7 @@ import type { SimulatedServer } from '../servers/simulated-server.ts';
 export function disagreement(
   servers: readonly SimulatedServer[],
   lineages: Lineages,
+  toleranceOf: ReportedTolerance,
 ): string | undefined {
   const leaders = servers.filter((server) => server.node()?.node.isLeader() === true);
   const [leader] = leaders;
@@ -20,7 +22,8 @@ export function disagreement(
     const problem = memberProblem(member, observer);
     if (problem !== undefined) return `${peer} ${problem}`;
   }
-  return undefined;
+  const status = leader.node()?.node.status();
+  return status && missingTolerance(status, toleranceOf);
 }
 
 /** Returns how a member lags, if it does. `StateMachineSafety` compares the states. */
@@ -34,7 +37,9 @@ function memberProblem(
   // The leader of an idle group still writes ticks, so a member may always lag behind the latest.
   let last = committed.lastIndex();
   while (counters.isTick(last)) last--;
-  const { knownAppliedIndex, state } = node.node.status();
+  const { knownAppliedIndex, state, problems } = node.node.status();
+  const problem = problems.find(({ active }) => active);
+  if (problem !== undefined) return `reports ${problem.kind}: ${problem.message}`;
   return knownAppliedIndex < last
     ? `(${state}) applied ${knownAppliedIndex} of ${last}`
     : undefined;

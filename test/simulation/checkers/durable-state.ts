@@ -43,6 +43,11 @@ export class DurableState {
     return copy;
   }
 
+  /** Returns the durable term. */
+  term(): number {
+    return this.#hardState?.term ?? 0;
+  }
+
   /** Returns the ID of the last log entry, durable or not. */
   lastLog(): LogId {
     const term = this.#slots[this.#lastIndex]?.term;

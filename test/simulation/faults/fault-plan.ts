@@ -14,6 +14,25 @@ export type Fault = {
 /** Fault-free time at the start, for electing a leader and serving some requests. */
 const QUIET_START_MS = 3_000;
 
+/** Faults that can keep a member from acknowledging entries for as long as they last. */
+const LASTING_KINDS: readonly FaultKind[] = [
+  'kill',
+  'pause',
+  'partition',
+  'oneWayCut',
+  'diskFull',
+  'readonly',
+  'stalledSync',
+];
+
+/** Returns one more fault for the check of the fault tolerance, in most runs. */
+export function planLastingFault(settings: Settings, atMs: number): Fault | undefined {
+  const random = new SimulationRandom(settings.seed, 'lasting fault');
+  const kind = random.pick(LASTING_KINDS.filter((one) => settings.faultKinds.has(one)));
+  if (kind === undefined || random.chance(0.25)) return undefined;
+  return { number: -1, kind, atMs, durationMs: 0, seed: random.bits() };
+}
+
 /** Returns the faults of the run described by `settings`, in time order. */
 export function planFaults(settings: Settings, endMs: number): readonly Fault[] {
   const random = new SimulationRandom(settings.seed, 'faults');

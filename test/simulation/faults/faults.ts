@@ -1,32 +1,16 @@
-import type { SimulatedNetwork, NetworkQuality } from '../runtime/network.ts';
+import type { NetworkQuality } from '../runtime/network.ts';
 import type { Fault } from './fault-plan.ts';
+import type { Details, FaultTargets } from './fault-targets.ts';
+import { injectStaleCopy } from './stale-copy.ts';
 import { SimulationRandom } from '../random.ts';
-import type { Scheduler } from '../runtime/scheduler.ts';
 import type { FaultKind } from '../settings.ts';
-import type { SimulatedOperator } from '../servers/simulated-operator.ts';
 import { OTHER_MS, type SimulatedServer } from '../servers/simulated-server.ts';
-
-/** The parts of the simulation that faults act on. */
-export type FaultTargets = {
-  readonly scheduler: Scheduler;
-  readonly network: SimulatedNetwork;
-  readonly servers: readonly SimulatedServer[];
-  readonly healthyNetwork: NetworkQuality;
-  readonly syncMs: number;
-  readonly operator: SimulatedOperator;
-  /** Corrupts the disk of a stopped server. Returns whether anything was corrupted. */
-  readonly corrupt: (server: SimulatedServer, random: SimulationRandom) => boolean;
-  /** Restarts a server after `delayMs`, unless it is already running. */
-  readonly restartAfter: (server: SimulatedServer, delayMs: number) => void;
-  /** Shuts a node down gracefully, then ends its process. */
-  readonly shutDown: (server: SimulatedServer) => Promise<void>;
-  /** Counts a fault that took effect asynchronously. */
-  readonly count: (kind: FaultKind) => void;
-};
 
 const JOINT_WAIT_MS = 1_000;
 /** Maximum free space on a "full" disk: enough for a few entries or a small file. */
 const FREE_BYTES_MAX = 3_000;
+/** Stalls last longer than other faults, so that members have time to detect some of them. */
+const STALL_FACTOR = 2;
 
 /** Injects a fault and schedules its end. Returns true if it took effect immediately. */
 export function inject(fault: Fault, targets: FaultTargets): boolean {
@@ -42,12 +26,13 @@ export function inject(fault: Fault, targets: FaultTargets): boolean {
   if (isIn(['loss', 'duplicates', 'reordering', 'latency'], fault)) {
     return injectNoise(fault, targets, random);
   }
-  if (isIn(['slowDisk', 'slowReads', 'syncError', 'diskFull'], fault)) {
+  if (isIn(['slowDisk', 'slowReads', 'syncError', 'diskFull', 'stalledSync'], fault)) {
     return injectDiskFault(fault, target, details);
   }
   if (isIn(['membership', 'diskLoss', 'corruption'], fault)) {
     return injectMemberFault(fault, target, details);
   }
+  if (fault.kind === 'staleCopy') return injectStaleCopy(fault, target, details);
   return injectRequest(fault, target, { targets, leader });
 }
 
@@ -73,14 +58,12 @@ function injectRequest(
   });
 }
 
-type Details = { readonly targets: FaultTargets; readonly random: SimulationRandom };
-
 function injectProcessFault(fault: Fault, target: SimulatedServer, targets: FaultTargets): boolean {
   const gate = target.gate();
   if (gate === undefined || gate.isPaused()) return false;
   if (fault.kind === 'pause') {
     gate.pause();
-    targets.scheduler.after(fault.durationMs, () => {
+    targets.timers.endAfter(fault.durationMs, () => {
       gate.resume();
     });
     return true;
@@ -155,7 +138,7 @@ function snapshotEverywhere({ scheduler, servers }: FaultTargets): void {
 }
 
 function injectCut(fault: Fault, target: SimulatedServer, { targets, random }: Details): boolean {
-  const { network, servers, scheduler } = targets;
+  const { network, servers, timers } = targets;
   const others = servers.filter((server) => server !== target);
   const far = random.chance(0.5) ? others : others.filter(() => random.chance(0.5));
   if (far.length === 0) return false;
@@ -172,7 +155,7 @@ function injectCut(fault: Fault, target: SimulatedServer, { targets, random }: D
     }
   };
   setCut(true);
-  scheduler.after(fault.durationMs, () => {
+  timers.endAfter(fault.durationMs, () => {
     setCut(false);
   });
   return true;
@@ -200,7 +183,7 @@ function injectDiskFault(
   target: SimulatedServer,
   { targets, random }: Details,
 ): boolean {
-  const { scheduler, syncMs } = targets;
+  const { scheduler, timers, syncMs } = targets;
   const { disk } = target;
   switch (fault.kind) {
     case 'slowDisk':
@@ -217,8 +200,14 @@ function injectDiskFault(
       return true;
     case 'diskFull':
       disk.capacityBytes = disk.usedBytes + random.integer(0, FREE_BYTES_MAX);
-      scheduler.after(fault.durationMs, () => {
+      timers.endAfter(fault.durationMs, () => {
         disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+      });
+      return true;
+    case 'stalledSync':
+      target.stallSyncs();
+      timers.endAfter(STALL_FACTOR * fault.durationMs, () => {
+        target.resumeSyncs();
       });
       return true;
     default:
@@ -230,7 +219,7 @@ function injectDiskFault(
 function injectReadonly(fault: Fault, target: SimulatedServer, targets: FaultTargets): boolean {
   const node = target.node();
   if (node === undefined) return false;
-  targets.scheduler.after(fault.durationMs, () => {
+  targets.timers.endAfter(fault.durationMs, () => {
     request(node.node.leaveReadonlyMode());
   });
   return request(node.node.enterReadonlyMode(), () => {

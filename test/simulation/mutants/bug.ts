@@ -10,6 +10,7 @@ import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
 import type { OpenStorage } from '../../../server/raft/storage/open-storage.ts';
 import type { AddressedMessage, Transport } from '../../../server/raft/transport/transport.ts';
+import type { ReportedTolerance } from '../checkers/fault-tolerance.ts';
 import type { flipSomeBit } from '../faults/corruption.ts';
 
 /** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
@@ -27,6 +28,8 @@ export type Bug = {
   readonly service?: (service: CounterService) => CounterService;
   /** Wraps the local service, which receives the routers' calls. */
   readonly local?: (local: LocalService) => LocalService;
+  /** Replaces the fault tolerance that a leader reports. */
+  readonly faultTolerance?: ReportedTolerance;
   /** Replaces the client's retry decision after a failed attempt. */
   readonly decide?: typeof decide;
 };

@@ -45,6 +45,13 @@ export class DiskTracker {
     this.#lineage = undefined;
   }
 
+  /** Records that the disk was replaced with an older copy of itself, from the same lineage. */
+  regressed(durable: DurableState): void {
+    this.durable = durable;
+    this.committedIndex = 0;
+    if (this.#incarnation !== undefined) this.#remember(this.#incarnation);
+  }
+
   /** Records the disk's newly persisted identity. */
   identified({ incarnation, lineage, reset }: Identity): void {
     this.#incarnation = incarnation;

@@ -3,7 +3,13 @@ import type { SimulationResult } from '../simulation.ts';
 
 const BRANCH_WIDTH = 10;
 const MS_PER_HOUR = 3_600_000;
-const SUMMED = ['faults', 'completed', 'leaderChanges', 'memberChanges'] as const;
+const SUMMED = [
+  'faults',
+  'completed',
+  'leaderChanges',
+  'memberChanges',
+  'toleranceChecks',
+] as const;
 
 /** The aggregated results of many runs. */
 export type Report = {
@@ -21,6 +27,8 @@ export type Report = {
   readonly completed: number;
   readonly leaderChanges: number;
   readonly memberChanges: number;
+  /** The number of runs that stopped as many members as the leader reported to tolerate. */
+  readonly toleranceChecks: number;
   /** How often each rare branch of the core was taken. */
   readonly branches: Readonly<Record<string, number>>;
   /** Hash of all traces in order. The same seeds and code give the same hash. */
@@ -32,7 +40,13 @@ export class Tally {
   readonly #hash = createHash('sha256');
   readonly #violations: { seed: number; violation: string }[] = [];
   readonly #faultsByKind: Record<string, number> = {};
-  readonly #sums = { faults: 0, completed: 0, leaderChanges: 0, memberChanges: 0 };
+  readonly #sums = {
+    faults: 0,
+    completed: 0,
+    leaderChanges: 0,
+    memberChanges: 0,
+    toleranceChecks: 0,
+  };
   #firstSeed = 0;
   #seeds = 0;
   #counted = 0;
@@ -95,6 +109,7 @@ export function reportText(report: Report, cpuSeconds: number): string {
     `${String(simulatedHours)} simulated hours in total, ${perMinute.toFixed(1)} per CPU minute`,
     `${String(faults)} faults (${kinds})`,
     `${String(completed)} operations completed, ${String(report.leaderChanges)} leader changes, ${String(report.memberChanges)} membership changes`,
+    `${String(report.toleranceChecks)} runs stopped as many members as the reported fault tolerance`,
     ...Object.entries(report.branches).map(
       ([branch, count]) => `${String(count).padStart(BRANCH_WIDTH)}  ${branch}`,
     ),

@@ -72,14 +72,14 @@ export class SimulatedOperator {
 
   /** Destroys a member's disk and replaces the member. Returns false if that is not safe now. */
   loseDisk(server: SimulatedServer): boolean {
-    if (!this.#mayLose(server)) return false;
+    if (!this.mayLose(server)) return false;
     this.replace(server);
     return true;
   }
 
   /** Reserves a member for disk corruption. Returns false if losing its disk is not safe now. */
   suspect(server: SimulatedServer): boolean {
-    if (!this.#mayLose(server)) return false;
+    if (!this.mayLose(server)) return false;
     this.#suspect = server;
     return true;
   }
@@ -197,7 +197,7 @@ export class SimulatedOperator {
   }
 
   /** Only while no change is under way anywhere, and others hold all that is committed. */
-  #mayLose({ peer }: SimulatedServer): boolean {
+  mayLose({ peer }: SimulatedServer): boolean {
     const leader = this.#leader();
     if (leader === undefined || !this.isIdle()) return false;
     const { term, configuration, committedIndex, changeStage } = leader.status();

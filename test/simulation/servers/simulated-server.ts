@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { SimulatedDisk, type DiskOperation } from '../../support/simulated-disk.ts';
 import { UNAVAILABLE_REPLY, type RequestEnvelope, type Reply } from '../clients/counter-service.ts';
+import type { DurableState } from '../checkers/durable-state.ts';
 import { ProcessGate } from '../runtime/process-gate.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
@@ -16,6 +17,13 @@ export type DiskSpeed = { syncMs: number; otherMs: number };
 /** Latency of a healthy disk for operations other than sync. */
 export const OTHER_MS = 0.02;
 
+/** A crash-consistent copy of the disk `source`, as a volume snapshot makes it. */
+export type DiskCopy = {
+  readonly source: SimulatedDisk;
+  readonly disk: SimulatedDisk;
+  readonly durable: DurableState;
+};
+
 /** One process lifetime on a server. */
 type Process = { readonly gate: ProcessGate; node: CounterNode | undefined };
 
@@ -30,6 +38,8 @@ export class SimulatedServer {
   starts = 0;
   /** Whether the disk was corrupted, which permits the node to stop or fail to start. */
   diskIsFaulty = false;
+  /** Whether a disk of this server was ever replaced by an older copy. */
+  hadStaleCopy = false;
   /** The number of upcoming syncs that fail with EIO. */
   failingSyncs = 0;
   /** Whether the machine is powered off or lost, which prevents automatic restarts. */
@@ -40,6 +50,8 @@ export class SimulatedServer {
   readonly #random: SimulationRandom;
   readonly #startNode: StartNode;
   #process: Process | undefined;
+  /** The syncs that are waiting for the end of a stall, or undefined if there is no stall. */
+  #stalledSyncs: (() => void)[] | undefined;
 
   constructor(options: {
     readonly peer: PeerId;
@@ -114,6 +126,31 @@ export class SimulatedServer {
     this.diskIsFaulty = false;
   }
 
+  copyDisk(): DiskCopy {
+    const { disk, tracker } = this;
+    return { source: disk, disk: disk.durableCopy(), durable: tracker.durable.copy() };
+  }
+
+  /** Replaces the disk by an older copy of it. */
+  putBack({ disk, durable }: DiskCopy): void {
+    this.kill();
+    disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    this.disk = disk;
+    this.hadStaleCopy = true;
+    this.tracker.regressed(durable);
+  }
+
+  /** Keeps every sync from completing until `resumeSyncs` is called. */
+  stallSyncs(): void {
+    this.#stalledSyncs ??= [];
+  }
+
+  resumeSyncs(): void {
+    const stalled = this.#stalledSyncs ?? [];
+    this.#stalledSyncs = undefined;
+    for (const proceed of stalled) proceed();
+  }
+
   /** Delivers a client's request to the node. Returns false if no process is running. */
   request(envelope: RequestEnvelope, respond: (reply: Reply) => void): boolean {
     const gate = this.gate();
@@ -130,9 +167,13 @@ export class SimulatedServer {
     const isSync = operation.type === 'sync' || operation.type === 'syncDirectory';
     const mean = isSync ? this.speed.syncMs : this.speed.otherMs;
     return new Promise((resolve) => {
-      this.#scheduler.after(mean * this.#random.between(0.5, 1.5), () => {
-        gate.enter('input', resolve);
-      });
+      const proceed = (): void => {
+        this.#scheduler.after(mean * this.#random.between(0.5, 1.5), () => {
+          gate.enter('input', resolve);
+        });
+      };
+      if (isSync && this.#stalledSyncs !== undefined) this.#stalledSyncs.push(proceed);
+      else proceed();
     });
   }
 

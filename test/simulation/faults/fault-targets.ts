@@ -1,0 +1,33 @@
+import type { SimulationRandom } from '../random.ts';
+import type { NetworkQuality, SimulatedNetwork } from '../runtime/network.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { SimulatedOperator } from '../servers/simulated-operator.ts';
+import type { SimulatedServer } from '../servers/simulated-server.ts';
+import type { FaultKind } from '../settings.ts';
+import type { Trace } from '../runtime/trace.ts';
+import type { FaultTimers } from './fault-timers.ts';
+
+/** The parts of the simulation that faults act on. */
+export type FaultTargets = {
+  readonly scheduler: Scheduler;
+  readonly timers: FaultTimers;
+  readonly trace: Trace;
+  readonly network: SimulatedNetwork;
+  readonly servers: readonly SimulatedServer[];
+  readonly healthyNetwork: NetworkQuality;
+  readonly syncMs: number;
+  readonly operator: SimulatedOperator;
+  /** Corrupts the disk of a stopped server. Returns whether anything was corrupted. */
+  readonly corrupt: (server: SimulatedServer, random: SimulationRandom) => boolean;
+  /** Kills a server's process and breaks its connections. */
+  readonly stop: (server: SimulatedServer) => void;
+  /** Restarts a server after `delayMs`, unless it is already running. */
+  readonly restartAfter: (server: SimulatedServer, delayMs: number) => void;
+  /** Shuts a node down gracefully, then ends its process. */
+  readonly shutDown: (server: SimulatedServer) => Promise<void>;
+  /** Counts a fault that took effect asynchronously. */
+  readonly count: (kind: FaultKind) => void;
+};
+
+/** The context of one fault. */
+export type Details = { readonly targets: FaultTargets; readonly random: SimulationRandom };
