@@ -24,7 +24,7 @@ const STEADY_KINDS = [
 const OTHER_KINDS = ['membership', 'diskLoss', 'corruption', 'slowReads'] as const;
 
 /** Faults that leave a member responsive, so that it appears healthy unless they are detected. */
-const SILENT_KINDS = ['stalledSync', 'staleCopy'] as const;
+const SILENT_KINDS = ['stalledSync', 'staleCopy', 'diskFilled', 'bitRot', 'memoryFlip'] as const;
 
 export const FAULT_KINDS = [...STEADY_KINDS, ...OTHER_KINDS, ...SILENT_KINDS, 'shutdown'] as const;
 
@@ -62,6 +62,8 @@ export type Settings = {
   readonly turnMs: number;
   /** Whether the group loses its majority and the survivors are reset. */
   readonly recovery: boolean;
+  /** Whether the run ends with stale copies of disks that form a majority. */
+  readonly staleMajority: boolean;
   /** Whether clients write values that need all 64 bits. */
   readonly hugeValues: boolean;
   /** Maximum number of exactly-once sessions. The least recently used session is evicted first. */
@@ -115,6 +117,7 @@ export function drawSettings(seed: number): Settings {
     sessionsMax,
     otherTimeouts,
     memberReads,
+    staleMajority: new SimulationRandom(seed, 'ending').chance(0.2),
   };
 }
 
@@ -145,6 +148,7 @@ export function drawSteadySettings(seed: number): Settings {
     spares: 0,
     hugeValues: false,
     recovery: false,
+    staleMajority: false,
     sessionsMax: 4_096,
     otherTimeouts: false,
     clients,

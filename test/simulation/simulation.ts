@@ -4,12 +4,14 @@ import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
 import { checkTolerance, type ReportedTolerance } from './checkers/fault-tolerance.ts';
 import { disagreement } from './checkers/agreement.ts';
+import { checkAlarm } from './checkers/false-alarms.ts';
+import { StaleMajority } from './recovery/stale-majority.ts';
 import { BlackBox } from './checkers/black-box.ts';
 import type { StepListener } from './report/branches.ts';
 import type { Bug } from './mutants/bug.ts';
 import type { ClientRecord } from './clients/client-record.ts';
 import type { ClientProfile } from './clients/client-workload.ts';
-import { check, checkerOf } from './checkers/violation.ts';
+import { check, checkerOf, Violation } from './checkers/violation.ts';
 import { startCounterNode, type CounterNode } from './servers/counter-node.ts';
 import { ClientNetwork } from './clients/counter-service.ts';
 import { planFaults, planLastingFault, type Fault } from './faults/fault-plan.ts';
@@ -52,6 +54,8 @@ export type SimulationResult = {
   readonly memberChanges: number;
   /** 1 if members were stopped to check the reported fault tolerance, otherwise 0. */
   readonly toleranceChecks: number;
+  /** 1 if the run ended with a majority that had lost writes, otherwise 0. */
+  readonly staleMajorities: number;
   readonly faultsByKind: Readonly<Partial<Record<FaultKind, number>>>;
   /** Whether the run had enough faults and activity to be meaningful. */
   readonly counted: boolean;
@@ -69,6 +73,8 @@ export type SimulationOptions = {
   /** Called after every step of every core. */
   readonly onStep?: StepListener;
 };
+
+type NewClient = (number: number, overrides?: Partial<ClientProfile>) => SimulatedClient;
 
 /** Default duration of a run before its faults are healed. */
 export const RUN_MS = 120_000;
@@ -106,6 +112,7 @@ class Simulation {
   readonly #clients: readonly SimulatedClient[];
   /** A client that runs only while the fault tolerance is checked. */
   readonly #probe: SimulatedClient;
+  readonly #newClient: NewClient;
   readonly #timers: FaultTimers;
   readonly #toleranceOf: ReportedTolerance;
   readonly #healthyNetwork: NetworkQuality;
@@ -117,6 +124,7 @@ class Simulation {
   readonly #blackBox: BlackBox | undefined;
   readonly #faults = new Map<FaultKind, number>();
   #toleranceChecks = 0;
+  #staleMajorities = 0;
   readonly #processes = {
     stop: (server: SimulatedServer): void => {
       server.kill();
@@ -168,9 +176,9 @@ class Simulation {
     });
     this.#servers = peers.map((peer, number) => this.#newServer(peer, number));
     this.#serversByPeer = new Map(this.#servers.map((server) => [server.peer, server]));
-    const newClient = this.#clientFactory();
-    this.#clients = Array.from({ length: this.#settings.clients }, (_, at) => newClient(at));
-    this.#probe = newClient(this.#settings.clients, PROBE);
+    this.#newClient = this.#clientFactory();
+    this.#clients = Array.from({ length: this.#settings.clients }, (_, at) => this.#newClient(at));
+    this.#probe = this.#newClient(this.#settings.clients, PROBE);
     this.#operator = this.#newOperator();
     this.#upgrade = this.#newUpgrade();
     this.#recovery = this.#settings.recovery ? this.#newRecovery() : undefined;
@@ -186,8 +194,9 @@ class Simulation {
       await this.#scheduler.run(endMs);
       await this.#checkTolerance();
       await this.#heal();
-      await this.#shutDownAll();
       if (this.#verifier.failure() === undefined) this.#blackBox?.check();
+      await this.#formStaleMajority();
+      await this.#shutDownAll();
     } catch (error) {
       this.#verifier.fail(error);
     }
@@ -258,7 +267,7 @@ class Simulation {
     });
   }
 
-  #clientFactory(): (number: number, overrides?: Partial<ClientProfile>) => SimulatedClient {
+  #clientFactory(): NewClient {
     const { seed, thinkMs, registers, leaderLease, memberReads, hugeValues } = this.#settings;
     const random = new SimulationRandom(seed, 'client network');
     const network = new ClientNetwork({
@@ -293,6 +302,7 @@ class Simulation {
         namedShare: this.#settings.namedShare,
         retries: RETRIES[number % RETRIES.length] ?? 'none',
         anyMember: (seed + number) % 2 === 1,
+        writesCanary: number === 0 && this.#settings.faultKinds.has('memoryFlip'),
         ...overrides,
       };
       const own = new SimulationRandom(seed, `client ${number}`);
@@ -325,6 +335,12 @@ class Simulation {
       drawSeed: () => this.#random.bits(),
       bug: this.#options.bug ?? {},
       onStep: this.#options.onStep ?? (() => undefined),
+      onProblem: (kind, message, peer) => {
+        const affected = this.#servers.find((one) => one.peer === peer) ?? server;
+        this.#verifier.tryVerify(() => {
+          checkAlarm(affected, kind, message);
+        });
+      },
       onError: ({ type, error: cause }) => {
         this.#nodeFailed(server, `${type}: ${cause.message}`);
       },
@@ -347,13 +363,13 @@ class Simulation {
     );
   }
 
-  /** Handles a node failure, which is a violation unless a disk fault caused it. */
+  /** Handles a node failure, which is a violation unless corruption or a disk error caused it. */
   #nodeFailed(server: SimulatedServer, reason: string): void {
     this.#trace.event(server.peer, () => `stops: ${reason}`);
-    this.#verifier.tryVerify(() => {
-      const isExplained = server.diskIsFaulty || reason.includes(DISK_FAULT);
-      check(isExplained, 'unexpected stop', () => `${server.peer} stopped: ${reason}`);
-    });
+    const isDiskError = reason.includes(DISK_FAULT) && !reason.includes('ENOSPC');
+    if (!isDiskError && !server.diskIsFaulty && server.flippedState === undefined) {
+      this.#verifier.fail(new Violation('unexpected stop', `${server.peer} stopped: ${reason}`));
+    }
     server.kill();
     this.#network.detach(server.peer);
     if (!this.#operator.failed(server)) this.#restartAfter(server, RESTART_AGAIN_MS);
@@ -422,7 +438,7 @@ class Simulation {
   /** Keeps the faults of members and links in place, and checks the reported fault tolerance. */
   async #checkTolerance(): Promise<void> {
     if (this.#verifier.failure() !== undefined || this.#recovery !== undefined) return;
-    const { seed, electionTimeoutMs } = this.#settings;
+    const { seed } = this.#settings;
     for (const client of this.#clients) client.stop();
     this.#probe.start();
     this.#timers.hold();
@@ -434,10 +450,7 @@ class Simulation {
       trace: this.#trace,
       random: new SimulationRandom(seed, 'fault tolerance'),
       toleranceOf: this.#toleranceOf,
-      advance: async () => {
-        await this.#scheduler.run(this.#scheduler.now() + electionTimeoutMs);
-        return this.#verifier.failure() === undefined;
-      },
+      advance: () => this.#advance(),
       isSettled: () => this.#operator.isIdle(),
       written: () => this.#probe.written(),
       stop: (server) => {
@@ -447,6 +460,27 @@ class Simulation {
     });
     this.#probe.stop();
     if (stopped > 0) this.#toleranceChecks++;
+  }
+
+  async #formStaleMajority(): Promise<void> {
+    const { seed, staleMajority, clients } = this.#settings;
+    if (!staleMajority || this.#verifier.failure() !== undefined) return;
+    const scenario = new StaleMajority({
+      ...this.#faultTargets(),
+      random: new SimulationRandom(seed, 'stale majority'),
+      verifier: this.#verifier,
+      witness: this.#newClient(clients + 1, { ...PROBE, anyMember: seed % 2 === 0 }),
+      newcomer: this.#newClient(clients + 2, PROBE),
+      start: this.#processes.start,
+      advance: () => this.#advance(),
+    });
+    if (await scenario.run()) this.#staleMajorities++;
+  }
+
+  /** Runs the group for one election timeout. Resolves with false after a violation. */
+  async #advance(): Promise<boolean> {
+    await this.#scheduler.run(this.#scheduler.now() + this.#settings.electionTimeoutMs);
+    return this.#verifier.failure() === undefined;
   }
 
   #count(kind: FaultKind): void {
@@ -542,6 +576,8 @@ class Simulation {
 
   /** Returns why the healed group has not converged, or undefined if it has. */
   #disagreement(): string | undefined {
+    const rotten = this.#servers.find(({ rottenFile }) => rottenFile !== undefined);
+    if (rotten !== undefined) return `${rotten.peer} has not repaired ${String(rotten.rottenFile)}`;
     if (!this.#operator.isIdle()) return 'the operator has not finished';
     const unfinished = this.#recovery?.unfinished();
     if (unfinished !== undefined) return unfinished;
@@ -574,6 +610,7 @@ class Simulation {
       events: this.#scheduler.events(),
       memberChanges: sum(observers, ({ configurations }) => configurations.changes()),
       toleranceChecks: this.#toleranceChecks,
+      staleMajorities: this.#staleMajorities,
       faultsByKind: Object.fromEntries(this.#faults),
       violation: failure?.message,
       foundBy: failure && checkerOf(failure),

@@ -33,6 +33,7 @@ function memberProblem(
 ): string | undefined {
   const node = server?.node();
   if (node === undefined) return 'is not running';
+  if (server?.hasCorruptMemory() === true) return 'still runs with corrupt memory';
   if (node.pending() > 0) return `has ${node.pending()} pending operations`;
   // The leader of an idle group still writes ticks, so a member may always lag behind the latest.
   let last = committed.lastIndex();

@@ -5,6 +5,7 @@ import type { CounterPage } from '../../../server/atomic/service/counter-service
 import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
 import { ServiceModel, type Execution } from '../model/service-model.ts';
 import { AtMostOnce } from './at-most-once.ts';
+import { CANARY } from './canary.ts';
 import { GroupTime, type RealTime } from './group-time.ts';
 import { check } from './violation.ts';
 
@@ -123,6 +124,7 @@ export class CounterHistory {
   scanCompleted(prefix: string, counters: CounterPage['counters'], span: Span): void {
     for (const { name, value, ttlMs } of counters) {
       check(name.startsWith(prefix), 'list', () => `a scan of "${prefix}" returned ${name}`);
+      if (name === `${CANARY.key}`) continue;
       this.readCompleted(name, { status: DONE, exists: true, value, ttlMs }, span);
     }
     for (const key of this.#versions.keys()) {

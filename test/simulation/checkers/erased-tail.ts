@@ -4,7 +4,15 @@ import type { FaultKind } from '../settings.ts';
 import { check } from './violation.ts';
 
 /** Faults that can legitimately leave partial records in a segment. */
-const DISK_FAULTS: readonly FaultKind[] = ['corruption', 'diskFull', 'powerLoss', 'syncError'];
+const DISK_FAULTS: readonly FaultKind[] = [
+  'corruption',
+  'bitRot',
+  'staleCopy',
+  'diskFull',
+  'diskFilled',
+  'powerLoss',
+  'syncError',
+];
 
 /**
  * Checks after a log truncation that only zeros follow the last record of the open segment. A

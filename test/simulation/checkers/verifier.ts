@@ -1,6 +1,7 @@
 /** Runs checks and records the first violation, which ends the simulation. */
 export class Verifier {
   #failure: Error | undefined;
+  #isSuspended = false;
   readonly #onFailure: () => void;
 
   /** @param onFailure - called at every violation. */
@@ -13,6 +14,11 @@ export class Verifier {
     return this.#failure;
   }
 
+  /** Skips all further calls of `verify` and `tryVerify`, after a fault that Raft cannot tolerate. */
+  suspend(): void {
+    this.#isSuspended = true;
+  }
+
   /** Ends the simulation. Only the first error is kept. */
   fail(error: unknown): void {
     this.#failure ??= error instanceof Error ? error : new Error(String(error));
@@ -23,9 +29,10 @@ export class Verifier {
    * Runs a check. Records a violation before rethrowing it, because the code under test may catch
    * it.
    */
-  verify<T>(body: () => T): T {
+  verify(body: () => void): void {
+    if (this.#isSuspended) return;
     try {
-      return body();
+      body();
     } catch (error) {
       this.fail(error);
       throw error;
@@ -34,6 +41,7 @@ export class Verifier {
 
   /** Like `verify`, but does not rethrow. For callers that cannot handle an exception. */
   tryVerify(body: () => void): void {
+    if (this.#isSuspended) return;
     try {
       body();
     } catch (error) {

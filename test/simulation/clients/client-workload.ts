@@ -7,6 +7,7 @@ import {
 } from '../../../proto/counters/operation.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
+import { CANARY } from '../checkers/canary.ts';
 import type { CounterOperation, CounterResult, ListRequest } from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
 import { uniqueValue } from './write-identity.ts';
@@ -26,6 +27,8 @@ export type ClientProfile = {
   readonly retries: 'none' | 'session' | 'requestId';
   /** Whether the client sends each call to a random member instead of the leader. */
   readonly anyMember: boolean;
+  /** Whether the client's first call writes the canary. */
+  readonly writesCanary: boolean;
 };
 
 /** Several clients may write the same value to these IDs, unlike to a register. */
@@ -49,6 +52,7 @@ export class ClientWorkload {
   readonly #profile: ClientProfile;
   readonly #random: SimulationRandom;
   #sequence = 0;
+  #isFirstCall = true;
   /** The last value that the client observed for each key, which it expects in comparisons. */
   readonly #seen = new Map<Key, bigint>();
 
@@ -66,9 +70,12 @@ export class ClientWorkload {
 
   /**
    * Draws the next call and returns a function that builds its request. Except for the increments
-   * of `COUNTERS`, each request that it builds is unique.
+   * of `COUNTERS` and the canary, each request that it builds is unique.
    */
   draw(): () => CounterOperation {
+    const isCanary = this.#isFirstCall && this.#profile.writesCanary;
+    this.#isFirstCall = false;
+    if (isCanary) return () => single({ type: 'exchange', ...CANARY });
     return this.#random.chance(this.#profile.namedShare) ? this.#drawNamed() : this.#drawPlain();
   }
 

@@ -26,7 +26,7 @@ export function flipSomeBit(disk: SimulatedDisk, random: SimulationRandom): stri
 }
 
 /** Returns the length of the prefix in which corruption must be detected, in bytes. */
-function verifiedBytes(disk: SimulatedDisk, path: string): number {
+export function verifiedBytes(disk: SimulatedDisk, path: string): number {
   const bytes = disk.contents(path);
   const [, folder = '', first = ''] = OPEN_SEGMENT.exec(path) ?? [];
   if (folder === '') return bytes.findLastIndex((byte) => byte !== 0) + 1;

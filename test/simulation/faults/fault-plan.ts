@@ -21,6 +21,7 @@ const LASTING_KINDS: readonly FaultKind[] = [
   'partition',
   'oneWayCut',
   'diskFull',
+  'diskFilled',
   'readonly',
   'stalledSync',
 ];

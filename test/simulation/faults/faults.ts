@@ -1,6 +1,8 @@
 import type { NetworkQuality } from '../runtime/network.ts';
 import type { Fault } from './fault-plan.ts';
 import type { Details, FaultTargets } from './fault-targets.ts';
+import { injectBitRot } from './bit-rot.ts';
+import { injectMemoryFlip } from './memory-flip.ts';
 import { injectStaleCopy } from './stale-copy.ts';
 import { SimulationRandom } from '../random.ts';
 import type { FaultKind } from '../settings.ts';
@@ -9,7 +11,7 @@ import { OTHER_MS, type SimulatedServer } from '../servers/simulated-server.ts';
 const JOINT_WAIT_MS = 1_000;
 /** Maximum free space on a "full" disk: enough for a few entries or a small file. */
 const FREE_BYTES_MAX = 3_000;
-/** Stalls last longer than other faults, so that members have time to detect some of them. */
+/** Stalls and filled volumes last longer than other faults, so that members have time to detect some of them. */
 const STALL_FACTOR = 2;
 
 /** Injects a fault and schedules its end. Returns true if it took effect immediately. */
@@ -32,8 +34,30 @@ export function inject(fault: Fault, targets: FaultTargets): boolean {
   if (isIn(['membership', 'diskLoss', 'corruption'], fault)) {
     return injectMemberFault(fault, target, details);
   }
-  if (fault.kind === 'staleCopy') return injectStaleCopy(fault, target, details);
+  if (isIn(['staleCopy', 'bitRot', 'memoryFlip', 'diskFilled'], fault)) {
+    return injectSilentFault(fault, target, details);
+  }
   return injectRequest(fault, target, { targets, leader });
+}
+
+function injectSilentFault(fault: Fault, target: SimulatedServer, details: Details): boolean {
+  target.suffered.add(fault.kind);
+  if (fault.kind === 'staleCopy') return injectStaleCopy(fault, target, details);
+  if (fault.kind === 'bitRot') return injectBitRot(target, details);
+  if (fault.kind === 'memoryFlip') return injectMemoryFlip(target, details);
+  return fillDisks(fault, target, details);
+}
+
+/** Another writer fills one volume or all of them, and may also take every block that is freed. */
+function fillDisks(fault: Fault, target: SimulatedServer, { targets, random }: Details): boolean {
+  const isGreedy = random.chance(0.5);
+  for (const { disk } of random.chance(0.5) ? targets.servers : [target]) {
+    disk.capacityBytes = isGreedy ? 0 : disk.usedBytes;
+    targets.timers.endAfter(STALL_FACTOR * fault.durationMs, () => {
+      disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    });
+  }
+  return true;
 }
 
 function isIn(kinds: readonly FaultKind[], fault: Fault): boolean {

@@ -12,6 +12,7 @@ const DOWN_MS_MAX = 1_500;
  */
 export function injectStaleCopy(fault: Fault, target: SimulatedServer, details: Details): false {
   if (target.tracker.isEmpty() || target.diskIsFaulty) return false;
+  if (target.rottenFile !== undefined) return false;
   const copy = target.copyDisk();
   const { targets } = details;
   void replaceLater(target, { copy, afterMs: fault.durationMs }, details).then((isReplaced) => {

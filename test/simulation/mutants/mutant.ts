@@ -19,6 +19,7 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   registers: 1,
   namedShare: 0.2,
   upgradeAfter: undefined,
+  staleMajority: false,
   leaderLease: false,
   clockDriftMaxMs: 0,
   clockRateError: 0.05,

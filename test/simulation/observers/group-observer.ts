@@ -99,8 +99,8 @@ export class GroupObserver {
   }
 
   /** Runs a check. A violation ends the simulation. */
-  verify<T>(body: () => T): T {
-    return this.#verifier.verify(body);
+  verify(body: () => void): void {
+    this.#verifier.verify(body);
   }
 
   messageSent(from: PeerId, { message }: AddressedMessage): void {

@@ -29,6 +29,8 @@ export type Report = {
   readonly memberChanges: number;
   /** The number of runs that stopped as many members as the leader reported to tolerate. */
   readonly toleranceChecks: number;
+  /** The number of runs that ended with a majority that had lost writes. */
+  readonly staleMajorities: number;
   /** How often each rare branch of the core was taken. */
   readonly branches: Readonly<Record<string, number>>;
   /** Hash of all traces in order. The same seeds and code give the same hash. */
@@ -110,6 +112,7 @@ export function reportText(report: Report, cpuSeconds: number): string {
     `${String(faults)} faults (${kinds})`,
     `${String(completed)} operations completed, ${String(report.leaderChanges)} leader changes, ${String(report.memberChanges)} membership changes`,
     `${String(report.toleranceChecks)} runs stopped as many members as the reported fault tolerance`,
+    `${String(report.staleMajorities)} runs ended with a stale majority`,
     ...Object.entries(report.branches).map(
       ([branch, count]) => `${String(count).padStart(BRANCH_WIDTH)}  ${branch}`,
     ),

@@ -11,6 +11,8 @@ import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { silentLogger } from '../../../server/raft/node/logger.ts';
+import type { ProblemKind } from '../../../proto/model/problem.ts';
+import { Problems } from '../../../server/raft/node/problems.ts';
 import { Node } from '../../../server/raft/node/node.ts';
 import type { NodeOptions } from '../../../server/raft/node/node-options.ts';
 import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
@@ -23,8 +25,9 @@ import type { Transport } from '../../../server/raft/transport/transport.ts';
 import { auditedStateMachine } from '../observers/audited-state-machine.ts';
 import { auditedStorage } from '../observers/audited-storage.ts';
 import type { StepListener } from '../report/branches.ts';
-import { tamperedTransport, type Bug } from '../mutants/bug.ts';
+import { replaced, tamperedTransport, type Bug } from '../mutants/bug.ts';
 import { checkBounded } from '../checkers/bounded-resources.ts';
+import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
 import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
@@ -49,6 +52,7 @@ export type CounterNodeParts = {
     /** Whether the server has an empty disk and is waiting to be added. */
     readonly isJoining: boolean;
     readonly tracker: DiskTracker;
+    readonly hasCorruptMemory: () => boolean;
   };
   readonly clock: SimulatedClock;
   readonly transport: Transport;
@@ -62,6 +66,8 @@ export type CounterNodeParts = {
   readonly bug: Bug;
   readonly onStep: StepListener;
   readonly onError: (error: NodeError) => void;
+  /** Called when the node raises a problem. `peer` is empty unless a follower is affected. */
+  readonly onProblem: (kind: ProblemKind, message: string, peer: string) => void;
 };
 
 type RunningParts = {
@@ -142,6 +148,9 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const node = new Node<Proposal>(GROUP, peer);
   const formatVersionMax = parts.isOld ? 1 : FORMAT_VERSION_MAX;
   const checkState = (index: number): void => {
+    if (server.hasCorruptMemory()) return;
+    if (settings.faultKinds.has('memoryFlip'))
+      checkCanary(peer, readKeys(machine, [CANARY.key])[0]);
     const { state } = machine;
     const { machines, counters } = tracker.observer;
     const isReadable = state.formatVersion <= formatVersionMax;
@@ -159,6 +168,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     transport: transportOf(parts, () => identity().lineage),
     clock,
     logger: silentLogger,
+    problems: observedProblems(parts),
     seed: parts.drawSeed(),
     initialVoters: server.isJoining ? new Set() : parts.initialVoters,
     initialState: server.isJoining ? 'existing' : 'new',
@@ -175,6 +185,16 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   });
   const held = { disk: server.disk, clock };
   return new CounterNode({ node, machine, front, identity, tracker, verifier, held });
+}
+
+function observedProblems({ clock, onProblem }: CounterNodeParts): Problems {
+  const problems = new Problems(clock);
+  return replaced(problems, {
+    raise: (kind, message, peer = '') => {
+      onProblem(kind, message, peer);
+      problems.raise(kind, message, peer);
+    },
+  });
 }
 
 function readKeys({ state }: AtomicStateMachine, keys: readonly Key[]): readonly Result[] {

@@ -1,4 +1,6 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
+import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
+import type { FaultKind } from '../settings.ts';
 import { SimulatedDisk, type DiskOperation } from '../../support/simulated-disk.ts';
 import { UNAVAILABLE_REPLY, type RequestEnvelope, type Reply } from '../clients/counter-service.ts';
 import type { DurableState } from '../checkers/durable-state.ts';
@@ -38,8 +40,12 @@ export class SimulatedServer {
   starts = 0;
   /** Whether the disk was corrupted, which permits the node to stop or fail to start. */
   diskIsFaulty = false;
-  /** Whether a disk of this server was ever replaced by an older copy. */
-  hadStaleCopy = false;
+  /** The file that was corrupted under the running process, until the process repairs it. */
+  rottenFile: string | undefined;
+  /** The state in which a bit was flipped, until the process ends. */
+  flippedState: AtomicState | undefined;
+  /** The kinds of fault that were ever injected into this server. */
+  readonly suffered = new Set<FaultKind>();
   /** The number of upcoming syncs that fail with EIO. */
   failingSyncs = 0;
   /** Whether the machine is powered off or lost, which prevents automatic restarts. */
@@ -108,6 +114,9 @@ export class SimulatedServer {
   kill(): void {
     this.#process?.gate.kill();
     this.#process = undefined;
+    this.flippedState = undefined;
+    if (this.rottenFile !== undefined) this.diskIsFaulty = true;
+    this.rottenFile = undefined;
     this.disk.closeAll();
   }
 
@@ -136,8 +145,12 @@ export class SimulatedServer {
     this.kill();
     disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     this.disk = disk;
-    this.hadStaleCopy = true;
     this.tracker.regressed(durable);
+  }
+
+  /** Returns whether the running process still uses the state in which a bit was flipped. */
+  hasCorruptMemory(): boolean {
+    return this.flippedState !== undefined && this.flippedState === this.node()?.machine.state;
   }
 
   /** Keeps every sync from completing until `resumeSyncs` is called. */
