@@ -85,6 +85,8 @@ const HEALING_TIMEOUTS = 40;
 /** Total time that a healed group may take to converge, in election timeouts. */
 const CATCH_UP_TIMEOUTS = 200;
 const RESTART_AGAIN_MS = 1_000;
+/** The duration of a request for a state hash, which does not use the simulated network. */
+const HASH_FETCH_MS = 100;
 /** Time limit for a healthy node to shut down. */
 const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
@@ -329,6 +331,14 @@ class Simulation {
       settings: this.#settings,
       clock,
       forwarding,
+      fetchHash: async (peer, index) => {
+        await new Promise<void>((resolve) => {
+          this.#scheduler.after(HASH_FETCH_MS, () => {
+            gate.enter('input', resolve);
+          });
+        });
+        return this.#serverOf(peer)?.node()?.machine.checkpoints.hashAt(index);
+      },
       isOld: this.#upgrade.isOld(server),
       transport: this.#network.attach(server.peer, gate),
       initialVoters: this.#initialVoters,

@@ -20,20 +20,20 @@ export class OpenCalls {
   }
 
   /** Returns a call that counts as open until it completes. */
-  track<Value>({ deadline, succeeded, failed }: Call<Value>): Call<Value> {
+  track<Value>({ deadline, seen, succeeded, failed }: Call<Value>): Call<Value> {
     this.#open++;
     let isOpen = true;
     const once =
-      <Outcome>(report: (outcome: Outcome) => void) =>
-      (outcome: Outcome): void => {
+      <Outcome extends unknown[]>(report: (...outcome: Outcome) => void) =>
+      (...outcome: Outcome): void => {
         this.#verifier.tryVerify(() => {
           check(isOpen, RULE, () => `${this.#name} completes a call twice`);
         });
         isOpen = false;
         this.#open--;
-        report(outcome);
+        report(...outcome);
       };
-    return { deadline, succeeded: once(succeeded), failed: once(failed) };
+    return { deadline, seen, succeeded: once(succeeded), failed: once(failed) };
   }
 
   checkNoneOpen(): void {

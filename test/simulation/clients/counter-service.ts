@@ -52,12 +52,19 @@ export type CounterResponse =
 export type CallOutcome = CounterResponse | { readonly type: 'noResponse' };
 
 /** A request with the client's lineage metadata, as in real calls. */
-export type RequestEnvelope = { readonly request: CounterRequest; readonly caller: Metadata };
+export type RequestEnvelope = {
+  readonly request: CounterRequest;
+  readonly caller: Metadata;
+  /** The highest commit position that the client has seen, as text. */
+  readonly position: string | undefined;
+};
 
 export type Reply<Body = CounterResponse> = {
   readonly body: Body;
   /** The server's origin metadata. Absent if no server responded. */
   readonly server?: Metadata;
+  /** The commit position of a successful response, as text. */
+  readonly position?: string | undefined;
   /** The leader that the server knows. */
   readonly leader?: PeerId | undefined;
   /** The observer of the lineage that produced the response. */

@@ -4,6 +4,7 @@ import { failureOfCall, failureOfDetail } from '../../../client/errors/failure.t
 import { LineageGuard } from '../../../client/routing/lineage-guard.ts';
 import type { Attempt, decide, Decision, Failure } from '../../../client/routing/retry.ts';
 import { RouteTable } from '../../../client/routing/route-table.ts';
+import { SeenPositions } from '../../../client/routing/seen-positions.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
 import type { Seen } from './client-record.ts';
@@ -59,7 +60,7 @@ const CONNECTION_LOST = failureOfCall({
 
 /**
  * A client that runs one operation at a time. It uses the real client library for routing, lineage
- * checks and retry decisions.
+ * checks, commit positions and retry decisions.
  */
 export class SimulatedClient {
   readonly #deps: ClientDependencies;
@@ -69,6 +70,7 @@ export class SimulatedClient {
   readonly #session = new ClientSession();
   readonly #routes = new RouteTable();
   #guard = new LineageGuard({ clusterId: '', lineage: '' });
+  #positions = new SeenPositions();
   /** The latest lineage that each disk was reported to hold, or to be superseded by. */
   readonly #reported = { held: new Map<string, string>(), superseded: new Map<string, string>() };
   readonly #recorder: ClientRecorder;
@@ -121,6 +123,7 @@ export class SimulatedClient {
     const witnesses = held.length > 0 ? held : reporters(this.#reported.superseded);
     if (lineage === '' || witnesses.some((disk) => disks.has(disk))) return;
     this.#guard = new LineageGuard({ clusterId: '', lineage: '' });
+    this.#positions = new SeenPositions();
     this.#watchGuard();
     this.#session.close();
   }
@@ -238,11 +241,14 @@ export class SimulatedClient {
   async #attempt(request: CounterRequest, attempt: Attempt): Promise<Response> {
     const { call, lineages } = this.#deps;
     const target = this.#targetOf(request);
-    const envelope = { request, caller: callMetadata(GROUP, this.#guard.seen) };
+    const { seen: origin } = this.#guard;
+    const position = this.#positions.textFor(origin.lineage);
+    const envelope = { request, position, caller: callMetadata(GROUP, origin) };
     const checkOrigin = this.#guard.beginCall(target);
     const reply = await call(target, envelope, ATTEMPT_TIMEOUT_MS);
     const mismatch = reply.server && checkOrigin(reply.server);
     if (reply.server !== undefined && mismatch === undefined) this.#recordDisk(reply.server);
+    this.#positions.record(reply.position);
     const body = mismatch === undefined ? reply.body : discardResult(reply.body);
     const ended = this.#classify(body, attempt);
     if (ended.type === 'failed') this.#updateRoute(ended);

@@ -4,6 +4,7 @@ import { COUNTERS } from './counters.ts';
 import { DISKS } from './disks.ts';
 import { ELECTIONS } from './elections.ts';
 import { FOLLOWER_LOGS } from './follower-logs.ts';
+import { HEALTH } from './health.ts';
 import { LINEAGES } from './lineages.ts';
 import { LEADERSHIP } from './leadership.ts';
 import { MEMBERSHIPS } from './memberships.ts';
@@ -24,6 +25,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENTS,
   ...COUNTERS,
   ...LINEAGES,
+  ...HEALTH,
 ];
 
 /** @throws Error if no mutant has this name. */

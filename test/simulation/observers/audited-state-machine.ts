@@ -40,6 +40,9 @@ export function auditedStateMachine<Context>(
     onSnapshotSave: async (writer) => {
       await inner.onSnapshotSave?.(writer);
     },
+    validateSnapshot: async (snapshot) => {
+      await inner.validateSnapshot?.(snapshot);
+    },
     onSnapshotLoad: async (reader) => {
       verify(() => {
         order.snapshotLoaded(reader.meta.lastIncluded.index);

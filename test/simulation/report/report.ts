@@ -9,6 +9,7 @@ const SUMMED = [
   'leaderChanges',
   'memberChanges',
   'toleranceChecks',
+  'staleMajorities',
 ] as const;
 
 /** The aggregated results of many runs. */
@@ -48,6 +49,7 @@ export class Tally {
     leaderChanges: 0,
     memberChanges: 0,
     toleranceChecks: 0,
+    staleMajorities: 0,
   };
   #firstSeed = 0;
   #seeds = 0;

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { parsePosition } from '../../../proto/model/commit-position.ts';
 import { Availability } from '../../../server/atomic/forwarding/availability.ts';
 import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
 import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
@@ -16,7 +17,8 @@ import type {
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { encodeRegisterForwarder } from '../../../server/atomic/state/command.ts';
-import type { Clock } from '../../../server/raft/index.ts';
+import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';
+import { silentLogger, type Clock, type Problems } from '../../../server/raft/index.ts';
 import type { Node } from '../../../server/raft/node/node.ts';
 import { OpenCalls } from '../checkers/open-calls.ts';
 import type { Verifier } from '../checkers/verifier.ts';
@@ -35,12 +37,15 @@ const WATCH_INTERVAL_MS = 250;
 /** How long a server that is stopping waits for its own and for forwarded calls. */
 const DRAIN_MS_MAX = 200;
 const DRAIN_POLL_MS = 10;
+const SELF_CHECK_INTERVAL_MS = 5_000;
 
 export type FrontParts = {
   readonly node: Node<Proposal>;
   readonly machine: AtomicStateMachine;
   readonly clock: Clock;
   readonly forwarding: ForwardingTransport;
+  readonly fetchHash: SelfCheckOptions['fetchHash'];
+  readonly problems: Problems;
   readonly settings: Settings;
   readonly hashSeed: Uint8Array;
   /** Whether the server stands for a release that knows only format version 1. */
@@ -49,7 +54,7 @@ export type FrontParts = {
   readonly bug: Bug;
 };
 
-/** The layers of one server above its Raft node: the local service and the router. */
+/** The layers of one server above its Raft node: the local service, the router and the self-check. */
 export class CounterFront {
   readonly core: AtomicServiceCore;
   /** The local service as the routers see it. */
@@ -58,6 +63,7 @@ export class CounterFront {
   readonly #router: ForwardingRouter;
   readonly #service: CounterService;
   readonly #calls: OpenCalls;
+  readonly #selfCheck: SelfCheck;
   #cancelWatch: (() => void) | undefined;
 
   constructor({
@@ -65,6 +71,8 @@ export class CounterFront {
     machine,
     clock,
     forwarding,
+    fetchHash,
+    problems,
     settings,
     hashSeed,
     isOld,
@@ -77,6 +85,7 @@ export class CounterFront {
       stateMachine: machine,
       clock,
       hashSeed,
+      problems,
       sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
     });
@@ -93,6 +102,17 @@ export class CounterFront {
     });
     this.#service = bug.service?.(this.#router) ?? this.#router;
     this.#calls = new OpenCalls(node.peer, verifier);
+    this.#selfCheck = new SelfCheck({
+      node,
+      stateMachine: machine,
+      clock,
+      logger: silentLogger,
+      problems,
+      fetchHash,
+      intervalMs: SELF_CHECK_INTERVAL_MS,
+      attemptsMax: 1,
+    });
+    if (settings.faultKinds.has('memoryFlip')) this.#selfCheck.start();
     this.#watch();
   }
 
@@ -105,6 +125,7 @@ export class CounterFront {
   async shutDown(stopNode: () => Promise<void>): Promise<void> {
     this.#cancelWatch?.();
     this.core.close();
+    this.#selfCheck.close();
     await this.#drain(this.core);
     this.#availability.stop();
     await stopNode();
@@ -119,7 +140,10 @@ export class CounterFront {
   }
 
   /** Does the work of the gRPC adapter. */
-  handle({ request, caller }: RequestEnvelope, respond: (body: CounterResponse) => void): void {
+  handle(
+    { request, caller, position }: RequestEnvelope,
+    respond: Call<CounterResponse>['succeeded'],
+  ): void {
     const failed = (failure: Failure): void => {
       respond({ type: 'failed', detail: detailOf(failure) });
     };
@@ -132,14 +156,15 @@ export class CounterFront {
       return;
     }
     const deadline = this.core.deadlineAfter(REQUEST_TIMEOUT_MS);
-    this.#submit(request, this.#calls.track({ deadline, succeeded: respond, failed }));
+    const seen = parsePosition(position);
+    this.#submit(request, this.#calls.track({ deadline, seen, succeeded: respond, failed }));
   }
 
   #submit(request: CounterRequest, reply: Call<CounterResponse>): void {
     const callOf = <Value>(convert: (value: Value) => CounterResponse): Call<Value> => ({
       ...reply,
-      succeeded: (value) => {
-        reply.succeeded(convert(value));
+      succeeded: (value, position) => {
+        reply.succeeded(convert(value), position);
       },
     });
     switch (request.type) {

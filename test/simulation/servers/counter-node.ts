@@ -6,11 +6,12 @@ import type { Proposal } from '../../../server/atomic/proposal.ts';
 import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
 import { check } from '../checkers/violation.ts';
 import type { ForwardingTarget } from '../runtime/forwarding.ts';
-import { CounterFront } from './counter-front.ts';
+import { CounterFront, type FrontParts } from './counter-front.ts';
 import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { silentLogger } from '../../../server/raft/node/logger.ts';
+import { positionText } from '../../../proto/model/commit-position.ts';
 import type { ProblemKind } from '../../../proto/model/problem.ts';
 import { Problems } from '../../../server/raft/node/problems.ts';
 import { Node } from '../../../server/raft/node/node.ts';
@@ -57,6 +58,7 @@ export type CounterNodeParts = {
   readonly clock: SimulatedClock;
   readonly transport: Transport;
   readonly forwarding: ForwardingTransport;
+  readonly fetchHash: FrontParts['fetchHash'];
   /** Whether the server supports only format version 1. */
   readonly isOld: boolean;
   readonly verifier: Verifier;
@@ -117,14 +119,15 @@ export class CounterNode {
   /** Handles a request and calls `respond` when it completes or fails. */
   handle(envelope: RequestEnvelope, respond: (reply: Reply) => void): void {
     const { front, verifier, identity, tracker } = this.#parts;
-    front.handle(envelope, (body) => {
+    front.handle(envelope, (body, committed) => {
       if (body.type === 'results') {
         verifier.tryVerify(() => {
           checkOpen(identity(), 'responds to a client');
         });
       }
       const server = front.core.origin.current();
-      respond({ body, server, leader: this.node.leaderId(), observer: tracker.observer });
+      const position = committed && positionText(committed);
+      respond({ body, server, position, leader: this.node.leaderId(), observer: tracker.observer });
     });
   }
 }
@@ -144,8 +147,15 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     });
   const storage = await (bug.storage?.(open, disk) ?? open());
   const identity = (): Identity => storage.identity.current();
-  const machine = new AtomicStateMachine({ clock, createFile: filesOn(disk) });
   const node = new Node<Proposal>(GROUP, peer);
+  const machine = new AtomicStateMachine({
+    clock,
+    createFile: filesOn(disk),
+    onCorruption: ({ message }) => {
+      node.fail(message);
+    },
+  });
+  const problems = observedProblems(parts);
   const formatVersionMax = parts.isOld ? 1 : FORMAT_VERSION_MAX;
   const checkState = (index: number): void => {
     if (server.hasCorruptMemory()) return;
@@ -168,7 +178,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     transport: transportOf(parts, () => identity().lineage),
     clock,
     logger: silentLogger,
-    problems: observedProblems(parts),
+    problems,
     seed: parts.drawSeed(),
     initialVoters: server.isJoining ? new Set() : parts.initialVoters,
     initialState: server.isJoining ? 'existing' : 'new',
@@ -180,6 +190,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     ...parts,
     node,
     machine,
+    problems,
     clock: clock.withTurnsOf(settings.turnMs),
     hashSeed: Uint8Array.from({ length: HASH_SEED_BYTES }, parts.drawSeed),
   });
