@@ -34,6 +34,9 @@ const ACTIVATION_AT_ONCE_MAX = 20_000;
 
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
+const CORRUPT_AT_ACTIVATION =
+  'the state in memory is corrupt: the counters do not match their hash';
+
 const CORRUPTION_REMEDY =
   'the server stops, and a restart rebuilds the state from its snapshot and log; if this ' +
   "recurs, test the machine's memory";
@@ -269,7 +272,12 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   ): Promise<void> {
     const budget = new TurnBudget(this.#clock);
     const steps = this.#state.configure(seed, settings);
-    while (steps.next().done !== true) if (budget.spent) await budget.pause();
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next()) if (budget.spent) await budget.pause();
+    if (!step.value) {
+      iterator.setErrorAndRollback(1, this.#reportCorruption(CORRUPT_AT_ACTIVATION));
+      return;
+    }
     this.#lastWriteIndex = iterator.index();
     this.#finishEntry(iterator);
     await this.onApply(iterator);
@@ -291,8 +299,8 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         this.#applyTick(command, proposal);
         break;
       case 'configure':
-        state.configureNow(command.seed, command.settings);
-        break;
+        if (state.configureNow(command.seed, command.settings)) break;
+        return this.#reportCorruption(CORRUPT_AT_ACTIVATION);
       case 'registerSession':
         state.sessions.register(index, command.limits);
         break;

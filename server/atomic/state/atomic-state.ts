@@ -3,7 +3,7 @@ import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CounterPage } from '../service/counter-service.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
-import { combinedHash, type StateDigests, type StateScalars } from './digest.ts';
+import { TableDigest, combinedHash, type StateDigests, type StateScalars } from './digest.ts';
 import { KeyedHashing, UNKEYED_HASHING, type Seed } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
@@ -159,24 +159,32 @@ export class AtomicState {
    * Applies a `configure` entry. The first one activates format version 2, which moves every
    * counter to its position under `seed`. The generator yields after each chunk of that work and
    * changes the state only in its last step, so reads may run between the steps. Writes may not.
+   * Returns false, and changes nothing, if the counters do not match their running hash.
    */
-  *configure(seed: Seed, settings: Settings): Generator<void, void> {
+  *configure(seed: Seed, settings: Settings): Generator<void, boolean> {
     if (this.formatVersion === 1) {
       const capacity = Math.max(this.#capacity, this.counters.size);
       const table = new KeyTable(new KeyedHashing(seed), capacity);
+      const { digest } = this.counters.table;
+      const copied = new TableDigest(digest.hashing);
       for (const chunk of this.counters.table.chunks()) {
-        copyRecords(chunk, table);
+        copyRecords(chunk, table, copied);
         yield;
       }
+      // The new table computes its hash from the copies, so a corrupt value would then seem valid.
+      if (copied.hash.value() !== digest.hash.value()) return false;
       this.activate(seed, table);
     }
     this.setSettings(settings);
+    return true;
   }
 
   /** Runs all steps of `configure` at once. */
-  configureNow(seed: Seed, settings: Settings): void {
+  configureNow(seed: Seed, settings: Settings): boolean {
     const steps = this.configure(seed, settings);
-    while (steps.next().done !== true);
+    let step = steps.next();
+    while (step.done !== true) step = steps.next();
+    return step.value;
   }
 
   /** Switches to format version 2. `table` holds the counters and is keyed with `seed`. */
@@ -194,9 +202,11 @@ export class AtomicState {
   }
 }
 
-function copyRecords(chunk: KeyChunk, table: KeyTable): void {
+function copyRecords(chunk: KeyChunk, table: KeyTable, copied: TableDigest): void {
   for (let slot = 0; slot < chunk.slotCount; slot++) {
     const at = chunk.recordAt(slot);
-    if (at !== NO_RECORD) table.set(chunk.words, at);
+    if (at === NO_RECORD) continue;
+    table.set(chunk.words, at);
+    copied.count(chunk.words, at, 1);
   }
 }

@@ -168,3 +168,17 @@ describe('verification of the state in memory', () => {
     expect(pauses).toBeGreaterThan(8);
   });
 });
+
+describe('the activation of format version 2', () => {
+  it('reports a corrupt counter instead of computing a new hash from it', () => {
+    const onCorruption = jest.fn();
+    const log = new StateLog(new AtomicStateMachine({ onCorruption }));
+    log.apply(encodeBatch([writes([['exchange', 1n, 20n]])]));
+    const { words } = chunkOf(log.state.counters.table);
+    words[words.indexOf(20)] = 21;
+
+    expect(() => log.configure()).toThrow('the state in memory is corrupt');
+    expect(onCorruption).toHaveBeenCalledTimes(1);
+    expect(log.state.formatVersion).toBe(1);
+  });
+});
