@@ -16,6 +16,8 @@ const FAST = [
   'applies half of a transaction',
   'omits request IDs from its snapshots',
   'uses the voters of a reset before its lineage is durable',
+  'counts a responsive member whose sync is stalled in the fault tolerance',
+  'ignores the commit positions of clients',
 ];
 
 describe('the simulation', () => {

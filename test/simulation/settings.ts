@@ -24,7 +24,14 @@ const STEADY_KINDS = [
 const OTHER_KINDS = ['membership', 'diskLoss', 'corruption', 'slowReads'] as const;
 
 /** Faults that leave a member responsive, so that it appears healthy unless they are detected. */
-const SILENT_KINDS = ['stalledSync', 'staleCopy', 'diskFilled', 'bitRot', 'memoryFlip'] as const;
+const SILENT_KINDS = [
+  'stalledSync',
+  'staleCopy',
+  'diskFilled',
+  'bitRot',
+  'memoryFlip',
+  'emptyReset',
+] as const;
 
 export const FAULT_KINDS = [...STEADY_KINDS, ...OTHER_KINDS, ...SILENT_KINDS, 'shutdown'] as const;
 

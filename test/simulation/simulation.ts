@@ -1,6 +1,7 @@
 import { decide } from '../../client/routing/retry.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { parsePeerId } from '../../proto/model/peer-id.ts';
+import { resetPeer } from '../../server/raft/admin/effective-commands.ts';
 import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
 import { checkTolerance, type ReportedTolerance } from './checkers/fault-tolerance.ts';
 import { disagreement } from './checkers/agreement.ts';
@@ -377,7 +378,7 @@ class Simulation {
   #nodeFailed(server: SimulatedServer, reason: string): void {
     this.#trace.event(server.peer, () => `stops: ${reason}`);
     const isDiskError = reason.includes(DISK_FAULT) && !reason.includes('ENOSPC');
-    if (!isDiskError && !server.diskIsFaulty && server.flippedState === undefined) {
+    if (!isDiskError && !server.diskIsFaulty && !server.hasCorruptMemory()) {
       this.#verifier.fail(new Violation('unexpected stop', `${server.peer} stopped: ${reason}`));
     }
     server.kill();
@@ -411,6 +412,8 @@ class Simulation {
       scheduler: this.#scheduler,
       timers: this.#timers,
       trace: this.#trace,
+      verifier: this.#verifier,
+      resetPeer: this.#options.bug?.resetPeer ?? resetPeer,
       stop: this.#processes.stop,
       network: this.#network,
       servers: this.#servers,
@@ -478,7 +481,6 @@ class Simulation {
     const scenario = new StaleMajority({
       ...this.#faultTargets(),
       random: new SimulationRandom(seed, 'stale majority'),
-      verifier: this.#verifier,
       witness: this.#newClient(clients + 1, { ...PROBE, anyMember: seed % 2 === 0 }),
       newcomer: this.#newClient(clients + 2, PROBE),
       start: this.#processes.start,

@@ -1,3 +1,5 @@
+import type { resetPeer } from '../../../server/raft/admin/effective-commands.ts';
+import type { Verifier } from '../checkers/verifier.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { NetworkQuality, SimulatedNetwork } from '../runtime/network.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
@@ -12,6 +14,9 @@ export type FaultTargets = {
   readonly scheduler: Scheduler;
   readonly timers: FaultTimers;
   readonly trace: Trace;
+  readonly verifier: Verifier;
+  /** The server's handler of the `reset_peer` command. */
+  readonly resetPeer: typeof resetPeer;
   readonly network: SimulatedNetwork;
   readonly servers: readonly SimulatedServer[];
   readonly healthyNetwork: NetworkQuality;

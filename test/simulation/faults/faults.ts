@@ -2,6 +2,7 @@ import type { NetworkQuality } from '../runtime/network.ts';
 import type { Fault } from './fault-plan.ts';
 import type { Details, FaultTargets } from './fault-targets.ts';
 import { injectBitRot } from './bit-rot.ts';
+import { injectEmptyReset } from './empty-reset.ts';
 import { injectMemoryFlip } from './memory-flip.ts';
 import { injectStaleCopy } from './stale-copy.ts';
 import { SimulationRandom } from '../random.ts';
@@ -34,7 +35,7 @@ export function inject(fault: Fault, targets: FaultTargets): boolean {
   if (isIn(['membership', 'diskLoss', 'corruption'], fault)) {
     return injectMemberFault(fault, target, details);
   }
-  if (isIn(['staleCopy', 'bitRot', 'memoryFlip', 'diskFilled'], fault)) {
+  if (isIn(['staleCopy', 'bitRot', 'memoryFlip', 'diskFilled', 'emptyReset'], fault)) {
     return injectSilentFault(fault, target, details);
   }
   return injectRequest(fault, target, { targets, leader });
@@ -45,6 +46,7 @@ function injectSilentFault(fault: Fault, target: SimulatedServer, details: Detai
   if (fault.kind === 'staleCopy') return injectStaleCopy(fault, target, details);
   if (fault.kind === 'bitRot') return injectBitRot(target, details);
   if (fault.kind === 'memoryFlip') return injectMemoryFlip(target, details);
+  if (fault.kind === 'emptyReset') return injectEmptyReset(target, details.targets);
   return fillDisks(fault, target, details);
 }
 

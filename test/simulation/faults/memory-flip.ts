@@ -8,10 +8,10 @@ import type { Details } from './fault-targets.ts';
 /** Flips a bit of the canary in a member's memory, and often makes the member save a snapshot. */
 export function injectMemoryFlip(target: SimulatedServer, { targets, random }: Details): boolean {
   const running = target.node();
-  if (running === undefined || target.flippedState !== undefined) return false;
+  if (running === undefined || target.hasCorruptMemory()) return false;
   const { state } = running.machine;
   if (!flipCanary(state, random.integer(0, 63))) return false;
-  target.flippedState = state;
+  target.corruptStates.add(state);
   targets.trace.event(target.peer, () => 'memory is corrupted');
   if (random.chance(0.5)) running.node.snapshot().catch(() => undefined);
   return true;

@@ -5,6 +5,7 @@ import type { CounterService } from '../../../server/atomic/service/counter-serv
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/node/clock.ts';
 import type { Lineage } from '../../../proto/model/ids.ts';
+import type { resetPeer } from '../../../server/raft/admin/effective-commands.ts';
 import type { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
@@ -30,6 +31,8 @@ export type Bug = {
   readonly local?: (local: LocalService) => LocalService;
   /** Replaces the fault tolerance that a leader reports. */
   readonly faultTolerance?: ReportedTolerance;
+  /** Replaces the handler of the `reset_peer` command. */
+  readonly resetPeer?: typeof resetPeer;
   /** Replaces the client's retry decision after a failed attempt. */
   readonly decide?: typeof decide;
 };

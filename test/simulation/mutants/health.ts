@@ -3,6 +3,7 @@ import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
 import type { FaultKind, Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
+import { rewriteIncoming } from './steps.ts';
 
 /** A small group under light load, in which these faults rarely overlap. */
 function calm(...kinds: readonly FaultKind[]): Partial<Settings> {
@@ -38,6 +39,29 @@ export const HEALTH: readonly Mutant[] = [
     name: 'verifies its memory only when it saves a snapshot',
     bug: { machine: (machine) => Object.assign(machine, { verify: () => Promise.resolve(true) }) },
     settings: { ...calm('memoryFlip'), snapshotIntervalMs: 0, snapshotLogBytes: 0 },
+  },
+  {
+    name: 'does not scrub its log',
+    bug: {
+      storage: async (open) => {
+        const storage = await open();
+        const verifyLog = () => Promise.resolve(undefined);
+        return { ...storage, scrub: replaced(storage.scrub, { verifyLog }) };
+      },
+    },
+    settings: { ...calm('bitRot'), snapshotIntervalMs: 0, snapshotLogBytes: 0 },
+  },
+  {
+    name: "ignores a follower's report that its log has regressed",
+    bug: {
+      step: rewriteIncoming('heartbeatResponse', (message) => ({ ...message, regressed: false })),
+    },
+    settings: { ...calm('staleCopy'), snapshotIntervalMs: 0, snapshotLogBytes: 0 },
+  },
+  {
+    name: 'resets the peers of an empty disk',
+    bug: { resetPeer: (node, voters) => node.resetPeers(voters) },
+    settings: { ...calm('emptyReset'), spares: 2 },
   },
   {
     name: 'ignores the commit positions of clients',

@@ -9,6 +9,7 @@ import type { ForwardingTarget } from '../runtime/forwarding.ts';
 import { CounterFront, type FrontParts } from './counter-front.ts';
 import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
+import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { silentLogger } from '../../../server/raft/node/logger.ts';
 import { positionText } from '../../../proto/model/commit-position.ts';
@@ -42,6 +43,7 @@ import type { SimulatedDisk } from '../../support/simulated-disk.ts';
 const GROUP = 'simulated';
 const DATA_PATH = '/data';
 const HASH_SEED_BYTES = 8;
+const SCRUB_INTERVAL_MS = 5_000;
 
 /** The dependencies and settings of a node. */
 export type CounterNodeParts = {
@@ -53,7 +55,7 @@ export type CounterNodeParts = {
     /** Whether the server has an empty disk and is waiting to be added. */
     readonly isJoining: boolean;
     readonly tracker: DiskTracker;
-    readonly hasCorruptMemory: () => boolean;
+    readonly corruptStates: WeakSet<AtomicState>;
   };
   readonly clock: SimulatedClock;
   readonly transport: Transport;
@@ -158,7 +160,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const problems = observedProblems(parts);
   const formatVersionMax = parts.isOld ? 1 : FORMAT_VERSION_MAX;
   const checkState = (index: number): void => {
-    if (server.hasCorruptMemory()) return;
+    if (server.corruptStates.has(machine.state)) return;
     if (settings.faultKinds.has('memoryFlip'))
       checkCanary(peer, readKeys(machine, [CANARY.key])[0]);
     const { state } = machine;
@@ -268,6 +270,7 @@ function timingOf(settings: Settings, starts: number): Partial<NodeOptions<Propo
     clockDriftMaxMs,
     leaderLease,
     snapshotIntervalMs,
+    ...(settings.faultKinds.has('bitRot') && { scrubIntervalMs: SCRUB_INTERVAL_MS }),
     snapshotLogBytes,
     appendBytesMax,
     inFlightEntriesMax,

@@ -27,7 +27,7 @@ export type DiskCopy = {
 };
 
 /** One process lifetime on a server. */
-type Process = { readonly gate: ProcessGate; node: CounterNode | undefined };
+type Process = { readonly gate: ProcessGate; node: CounterNode | undefined; isStopping: boolean };
 
 /** One simulated machine, with a disk that persists across process restarts. */
 export class SimulatedServer {
@@ -42,8 +42,8 @@ export class SimulatedServer {
   diskIsFaulty = false;
   /** The file that was corrupted under the running process, until the process repairs it. */
   rottenFile: string | undefined;
-  /** The state in which a bit was flipped, until the process ends. */
-  flippedState: AtomicState | undefined;
+  /** The states in which a bit was flipped. */
+  readonly corruptStates = new WeakSet<AtomicState>();
   /** The kinds of fault that were ever injected into this server. */
   readonly suffered = new Set<FaultKind>();
   /** The number of upcoming syncs that fail with EIO. */
@@ -79,7 +79,8 @@ export class SimulatedServer {
 
   /** Returns the node if its process is running and has finished starting. */
   node(): CounterNode | undefined {
-    return this.#process?.gate.isAlive() === true ? this.#process.node : undefined;
+    const process = this.#process;
+    return process?.gate.isAlive() === true && !process.isStopping ? process.node : undefined;
   }
 
   /** Returns the gate of the running or starting process. */
@@ -90,7 +91,7 @@ export class SimulatedServer {
   /** Starts a process; rejects when the node cannot start. */
   async start(): Promise<void> {
     const gate = new ProcessGate(this.#scheduler);
-    const process: Process = { gate, node: undefined };
+    const process: Process = { gate, node: undefined, isStopping: false };
     this.#process = process;
     // Starting a lost server means that its machine was replaced.
     this.isOff = false;
@@ -105,7 +106,7 @@ export class SimulatedServer {
     const process = this.#process;
     const node = this.node();
     if (process === undefined || node === undefined) return;
-    process.node = undefined;
+    process.isStopping = true;
     await node.shutDown();
     this.kill();
   }
@@ -114,7 +115,6 @@ export class SimulatedServer {
   kill(): void {
     this.#process?.gate.kill();
     this.#process = undefined;
-    this.flippedState = undefined;
     if (this.rottenFile !== undefined) this.diskIsFaulty = true;
     this.rottenFile = undefined;
     this.disk.closeAll();
@@ -150,7 +150,8 @@ export class SimulatedServer {
 
   /** Returns whether the running process still uses the state in which a bit was flipped. */
   hasCorruptMemory(): boolean {
-    return this.flippedState !== undefined && this.flippedState === this.node()?.machine.state;
+    const state = this.#process?.node?.machine.state;
+    return state !== undefined && this.corruptStates.has(state);
   }
 
   /** Keeps every sync from completing until `resumeSyncs` is called. */
