@@ -130,7 +130,13 @@ function handleLocalEvent(
     Event,
     {
       readonly type:
-        'resetPeers' | 'undoReset' | 'setTiming' | 'setReadonly' | 'setSpace' | 'setImpaired' | 'setUnreachable';
+        | 'resetPeers'
+        | 'undoReset'
+        | 'setTiming'
+        | 'setReadonly'
+        | 'setSpace'
+        | 'setImpaired'
+        | 'setUnreachable';
     }
   >,
 ): void {

@@ -29,7 +29,10 @@ export function unavailableVoters(status: NodeStatus): PeerId[] {
   if (!leads(status)) return [];
   const { voters, outgoing = voters } = status.configuration.configuration;
   const all = [...new Set([...voters, ...outgoing])];
-  const counted = fullyConnected(status, all.filter((peer) => isAvailable(status, peer)));
+  const counted = fullyConnected(
+    status,
+    all.filter((peer) => isAvailable(status, peer)),
+  );
   return all.filter((peer) => !counted.includes(peer));
 }
 
@@ -42,10 +45,15 @@ function fullyConnected(status: NodeStatus, voters: readonly PeerId[]): readonly
     status.stableFollowers.get(from)?.unreachableVoters.includes(to) === true;
   // A voter that has just restarted is the target of outdated reports, so incoming links weigh more.
   const weightOf = (peer: PeerId): number =>
-    voters.reduce((sum, other) => sum + 2 * Number(misses(other, peer)) + Number(misses(peer, other)), 0);
+    voters.reduce(
+      (sum, other) => sum + 2 * Number(misses(other, peer)) + Number(misses(peer, other)),
+      0,
+    );
   const weights = voters.map(weightOf);
   const highest = Math.max(0, ...weights);
-  return highest === 0 ? voters : fullyConnected(status, voters.toSpliced(weights.indexOf(highest), 1));
+  return highest === 0
+    ? voters
+    : fullyConnected(status, voters.toSpliced(weights.indexOf(highest), 1));
 }
 
 function leads({ state }: NodeStatus): boolean {

@@ -174,7 +174,11 @@ export interface HeartbeatResponse {
     | undefined;
   /** The random IDs of the elections whose leaders wrote last_log and committed, if known. */
   lastElectionId?: number | undefined;
-  committedElectionId?: number | undefined;
+  committedElectionId?:
+    | number
+    | undefined;
+  /** The other voters that do not respond to this follower, so that it could not get their votes. */
+  unreachableVoters: string[];
 }
 
 export interface InstallSnapshotRequest {
@@ -1640,6 +1644,7 @@ function createBaseHeartbeatResponse(): HeartbeatResponse {
     committed: undefined,
     lastElectionId: undefined,
     committedElectionId: undefined,
+    unreachableVoters: [],
   };
 }
 
@@ -1680,6 +1685,9 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     }
     if (message.committedElectionId !== undefined) {
       writer.uint32(101).fixed32(message.committedElectionId);
+    }
+    for (const v of message.unreachableVoters) {
+      writer.uint32(106).string(v!);
     }
     return writer;
   },
@@ -1793,6 +1801,14 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
             message.committedElectionId = reader.fixed32();
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.unreachableVoters.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1826,6 +1842,7 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
       : undefined;
     message.lastElectionId = object.lastElectionId ?? undefined;
     message.committedElectionId = object.committedElectionId ?? undefined;
+    message.unreachableVoters = object.unreachableVoters?.map((e) => e) || [];
     return message;
   },
 };

@@ -115,7 +115,10 @@ function frameWith(
 
 function appendBody(records: Uint8Array, previousTerm = 3): wire.PeerMessage['body'] {
   const previous = { term: previousTerm, index: 6 };
-  return { $case: 'appendRequest', appendRequest: { previous, commitIndex: 0, records } };
+  return {
+    $case: 'appendRequest',
+    appendRequest: { previous, commitIndex: 0, records, elections: [] },
+  };
 }
 
 function recordsWith(change: (records: Uint8Array) => Uint8Array): Uint8Array {
@@ -143,7 +146,12 @@ describe('an invalid message', () => {
       'a missing log id',
       {
         $case: 'appendRequest',
-        appendRequest: { previous: undefined, commitIndex: 0, records: new Uint8Array() },
+        appendRequest: {
+          previous: undefined,
+          commitIndex: 0,
+          records: new Uint8Array(),
+          elections: [],
+        },
       },
     ],
     [
