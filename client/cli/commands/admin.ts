@@ -127,7 +127,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       const status = await client.getStatus(peer);
-      const lines = Object.entries(status).map(([name, value]) => `${name}: ${valueText(value)}`);
+      const fields = Object.entries(status).filter(([, value]) => value !== undefined);
+      const lines = fields.map(([name, value]) => `${name}: ${valueText(value)}`);
       return { text: lines.join('\n'), json: status };
     },
   },
