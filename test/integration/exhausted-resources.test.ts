@@ -7,7 +7,7 @@ import { ClusterProcess, type ServerProcess } from '../support/cluster-process.t
 import { requires } from '../support/requires.ts';
 
 const FILES_MAX = 256;
-const HEALTH_PORT = 31_275;
+const HEALTH_PORT = 30_475;
 const test = requires('linux');
 
 /** Returns a cluster whose servers are started by a shell script, as "$@". */
@@ -40,7 +40,7 @@ describe('a server whose log output fails', () => {
     ['a full file', 'exec "$@" --log_applied_task=true >/dev/full 2>&-'],
   ] as const) {
     test(`serves, counts the dropped lines and stops cleanly with ${what}`, async () => {
-      const cluster = startedBy(script, 31_280, 1);
+      const cluster = startedBy(script, 30_480, 1);
       try {
         await cluster.start();
         const server = cluster.server(0);
@@ -85,7 +85,7 @@ async function crowd({ port, httpPort, number }: ServerProcess, open: Disposable
 }
 
 describe('servers with more clients than file descriptors', () => {
-  const cluster = startedBy(`ulimit -n ${FILES_MAX}; exec "$@"`, 31_270, 3);
+  const cluster = startedBy(`ulimit -n ${FILES_MAX}; exec "$@"`, 30_470, 3);
   beforeAll(() => cluster.start());
   afterAll(() => cluster.stop());
 

@@ -57,6 +57,8 @@ async function setUp(leader: number) {
       () => 0,
     );
   };
+  const idleIndex = await lastIndex(1);
+  await servers.until('the load has begun', async () => (await lastIndex(1)) > idleIndex + 100);
   const expectRecovery = async (): Promise<void> => {
     await servers.until('server 0 has caught up', async () => {
       const [last, full] = await Promise.all([lastIndex(1), lastIndex(0)]);

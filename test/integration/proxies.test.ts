@@ -19,8 +19,8 @@ const TIMEOUT_MS = 60_000;
 const HANG_GUARD_MS = 300_000;
 
 const PROXIES: readonly { readonly name: ProxyName; readonly firstPort: number }[] = [
-  { name: 'nginx', firstPort: 27_300 },
-  { name: 'haproxy', firstPort: 27_310 },
+  { name: 'nginx', firstPort: 30_600 },
+  { name: 'haproxy', firstPort: 30_610 },
 ];
 
 async function termOf(cluster: ClusterProcess, server: ServerProcess): Promise<number> {
@@ -147,8 +147,8 @@ describe('a client that can reach only one follower', () => {
     'counts exactly through a TCP forwarder while connections break and the leader is killed',
     async () => {
       await using running = new AsyncDisposableStack();
-      const { cluster, leader, follower } = await startHidden(27_320, running);
-      await using proxy = await TcpProxy.listen(27_329, () => follower.port);
+      const { cluster, leader, follower } = await startHidden(30_620, running);
+      await using proxy = await TcpProxy.listen(30_629, () => follower.port);
       await using client = connect({ servers: '127.0.0.1:27329', timeoutMs: TIMEOUT_MS });
       await addConcurrently(client, 'views', 20);
       const adding = addConcurrently(client, 'views', 200);
@@ -169,8 +169,8 @@ describe('a client that can reach only one follower', () => {
     'sends 4 MiB through nginx with no write in doubt, and survives a reload',
     async () => {
       await using running = new AsyncDisposableStack();
-      const { follower } = await startHidden(27_330, running);
-      const route = { port: 27_339, backendPort: follower.port };
+      const { follower } = await startHidden(30_630, running);
+      const route = { port: 30_639, backendPort: follower.port };
       await using proxy = await GrpcProxy.start('nginx', [route]);
       // Without a session, a cut stream would fail the writes in flight.
       await using client = connect({
@@ -194,10 +194,10 @@ it(
   'moves a client from a forwarded port to the leader if it can reach it',
   async () => {
     await using running = new AsyncDisposableStack();
-    const cluster = new ClusterProcess({ size: SIZE, firstPort: 27_340 });
+    const cluster = new ClusterProcess({ size: SIZE, firstPort: 30_640 });
     running.defer(() => cluster.stop());
     await cluster.start();
-    running.use(await TcpProxy.listen(27_349, () => cluster.server(0).port));
+    running.use(await TcpProxy.listen(30_649, () => cluster.server(0).port));
     await using client = connect({ servers: '127.0.0.1:27349', timeoutMs: TIMEOUT_MS });
     await cluster.until('the client uses the address of the leader', async () => {
       await addConcurrently(client, 'views', 5);

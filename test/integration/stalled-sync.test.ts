@@ -7,7 +7,7 @@ import { ClusterProcess, type ServerProcess } from '../support/cluster-process.t
 import { requires } from '../support/requires.ts';
 
 const flags = ['--snapshot_interval=0'];
-const cluster = new ClusterProcess({ size: 3, firstPort: 31_410, flags });
+const cluster = new ClusterProcess({ size: 3, firstPort: 30_210, flags });
 
 beforeAll(async () => {
   await cluster.start();

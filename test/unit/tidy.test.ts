@@ -79,6 +79,23 @@ describe('the core', () => {
   });
 });
 
+describe('integration tests', () => {
+  it('use different ports in each file, because files run in parallel', () => {
+    const portsOf = (file: string): number[] =>
+      [...readFileSync(file, 'utf8').matchAll(/port\w*(?:: | = |=)([23]\d_?\d{3})\b/gi)]
+        .map(([, digits = '']) => Number(digits.replace('_', '')))
+        // A cluster uses consecutive ports, and HTTP ports that are 100 higher.
+        .flatMap((first) => [0, 1, 2, 3, 4].flatMap((n) => [first + n, first + n + 100]));
+    const uses = globSync('test/integration/*.test.ts').flatMap((file) =>
+      [...new Set(portsOf(file))].map((port) => ({ port, file })),
+    );
+    const shared = uses.filter((use) =>
+      uses.some((other) => other !== use && other.port === use.port),
+    );
+    expect(shared).toEqual([]);
+  });
+});
+
 describe('golden transcripts', () => {
   it('contain a script and its expected output', () => {
     const transcript = /^(?!----$).+[^]*^----$[^]+/m;
