@@ -1,4 +1,11 @@
-import { KEY_AT, WORD_BYTES, INT64_WORDS, nameLength, recordEnd } from './record.ts';
+import {
+  ID_RECORD_HEADER,
+  KEY_AT,
+  WORD_BYTES,
+  INT64_WORDS,
+  nameLength,
+  recordEnd,
+} from './record.ts';
 import { hashOfId, type StateHash } from './state-hash.ts';
 
 export const SEED_BYTES = 8;
@@ -18,8 +25,9 @@ export type Hashing = {
 export const UNKEYED_HASHING: Hashing = {
   ofKey: (words, at) => hashOfId(words[at + KEY_AT] ?? 0, words[at + KEY_AT + 1] ?? 0) | 0,
   count(sum, words, at, sign) {
-    const idLow = words[at + KEY_AT] ?? 0;
-    const idHigh = words[at + KEY_AT + 1] ?? 0;
+    // The header and the expiry time change the hash only if they are corrupt.
+    const idLow = (words[at + KEY_AT] ?? 0) ^ (words[at] ?? 0) ^ ID_RECORD_HEADER;
+    const idHigh = (words[at + KEY_AT + 1] ?? 0) ^ (words[at + 1] ?? 0) ^ (words[at + 2] ?? 0);
     const low = words[at + KEY_AT + 2] ?? 0;
     const high = words[at + KEY_AT + 3] ?? 0;
     if (sign === 1) sum.add(idLow, idHigh, low, high);

@@ -22,6 +22,9 @@ const NAME_LENGTH_BITS = 10;
 const NAME_LENGTH_MASK = (1 << NAME_LENGTH_BITS) - 1;
 const TWO_32 = 2 ** 32;
 
+/** The header of the record of a counter whose key is an ID. */
+export const ID_RECORD_HEADER = INT64_WORDS << NAME_LENGTH_BITS;
+
 /** Returns the length of the record's name in bytes, or 0 if its key is an ID. */
 export function nameLength(words: Int32Array, at: number): number {
   return (words[at] ?? 0) & NAME_LENGTH_MASK;

@@ -11,7 +11,7 @@ import {
 } from '../../../../server/atomic/state/command.ts';
 import { NO_RECORD, type KeyChunk } from '../../../../server/atomic/state/key-chunk.ts';
 import type { KeyTable } from '../../../../server/atomic/state/key-table.ts';
-import { recordEnd } from '../../../../server/atomic/state/record.ts';
+import { ID_RECORD_WORDS, recordEnd } from '../../../../server/atomic/state/record.ts';
 import type { Sessions } from '../../../../server/atomic/state/sessions.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
@@ -127,6 +127,25 @@ describe('verification of the state in memory', () => {
     }
     expect(end).toBeGreaterThan(10);
     expect(missed).toEqual([]);
+  });
+
+  it('finds every flipped bit of a counter of format version 1, also at the activation', async () => {
+    const flipped = (bit: number): StateLog => {
+      const log = new StateLog();
+      log.apply(encodeBatch([writes([['exchange', 1n, 20n]])]));
+      const { words } = chunkOf(log.state.counters.table);
+      words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
+      return log;
+    };
+    const missed: number[] = [];
+    for (let bit = 32; bit < 32 * (1 + ID_RECORD_WORDS); bit++) {
+      if (await flipped(bit).machine.verify()) missed.push(bit);
+    }
+    expect(missed).toEqual([]);
+    // One bit makes the ID a name, and the other gives the counter an expiry time.
+    for (const bit of [32 + 3, 64]) {
+      expect(() => flipped(bit).configure()).toThrow('the state in memory is corrupt');
+    }
   });
 
   it('finds a flipped bit of format version 1 after the counter was overwritten', async () => {
