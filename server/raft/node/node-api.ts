@@ -110,7 +110,11 @@ export type NodeApi<Context> = {
    * (`atRestart`). See planned-reset.ts for the errors.
    */
   undoReset(planHash: string): Promise<'undone' | 'atRestart'>;
-  /** Verifies the log and the snapshot. Returns a description of the corruption, or ''. */
+  /**
+   * Verifies the log and the snapshot. Returns a description of the corruption, or ''.
+   *
+   * @throws RaftError EAGAIN if no file descriptor is free.
+   */
   verifyDisk(): Promise<string>;
   /**
    * Makes an empty disk the only voter of a new group in the cluster `clusterId`, and resolves once

@@ -189,9 +189,12 @@ export class Scrubber {
 
   /** Closes `reader`. Returns a description of the corruption, or ''. */
   async #verify(reader: SnapshotReader, pace: Pace): Promise<string> {
-    const { scrub, stateMachine } = this.#deps;
+    const { scrub, snapshots, stateMachine } = this.#deps;
     const interruptions: RaftError[] = [];
+    const isReplaced = (): boolean => snapshots?.lastIndex() !== reader.meta.lastIncluded.index;
     const read: SnapshotReader['read'] = async (...range) => {
+      // The open reader keeps the files on the volume, whose space the next snapshot may need.
+      if (isReplaced()) throw new RaftError('ESTALE', 'a newer snapshot has replaced this one');
       try {
         const bytes = await reader.read(...range);
         await pace(bytes.length);
@@ -204,6 +207,7 @@ export class Scrubber {
     const corruption = await verifySnapshot({ ...reader, read }, stateMachine);
     const [interruption] = interruptions;
     if (interruption !== undefined) throw interruption;
+    if (isReplaced()) return '';
     if (corruption !== '' || (await scrub.hasIntactMeta(reader))) return corruption;
     return `the metadata of ${reader.path} is missing or corrupt`;
   }

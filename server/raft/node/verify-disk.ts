@@ -13,6 +13,8 @@ type Validator = Pick<StateMachine, 'validateSnapshot'>;
 /**
  * Verifies the log entries `first`..`last` and the newest snapshot of a running node, without
  * modifying them. Returns a description of the first problem, or '' if there is none.
+ *
+ * @throws RaftError EAGAIN if no file descriptor is free, which says nothing about the disk.
  */
 export async function verifyDisk(
   { log, snapshots, scrub }: NodeStorage,
@@ -27,8 +29,13 @@ export async function verifyDisk(
     const reader = await snapshots?.open();
     return reader === undefined ? '' : await verifySnapshot(reader, stateMachine);
   } catch (error) {
+    if (isInconclusive(error)) throw error;
     return asRaftError(error).message;
   }
+}
+
+function isInconclusive(error: unknown): boolean {
+  return asRaftError(error).code === 'EAGAIN';
 }
 
 async function verifyLog(log: NodeStorage['log'], first: LogIndex, last: LogIndex): Promise<void> {
@@ -55,6 +62,7 @@ export async function verifySnapshot(
     await stateMachine.validateSnapshot?.(reader);
     return '';
   } catch (error) {
+    if (isInconclusive(error)) throw error;
     return `${reader.path}: ${messageOf(error)}`;
   } finally {
     await reader.close();

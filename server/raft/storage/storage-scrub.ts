@@ -16,7 +16,8 @@ export type LogCorruption = { readonly description: string; readonly index: LogI
  */
 export type StorageScrub = {
   /**
-   * Rewrites the identity, the term and vote, and the log's metadata if they differ from memory.
+   * Rewrites the identity, the term and vote, and the log's metadata if they differ from memory,
+   * and creates their reserves if they are missing.
    *
    * @throws RaftError if a file cannot be written.
    */

@@ -5,6 +5,7 @@ import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { isIntact } from '../fs/is-intact.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';
 import { replaceFile } from '../meta/meta-file.ts';
+import { keepReserve } from '../meta/reserve.ts';
 import { decodeCommitRecord, encodeCommitRecord } from './commit-record.ts';
 
 /** A slot holds a 64-bit index and its CRC32C, both big-endian. */
@@ -96,10 +97,12 @@ export class DurableMark {
 
   /** Rewrites the file if it differs from memory. Must not overlap `update` or `save`. */
   async repair(onCorrupt: OnCorruptFile): Promise<void> {
-    if (await isIntact(this.#path, () => this.#matchesFile())) return;
-    onCorrupt(this.#path);
-    this.#savedIndex = undefined;
-    await this.save(this.#index);
+    if (!(await isIntact(this.#path, () => this.#matchesFile()))) {
+      onCorrupt(this.#path);
+      this.#savedIndex = undefined;
+      await this.save(this.#index);
+    }
+    await keepReserve(this.#fileSystem, this.#path);
   }
 
   async #matchesFile(): Promise<boolean> {

@@ -89,8 +89,10 @@ export class SegmentFactory {
    * spare, because another writer could take the blocks if they were freed.
    */
   async discard(path: string): Promise<void> {
+    // Another program may have deleted the file.
+    const mayRecycle = this.#hasFailed && (await this.#fileSystem.stat(path)) !== undefined;
     if (this.#hasFailed) await this.settled();
-    if (!this.#hasFailed) {
+    if (!mayRecycle || !this.#hasFailed) {
       await this.#fileSystem.remove(path);
       await this.#fileSystem.syncDirectory(this.#directory);
       return;

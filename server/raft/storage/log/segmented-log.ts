@@ -14,6 +14,7 @@ import { closedName, openName, type Segment } from './segment.ts';
 import { SegmentFactory } from './segment-factory.ts';
 import { verifySegment, type ScrubbedLog } from './segment-scrub.ts';
 import { isIntact } from '../fs/is-intact.ts';
+import { keepReserve } from '../meta/reserve.ts';
 import type { LogCorruption, OnCorruptFile, Pace } from '../storage-scrub.ts';
 import { storageError } from '../storage-error.ts';
 
@@ -174,9 +175,11 @@ export class SegmentedLog implements LogStorage {
       await this.#mark.repair(onCorrupt);
       const path = `${this.#directory}/log_meta`;
       const load = () => loadFirstIndex(this.#fileSystem, this.#directory, [], true);
-      if (await isIntact(path, async () => (await load()) === this.#firstIndex)) return;
-      onCorrupt(path);
-      await this.#saveFirstIndex(this.#firstIndex);
+      if (!(await isIntact(path, async () => (await load()) === this.#firstIndex))) {
+        onCorrupt(path);
+        await this.#saveFirstIndex(this.#firstIndex);
+      }
+      await keepReserve(this.#fileSystem, path);
     });
   }
 
@@ -200,16 +203,15 @@ export class SegmentedLog implements LogStorage {
   /** See `StorageScrub.retireSegment`. */
   async retireSegment(index: LogIndex): Promise<LogIndex> {
     if (!this.hasSpace()) throw new RaftError('ENOSPC', 'the disk has no space for a new segment');
+    const find = (): Segment | undefined =>
+      this.#segments.find((one) => one.first <= index && index <= one.lastIndex());
+    // The volume may have filled since the last check, and that must not fail the log.
+    await this.#exclusively(() => this.#replaceIfDeleted(find()));
     let last = LogIndex(0);
     const run = async (): Promise<void> => {
-      const segment = this.#segments.find((one) => one.first <= index && index <= one.lastIndex());
+      const segment = find();
       if (segment === undefined) return;
       last = segment.lastIndex();
-      const path = this.#pathOf(segment);
-      // An empty file takes the place of a deleted one, so that it can be renamed and removed.
-      if ((await this.#fileSystem.stat(path)) === undefined) {
-        await (await this.#fileSystem.open(path, 'create')).close();
-      }
       if (segment === this.#open) await this.#closeSegment(segment);
     };
     await this.#enqueue({ type: 'task', run });
@@ -234,6 +236,18 @@ export class SegmentedLog implements LogStorage {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** Creates an empty file in place of a deleted segment, so that it can be renamed. */
+  async #replaceIfDeleted(segment: Segment | undefined): Promise<void> {
+    if (segment === undefined) return;
+    const path = this.#pathOf(segment);
+    try {
+      if ((await this.#fileSystem.stat(path)) !== undefined) return;
+      await (await this.#fileSystem.open(path, 'create')).close();
+    } catch (error) {
+      throw storageError(`cannot replace ${path}`, error);
+    }
   }
 
   #fits(bytes: number): boolean {

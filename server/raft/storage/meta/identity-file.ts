@@ -7,6 +7,7 @@ import type { OnCorruptFile } from '../storage-scrub.ts';
 import type { Identity, IdentityStorage } from './identity-storage.ts';
 import { decodeIdentity, encodeIdentity, formatVersionFor } from './identity-format.ts';
 import { replaceFile } from './meta-file.ts';
+import { keepReserve } from './reserve.ts';
 
 /** The values from which a new data directory's identity is created. */
 export type FreshIdentity = {
@@ -64,9 +65,11 @@ export async function openIdentity(
   };
   const repair: IdentityFile['repair'] = (onCorrupt) => {
     const done = tail.then(async () => {
-      if (await isIntact(path, matches)) return;
-      onCorrupt(path);
-      await save(current);
+      if (!(await isIntact(path, matches))) {
+        onCorrupt(path);
+        await save(current);
+      }
+      await keepReserve(fileSystem, path);
     });
     // Unlike a failed update, a failed repair does not fail the later updates.
     tail = tail.then(() => done.catch(() => undefined));

@@ -9,6 +9,7 @@ import { isIntact } from '../fs/is-intact.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';
 import { loadMetaFile, saveMetaFile } from './meta-file.ts';
 import type { MetaStorage } from './meta-storage.ts';
+import { keepReserve } from './reserve.ts';
 import { corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
 
 /** Evidence from the rest of the data directory about whether the member may have voted. */
@@ -61,10 +62,13 @@ export async function openRaftMeta(
   };
   const repair = (onCorrupt: OnCorruptFile): Promise<void> =>
     inTurn(async () => {
-      if (await isIntact(pathIn(directory), matches)) return;
-      onCorrupt(pathIn(directory));
-      await makeDurableDirectory(fileSystem, directory);
-      await write(current);
+      const path = pathIn(directory);
+      if (!(await isIntact(path, matches))) {
+        onCorrupt(path);
+        await makeDurableDirectory(fileSystem, directory);
+        await write(current);
+      }
+      await keepReserve(fileSystem, path);
     });
   return { recovered, save, repair };
 }

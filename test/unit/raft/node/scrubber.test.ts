@@ -109,6 +109,138 @@ describe('the background scrub', () => {
   });
 });
 
+describe('an interrupted repair', () => {
+  const KINDS = ['snapshot', 'closed segment', 'open segment', 'vote'] as const;
+
+  /** Runs a repair until `steps` disk operations after the finding. False if it ends earlier. */
+  async function interrupt(member: Member, steps: number, stop: () => void): Promise<boolean> {
+    let left = steps;
+    member.disk.fault = () => {
+      if (left > 0 && problemsOf(member).some(({ active }) => active) && --left === 0) stop();
+      return undefined;
+    };
+    await group.clock.advance(2 * INTERVAL_MS);
+    member.disk.fault = undefined;
+    return left <= 0;
+  }
+
+  it.each(KINDS)('of the %s leaves all writes or a disk that is rejected', async (kind) => {
+    await withAllFiles();
+    // A restart syncs the durable mark. Corruption above it cannot be told from a torn write.
+    await group.restart('a');
+    const member = await group.leader();
+    member.disk.flipBit(pathOf(member.disk, FILES[kind]), 8 * 6);
+    const images: SimulatedDisk[] = [];
+    member.disk.fault = ({ type }) => {
+      if (['rename', 'remove', 'syncDirectory'].includes(type)) {
+        images.push(member.disk.durableCopy(), member.disk.killedCopy());
+      }
+      return undefined;
+    };
+    await group.clock.advance(2 * INTERVAL_MS);
+    member.disk.fault = undefined;
+    await group.shutdown();
+    expect(images.length).toBeGreaterThan(0);
+    for (const disk of images) {
+      const restarted = await group.start('a', { disk }).catch((error: unknown) => {
+        expect(error).toMatchObject({ code: 'EIO' });
+      });
+      if (restarted === undefined) continue;
+      await group.apply(await group.leader(), 'restarted');
+      expect(restarted.machine.texts).toEqual([...member.machine.texts, 'restarted']);
+      await group.shutdown();
+    }
+  });
+
+  it.each(KINDS)('of the %s does not delay a shutdown or leave a file open', async (kind) => {
+    for (let steps = 1, isInterrupted = true; isInterrupted; steps += 3) {
+      const member = await withAllFiles();
+      member.disk.flipBit(pathOf(member.disk, FILES[kind]), 8 * 6);
+      isInterrupted = await interrupt(member, steps, () => {
+        queueMicrotask(() => void member.node.shutdown());
+      });
+      await group.shutdown();
+      expect(member.disk.openFiles()).toEqual([]);
+    }
+  });
+});
+
+describe('the scrub of a volume that is short of space', () => {
+  it.each(Object.entries(FAULTS))(
+    'removes a %s segment that the snapshot covers',
+    async (_, inject) => {
+      const member = await started('a', { scrubIntervalMs: INTERVAL_MS });
+      const { disk } = member;
+      await write(member);
+      await write(member);
+      await group.during(member.node.snapshot());
+      disk.capacityBytes = 0;
+      disk.fault = ({ type }) => (type === 'create' ? 'ENOSPC' : undefined);
+      await inject(disk, pathOf(disk, FILES['closed segment']));
+      await group.clock.advance(5 * INTERVAL_MS);
+      expect(member.node.failure()).toBeUndefined();
+      expect(problemsOf(member)).toMatchObject([{ active: false }]);
+      expect(await readDisk(disk, '/data')).toMatchObject({ corruption: '' });
+    },
+  );
+
+  it('compacts past a deleted segment while there is no spare segment', async () => {
+    const member = await started('a', { scrubIntervalMs: 0 });
+    const { disk } = member;
+    await write(member);
+    await group.during(member.node.snapshot());
+    await disk.remove(pathOf(disk, /log_0+1_\d+$/));
+    disk.fault = ({ type, path }) =>
+      type === 'create' && path.includes('spare') ? 'ENOSPC' : undefined;
+    await expect(write(member)).rejects.toMatchObject({ outcome: 'notProposed' });
+    await group.clock.advance(5 * INTERVAL_MS);
+    expect(member.node.failure()).toBeUndefined();
+    expect(await readDisk(disk, '/data')).toMatchObject({ corruption: '' });
+  });
+
+  it('recreates the reserves, so that the member can vote on a full volume', async () => {
+    const member = await withAllFiles();
+    const { disk } = member;
+    for (const path of disk.paths()) if (path.endsWith('.reserve')) await disk.remove(path);
+    await group.clock.advance(2 * INTERVAL_MS);
+    disk.capacityBytes = 0;
+    const { node } = await group.restart('a');
+    await group.leader();
+    await group.during(node.readIndex());
+  });
+
+  it('does not keep a snapshot on the disk that a newer one has replaced', async () => {
+    const member = await started('a', { scrubIntervalMs: INTERVAL_MS });
+    const snapshots = () => member.disk.paths().filter((path) => FILES.snapshot.test(path));
+    // The paced verification of this snapshot takes about a second.
+    await group.apply(member, 'x'.repeat(8_000_000));
+    await group.during(member.node.snapshot());
+    await group.clock.advance(2 * INTERVAL_MS);
+    const reading = Promise.withResolvers<undefined>();
+    member.disk.fault = ({ type, path }) => {
+      if (type === 'read' && FILES.snapshot.test(path)) reading.resolve(undefined);
+      return undefined;
+    };
+    await group.during(reading.promise);
+    await group.apply(member, 'y');
+    await group.during(member.node.snapshot());
+    await group.clock.advance(200);
+    expect(snapshots()).toHaveLength(1);
+    expect(problemsOf(member)).toEqual([]);
+  });
+});
+
+describe('a lack of file descriptors', () => {
+  it.each(['snapshot', 'closed segment'] as const)('is no corruption of the %s', async (kind) => {
+    const member = await withAllFiles();
+    member.disk.fault = ({ type, path }) =>
+      type === 'open' && FILES[kind].test(path) ? 'EMFILE' : undefined;
+    await group.clock.advance(2 * INTERVAL_MS);
+    expect(problemsOf(member)).toEqual([]);
+    await expect(member.node.verifyDisk()).rejects.toMatchObject({ code: 'EAGAIN' });
+  });
+});
+
 describe('without periodic passes', () => {
   async function withLaggingFollower(): Promise<{ leader: Member; follower: Member }> {
     const leader = await started('abc', { scrubIntervalMs: 0, recentBytesMax: 100 });
