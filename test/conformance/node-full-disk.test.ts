@@ -112,6 +112,23 @@ describe('a follower whose disk is full', () => {
 });
 
 describe('a group on disks that its log would fill', () => {
+  it('frees an old snapshot once the follower that needed it has installed it', async () => {
+    const { nodes, leader } = await startedGroup();
+    const follower = nodes.follower(leader);
+    const saveSnapshot = async (): Promise<void> => {
+      await nodes.apply(leader, 'y');
+      await nodes.during(leader.node.snapshot());
+    };
+    nodes.isolate(follower.letter);
+    await saveSnapshot();
+    await saveSnapshot();
+    nodes.heal();
+    await nodes.clock.advance(CHECKS_MS);
+    expect(follower.machine.calls).toContain('snapshotLoad');
+    await saveSnapshot();
+    expect(await leader.disk.list('/data/snapshot')).toHaveLength(1);
+  });
+
   it('compacts on every member and keeps accepting writes in the same term', async () => {
     const { nodes, leader } = await startedGroup();
     for (const { disk } of nodes.members.values()) disk.capacityBytes = disk.usedBytes + 24_000;

@@ -258,6 +258,21 @@ describe('a planned reset', () => {
     expect(await nodes.during(node.undoReset(HASH))).toBe('undone');
   });
 
+  it('keeps the log of a prepared disk when the volume runs short of space', async () => {
+    const nodes = await started('abc');
+    for (let i = 0; i < 6; i++) await nodes.apply(await nodes.leader(), 'x'.repeat(2_000));
+    await nodes.clock.advance(500);
+    const member = nodes.member('a');
+    await nodes.during(member.node.snapshot());
+    for (const letter of 'bc') await nodes.member(letter).node.shutdown();
+    await nodes.clock.advance(5_000);
+    await prepare(nodes, 'a');
+    const paths = member.disk.paths();
+    member.disk.capacityBytes = member.disk.usedBytes + 5_000;
+    await nodes.clock.advance(5_000);
+    expect(member.disk.paths()).toEqual(paths);
+  });
+
   it('is rejected while the group has a leader', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();

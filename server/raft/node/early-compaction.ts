@@ -15,6 +15,8 @@ export type EarlyCompactionDependencies = {
   readonly clock: Pick<Clock, 'now'>;
   readonly state: RaftState;
   readonly space: LogSpace | undefined;
+  /** False while the disk must not be modified. */
+  readonly mayWrite: () => boolean;
   /** Estimates the size of a snapshot in bytes. */
   readonly snapshotBytes: () => number;
   /** False while another snapshot is being saved, downloaded or loaded. */
@@ -95,7 +97,8 @@ export class EarlyCompaction {
 
   /** Removes the closed segments that the snapshot covers. The open one is the log's reserve. */
   #compact(space: LogSpace): void {
-    const { state, submit } = this.#deps;
+    const { state, submit, mayWrite } = this.#deps;
+    if (!mayWrite()) return;
     const needed = state.hasSpace ? followerIndexes(state) : [];
     const last = space.closedUpTo(LogIndex(Math.min(snapshotIndexOf(state), ...needed)));
     if (last >= state.log.firstIndex()) submit({ type: 'compactLog', lastRemoved: last });

@@ -312,6 +312,7 @@ export class NodeEngine<Context> {
       deliver: (message) => {
         if (this.#probes.takeResponse(message)) return;
         if (!this.space.admits(message)) return;
+        if (message.type === 'installSnapshotResponse') this.snapshots.responded(message);
         this.driver.submit({ type: 'message', now: this.now(), message });
       },
       close: () => {
@@ -362,6 +363,7 @@ export class NodeEngine<Context> {
       clock,
       state: this.state,
       space: storage.log.space,
+      mayWrite: () => this.closedError() === undefined,
       snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
       canSave: () => this.snapshots.activity() === 'idle',
       save: () => this.saveScheduledSnapshot(),

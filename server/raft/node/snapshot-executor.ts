@@ -1,7 +1,11 @@
 import type { Event } from '../core/event.ts';
 import type { LogIndex, PeerId } from '../../../proto/model/ids.ts';
 import type { ConfigurationRecord, IndexedConfiguration } from '../core/membership.ts';
-import type { InstallSnapshotRequest, SnapshotMeta } from '../core/message.ts';
+import type {
+  InstallSnapshotRequest,
+  InstallSnapshotResponse,
+  SnapshotMeta,
+} from '../core/message.ts';
 import { asRaftError, RaftError, messageOf } from '../../../proto/model/error.ts';
 import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource, SnapshotCopyClient } from '../transport/transport.ts';
@@ -112,6 +116,14 @@ export class SnapshotExecutor<Context> {
     }
     const copyId = await this.#offers.add(message.to, reader);
     send({ ...message, type: 'installSnapshotRequest', meta: reader.meta, copyId });
+  }
+
+  /** Ends the offers that a follower has installed, which would keep old snapshots on the disk. */
+  responded({ from, accepted, matchIndex }: InstallSnapshotResponse): void {
+    if (!accepted) return;
+    this.#offers.withdrawInstalled(from, matchIndex).catch((error: unknown) => {
+      this.#deps.logger.warn('cannot remove an old snapshot', { message: messageOf(error) });
+    });
   }
 
   /** Returns the snapshot that the host `fetcher` may download under `copyId`, if any. */

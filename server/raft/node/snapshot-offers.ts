@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
+import type { LogIndex, PeerId } from '../../../proto/model/ids.ts';
 import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
@@ -54,6 +54,14 @@ export class SnapshotOffers {
       read: (name, offset, bytesMax) => reader.read(name, offset, bytesMax),
       isUrgent: () => isAwaited(offer.to),
     };
+  }
+
+  /** Withdraws the offers that `to` no longer needs, because it has stored up to `matchIndex`. */
+  async withdrawInstalled(to: PeerId, matchIndex: LogIndex): Promise<void> {
+    const installed = [...this.#offers].filter(
+      ([, offer]) => offer.to === to && offer.reader.meta.lastIncluded.index <= matchIndex,
+    );
+    await Promise.all(installed.map(([copyId]) => this.#withdraw(copyId)));
   }
 
   async close(): Promise<void> {
