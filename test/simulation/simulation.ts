@@ -459,7 +459,6 @@ class Simulation {
     if (fault !== undefined) this.#inject(fault);
     const stopped = await checkTolerance({
       servers: this.#servers,
-      network: this.#network,
       trace: this.#trace,
       random: new SimulationRandom(seed, 'fault tolerance'),
       toleranceOf: this.#toleranceOf,
@@ -505,6 +504,7 @@ class Simulation {
     if (where === undefined) return false;
     this.#trace.event(server.peer, () => `disk is corrupted: ${where}`);
     server.diskIsFaulty = true;
+    server.suffered.add('corruption');
     return true;
   }
 

@@ -18,8 +18,8 @@ const DISK_FAULTS: readonly FaultKind[] = [
  * Checks after a log truncation that only zeros follow the last record of the open segment. A
  * stale record would reappear at startup if a new record happened to end where it starts.
  */
-export function checkErasedTail(disk: SimulatedDisk, faultKinds: ReadonlySet<FaultKind>): void {
-  if (DISK_FAULTS.some((kind) => faultKinds.has(kind))) return;
+export function checkErasedTail(disk: SimulatedDisk, suffered: ReadonlySet<FaultKind>): void {
+  if (DISK_FAULTS.some((kind) => suffered.has(kind))) return;
   for (const path of disk.paths().filter((name) => name.startsWith('/data/log/log_inprogress_'))) {
     const bytes = disk.contents(path);
     const cursor = new RecordCursor(bytes);

@@ -1,7 +1,6 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
 import type { SimulationRandom } from '../random.ts';
-import type { SimulatedNetwork } from '../runtime/network.ts';
 import type { Trace } from '../runtime/trace.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import { check } from './violation.ts';
@@ -18,7 +17,6 @@ const WRITES_MIN = 3;
 
 type Dependencies = {
   readonly servers: readonly SimulatedServer[];
-  readonly network: SimulatedNetwork;
   readonly trace: Trace;
   readonly random: SimulationRandom;
   readonly toleranceOf: ReportedTolerance;
@@ -37,7 +35,7 @@ type Report = { readonly status: NodeStatus; readonly tolerance: number };
 /**
  * Checks the definition of the fault tolerance while faults are in place: once the leader has
  * reported N for a while, writes continue after any N voters stop. Resolves with the number of
- * voters that it stopped.
+ * voters that it stopped, or 0 if the check was inconclusive.
  */
 export async function checkTolerance(deps: Dependencies): Promise<number> {
   const report = await stableReport(deps);
@@ -55,7 +53,7 @@ export async function checkTolerance(deps: Dependencies): Promise<number> {
   const goal = deps.written() + WRITES_MIN;
   for (let waited = 0; deps.written() < goal; waited++) {
     // A disk that fills up after the report is one more fault.
-    if (fullDisks(members).some((peer) => !wereFull.includes(peer))) break;
+    if (fullDisks(members).some((peer) => !wereFull.includes(peer))) return 0;
     check(
       waited < PROGRESS_TIMEOUTS_MAX,
       'fault tolerance',
@@ -88,7 +86,6 @@ async function stableReport(deps: Dependencies): Promise<Report | undefined> {
     unchanged = text === previous ? unchanged + 1 : 0;
     previous = text;
     if (unchanged >= STABLE_TIMEOUTS) return report;
-    if (report !== undefined) connectFollowers(deps, report.status.peer);
   }
   return undefined;
 }
@@ -106,16 +103,6 @@ function currentReport({ servers, toleranceOf, isSettled }: Dependencies): Repor
 
 function textOf({ status, tolerance }: Report): string {
   return `${status.peer} ${status.term} ${status.configuration.index} ${tolerance}`;
-}
-
-/** Followers exchange no messages, so the leader cannot know whether they reach each other. */
-function connectFollowers({ servers, network }: Dependencies, leader: PeerId): void {
-  const followers = servers
-    .map(({ peer }) => peer)
-    .filter((peer) => !network.isCut(leader, peer) && !network.isCut(peer, leader));
-  for (const from of followers) {
-    for (const to of followers) network.setCut(from, to, { cut: false });
-  }
 }
 
 function fullDisks(members: readonly SimulatedServer[]): readonly PeerId[] {

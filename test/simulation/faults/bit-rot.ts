@@ -26,6 +26,7 @@ export function injectBitRot(target: SimulatedServer, { targets, random }: Detai
   const damage = { path, at, byte: disk.contents(path)[at] };
   const { starts } = target;
   target.rottenFile = path;
+  target.suffered.add('bitRot');
   const watch = (): void => {
     if (target.starts !== starts || target.gate() === undefined) return;
     if (remains(disk, damage)) {

@@ -12,7 +12,7 @@ import { OTHER_MS, type SimulatedServer } from '../servers/simulated-server.ts';
 const JOINT_WAIT_MS = 1_000;
 /** Maximum free space on a "full" disk: enough for a few entries or a small file. */
 const FREE_BYTES_MAX = 3_000;
-/** Stalls and filled volumes last longer than other faults, so that members have time to detect some of them. */
+/** Stalls and filled volumes last longer, so that members have time to detect some of them. */
 const STALL_FACTOR = 2;
 
 /** Injects a fault and schedules its end. Returns true if it took effect immediately. */
@@ -42,7 +42,6 @@ export function inject(fault: Fault, targets: FaultTargets): boolean {
 }
 
 function injectSilentFault(fault: Fault, target: SimulatedServer, details: Details): boolean {
-  target.suffered.add(fault.kind);
   if (fault.kind === 'staleCopy') return injectStaleCopy(fault, target, details);
   if (fault.kind === 'bitRot') return injectBitRot(target, details);
   if (fault.kind === 'memoryFlip') return injectMemoryFlip(target, details);
@@ -53,13 +52,17 @@ function injectSilentFault(fault: Fault, target: SimulatedServer, details: Detai
 /** Another writer fills one volume or all of them, and may also take every block that is freed. */
 function fillDisks(fault: Fault, target: SimulatedServer, { targets, random }: Details): boolean {
   const isGreedy = random.chance(0.5);
-  for (const { disk } of random.chance(0.5) ? targets.servers : [target]) {
+  const chosen = random.chance(0.5) ? targets.servers : [target];
+  // The first start on a disk needs free space.
+  const filled = chosen.filter(({ isInitialized }) => isInitialized);
+  for (const { disk, suffered } of filled) {
+    suffered.add(fault.kind);
     disk.capacityBytes = isGreedy ? 0 : disk.usedBytes;
     targets.timers.endAfter(STALL_FACTOR * fault.durationMs, () => {
       disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     });
   }
-  return true;
+  return filled.length > 0;
 }
 
 function isIn(kinds: readonly FaultKind[], fault: Fault): boolean {
@@ -211,6 +214,7 @@ function injectDiskFault(
 ): boolean {
   const { scheduler, timers, syncMs } = targets;
   const { disk } = target;
+  target.suffered.add(fault.kind);
   switch (fault.kind) {
     case 'slowDisk':
       target.speed.syncMs = random.between(20, 500);
@@ -225,6 +229,7 @@ function injectDiskFault(
       });
       return true;
     case 'diskFull':
+      if (!target.isInitialized) return false;
       disk.capacityBytes = disk.usedBytes + random.integer(0, FREE_BYTES_MAX);
       timers.endAfter(fault.durationMs, () => {
         disk.capacityBytes = Number.MAX_SAFE_INTEGER;

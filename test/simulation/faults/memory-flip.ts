@@ -12,6 +12,7 @@ export function injectMemoryFlip(target: SimulatedServer, { targets, random }: D
   const { state } = running.machine;
   if (!flipCanary(state, random.integer(0, 63))) return false;
   target.corruptStates.add(state);
+  target.suffered.add('memoryFlip');
   targets.trace.event(target.peer, () => 'memory is corrupted');
   if (random.chance(0.5)) running.node.snapshot().catch(() => undefined);
   return true;

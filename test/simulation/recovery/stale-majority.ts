@@ -45,7 +45,7 @@ export class StaleMajority {
 
   /** Requires a healthy, idle group. Resolves with false if no writes were lost. */
   async run(): Promise<boolean> {
-    const { servers, stop, start, verifier, trace, witness } = this.#deps;
+    const { servers, stop, start, verifier, trace, witness, random } = this.#deps;
     const leader = servers.flatMap((server) => statusOf(server) ?? []).find(isLeader);
     const roles = leader && this.#drawRoles(leader);
     if (leader === undefined || roles === undefined) return false;
@@ -54,12 +54,13 @@ export class StaleMajority {
     const copies = copied.map((server) => ({ server, copy: server.copyDisk() }));
     const written = witness.written();
     witness.start();
+    // The lost history then has a term that the stale majority will use again.
+    if (random.chance(0.5)) await this.#changeLeader();
     await this.#wait(LOST_TIMEOUTS);
     witness.stop();
     await this.#until('liveness', 'a call does not end', () => !witness.isBusy());
     const kept = statusOf(intact);
-    // Two histories that use the same term can be indistinguishable.
-    if (kept?.term !== leader.term || witness.written() === written) return false;
+    if (kept === undefined || witness.written() === written) return false;
     verifier.suspend();
     trace.event(intact.peer, () => `is the only member with the entries up to ${kept.lastIndex}`);
     for (const { server, copy } of copies) {
@@ -85,15 +86,22 @@ export class StaleMajority {
     return { intact, lagging, copied };
   }
 
+  async #changeLeader(): Promise<void> {
+    await this.#wait(this.#deps.random.integer(0, 2));
+    const nodes = this.#deps.servers.flatMap((server) => server.node()?.node ?? []);
+    const leader = nodes.find((node) => node.isLeader());
+    leader?.transferLeadershipTo('any').catch(() => undefined);
+  }
+
   async #remove(intact: SimulatedServer): Promise<void> {
     const { servers, network, random, stop, shutDown } = this.#deps;
-    const how = random.pick(['shutdown', 'powerLoss', 'partition'] as const);
+    // No power loss: the commit record is not synced, and the simulated disk has no writeback.
+    const how = random.pick(['shutdown', 'kill', 'partition'] as const);
     if (how === 'shutdown') {
       void shutDown(intact);
       await this.#until('liveness', 'a shutdown does not end', () => intact.gate() === undefined);
-    } else if (how === 'powerLoss') {
+    } else if (how === 'kill') {
       stop(intact);
-      intact.losePower();
     } else {
       for (const { peer } of servers) {
         network.setCut(intact.peer, peer, { cut: true });
@@ -141,7 +149,7 @@ export class StaleMajority {
       await this.#wait(2);
       const found = statusOf(intact);
       check(
-        found?.lastTerm === kept.term && found.lastIndex >= kept.committedIndex,
+        found?.lastTerm === kept.lastTerm && found.lastIndex >= kept.committedIndex,
         'stale majority',
         () => `${intact.peer} has not kept its entries up to ${kept.term}/${kept.committedIndex}`,
       );

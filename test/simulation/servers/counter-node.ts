@@ -34,7 +34,7 @@ import { checkOpen } from '../checkers/closed-disk.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
 import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
-import type { Settings } from '../settings.ts';
+import type { FaultKind, Settings } from '../settings.ts';
 import { checkErasedTail } from '../checkers/erased-tail.ts';
 import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import type { DiskTracker } from '../observers/disk-tracker.ts';
@@ -56,6 +56,7 @@ export type CounterNodeParts = {
     readonly isJoining: boolean;
     readonly tracker: DiskTracker;
     readonly corruptStates: WeakSet<AtomicState>;
+    readonly suffered: ReadonlySet<FaultKind>;
   };
   readonly clock: SimulatedClock;
   readonly transport: Transport;
@@ -171,7 +172,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     if (isFirst) counters.stateReached(index, (keys) => readKeys(machine, keys));
   };
   const audit = { peer, tracker, verifier, checkState, onError: parts.onError };
-  const checkTruncation = (): void => checkErasedTail(server.disk, settings.faultKinds);
+  const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
   await node.init({
     ...timingOf(settings, server.starts),
     formatVersionMax,

@@ -44,7 +44,7 @@ export class SimulatedServer {
   rottenFile: string | undefined;
   /** The states in which a bit was flipped. */
   readonly corruptStates = new WeakSet<AtomicState>();
-  /** The kinds of fault that were ever injected into this server. */
+  /** The kinds of fault that have ever affected this server's disk or memory. */
   readonly suffered = new Set<FaultKind>();
   /** The number of upcoming syncs that fail with EIO. */
   failingSyncs = 0;
@@ -52,6 +52,8 @@ export class SimulatedServer {
   isOff = false;
   /** Whether the server started with an empty disk and is waiting to be added. */
   isJoining = false;
+  /** Whether a node has started on this disk, and so has created its reserves. */
+  isInitialized = false;
   readonly #scheduler: Scheduler;
   readonly #random: SimulationRandom;
   readonly #startNode: StartNode;
@@ -99,6 +101,7 @@ export class SimulatedServer {
     this.disk.delay = (operation) => this.#delay(gate, operation);
     this.disk.fault = (operation) => this.#faultOf(operation);
     process.node = await this.#startNode(this, gate);
+    this.isInitialized = true;
   }
 
   /** Stops accepting requests, shuts the node down gracefully and then ends the process. */
@@ -123,6 +126,7 @@ export class SimulatedServer {
   /** Kills the process and loses a random part of the unsynced writes. */
   losePower(): void {
     this.kill();
+    this.suffered.add('powerLoss');
     this.disk.crash(() => this.#random.fraction());
   }
 
@@ -132,6 +136,7 @@ export class SimulatedServer {
     this.disk = new SimulatedDisk();
     this.tracker.replaced();
     this.isJoining = true;
+    this.isInitialized = false;
     this.diskIsFaulty = false;
   }
 
@@ -145,6 +150,7 @@ export class SimulatedServer {
     this.kill();
     disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     this.disk = disk;
+    this.suffered.add('staleCopy');
     this.tracker.regressed(durable);
   }
 
