@@ -30,6 +30,17 @@ describe('a small file with a reserve', () => {
     }
   });
 
+  it('keeps a new reserve through a power failure', async () => {
+    const disk = new SimulatedDisk();
+    await makeDurableDirectory(disk, '/data');
+    await write(disk, 'first');
+    await keepReserve(disk, PATH);
+    disk.crashLosingAll();
+    disk.capacityBytes = 0;
+    await write(disk, 'second');
+    expect(read(disk)).toBe('second');
+  });
+
   it.each(['ENOSPC', 'EDQUOT', `Unknown system error -${constants.errno.EDQUOT}`])(
     'can be replaced while creating a file fails with %s',
     async (code) => {

@@ -9,9 +9,9 @@ const reserveOf = (path: string): string => `${path}.reserve`;
 const previousOf = (path: string): string => `${path}.previous`;
 
 /**
- * Creates PATH.reserve, which holds an inode and a block so that the small file at `path` can be
- * replaced on a full volume. Its content is never read. Does nothing if the volume is already full.
- * Must not run while `path` is being replaced.
+ * Durably creates PATH.reserve, which holds an inode and a block so that the small file at `path`
+ * can be replaced on a full volume. Its content is never read. Does nothing if the volume is already
+ * full. Must not run while `path` is being replaced.
  *
  * @throws RaftError EIO.
  */
@@ -21,9 +21,11 @@ export async function keepReserve(fileSystem: FileSystem, path: string): Promise
     const file = await fileSystem.open(reserveOf(path), 'create');
     try {
       file.writeNow(PLACEHOLDER, 0);
+      await file.sync();
     } finally {
       await file.close();
     }
+    await fileSystem.syncDirectory(dirname(path));
   } catch (error) {
     if (!isOutOfSpace(error)) throw storageError(`cannot reserve space for ${path}`, error);
   }
