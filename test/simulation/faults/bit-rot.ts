@@ -44,9 +44,15 @@ export function injectBitRot(target: SimulatedServer, { targets, random }: Detai
 /** Looks at the durable data, so that a power loss cannot bring the damage back. */
 function remains(disk: SimulatedDisk, { path, at, byte }: Damage): boolean {
   const durable = disk.durableCopy();
-  return durable
-    .paths()
-    .some((one) => fileKey(one) === fileKey(path) && durable.contents(one)[at] === byte);
+  const paths = durable.paths();
+  // A start removes an older snapshot without reading it.
+  if (paths.some((one) => snapshotIndex(one) > snapshotIndex(path))) return false;
+  return paths.some((one) => fileKey(one) === fileKey(path) && durable.contents(one)[at] === byte);
+}
+
+/** Returns NaN, which is neither lower nor higher than any index, for other files. */
+function snapshotIndex(path: string): number {
+  return Number(/\/snapshot_(\d+)\//.exec(path)?.[1]);
 }
 
 /** A segment is renamed when it is closed, but keeps its first index. */
