@@ -7,7 +7,7 @@ const SNAPSHOT_OR_SEGMENT = /^\/data\/(snapshot\/snapshot_\d+\/|log\/log_(inprog
 const POLL_MS = 250;
 
 /** A changed byte of a file. */
-type Damage = { readonly path: string; readonly at: number; readonly byte: number | undefined };
+type Corruption = { readonly path: string; readonly at: number; readonly byte: number | undefined };
 
 /**
  * Changes a byte in a snapshot or log segment of a running member. The member must keep running and
@@ -23,13 +23,13 @@ export function injectBitRot(target: SimulatedServer, { targets, random }: Detai
   const at = random.integer(0, length - 1);
   disk.flipBit(path, at * 8 + random.integer(0, 7));
   trace.event(target.peer, () => `disk is corrupted while it runs: ${path}, byte ${at}`);
-  const damage = { path, at, byte: disk.contents(path)[at] };
+  const corruption = { path, at, byte: disk.contents(path)[at] };
   const { starts } = target;
   target.rottenFile = path;
   target.suffered.add('bitRot');
   const watch = (): void => {
     if (target.starts !== starts || target.gate() === undefined) return;
-    if (remains(disk, damage)) {
+    if (remains(disk, corruption)) {
       scheduler.after(POLL_MS, watch);
       return;
     }
@@ -41,8 +41,8 @@ export function injectBitRot(target: SimulatedServer, { targets, random }: Detai
   return true;
 }
 
-/** Looks at the durable data, so that a power loss cannot bring the damage back. */
-function remains(disk: SimulatedDisk, { path, at, byte }: Damage): boolean {
+/** Looks at the durable data, so that a power loss cannot bring the corruption back. */
+function remains(disk: SimulatedDisk, { path, at, byte }: Corruption): boolean {
   const durable = disk.durableCopy();
   const paths = durable.paths();
   // A start removes an older snapshot without reading it.
