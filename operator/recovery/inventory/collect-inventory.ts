@@ -59,16 +59,23 @@ export function collectInventory(
     replicas: observed.spec.replicas,
     // Ignore a watermark of an older lineage: this lineage may lack entries committed there.
     watermark: status.watermark?.lineage === lineage ? status.watermark : undefined,
-    conflictingDisks: conflictingDisks(observed),
+    conflictingDisks: conflictingDisks(observed, reports),
     members: [...ordinals].sort((a, b) => a - b).map(member),
   };
 }
 
-function conflictingDisks({ status }: RawObservation): Inventory['conflictingDisks'] {
+function conflictingDisks(
+  { status }: RawObservation,
+  reports: ReadonlyMap<number, DiskReport>,
+): Inventory['conflictingDisks'] {
   const { historyConflict: conflict, lineage } = status;
   if (conflict === undefined || conflict.lineage !== lineage?.id) return undefined;
-  if (conflict.acceptedAt !== undefined) return undefined;
-  return conflict.disks.map(({ incarnation }) => incarnation);
+  const listed = conflict.disks.map(({ incarnation }) => incarnation);
+  if (conflict.acceptedAt === undefined) return listed;
+  // The quorum can be lost between the decision and the replacement of these disks.
+  const present = [...reports.values()].map(({ incarnation }) => incarnation);
+  const remaining = listed.filter((incarnation) => present.includes(incarnation));
+  return remaining.length > 0 ? remaining : undefined;
 }
 
 /** Returns the ordinals of the voters recorded when the cluster was last healthy. */

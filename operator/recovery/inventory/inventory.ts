@@ -14,8 +14,8 @@ export type Inventory = {
   /** The last commit index that the operator observed, and when it did. */
   readonly watermark: AtomicClusterStatus['watermark'];
   /**
-   * Set while a history conflict awaits a decision: the incarnations of the disks whose committed
-   * entries the others lack.
+   * Set until a history conflict is decided and its disks are replaced: the incarnations of the
+   * disks whose committed entries the others lack.
    */
   readonly conflictingDisks?: readonly string[] | undefined;
   /** All members of the last known configuration, plus any other ordinal with a pod or volume. */
