@@ -3,16 +3,21 @@ import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { unobservedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
 import { statusEvents } from '../../../../../operator/reconciler/status-events.ts';
-import type { ProblemKind } from '../../../../../proto/model/problem.ts';
+import { PROBLEM_KINDS, type ProblemKind } from '../../../../../proto/model/problem.ts';
 import { observed, pod } from '../../../../support/operator/observed.ts';
 
 function statusWith(kind?: ProblemKind, active = true) {
   const detected = kind === undefined ? [] : [{ kind, active, message: 'cause: remedy' }];
-  const seen = observed(3, { pods: [pod(0), pod(1, { detected }), pod(2)] });
+  const diskFull = kind === 'DiskFull' && active;
+  const seen = observed(3, { pods: [pod(0), pod(1, { detected, diskFull }), pod(2)] });
   return statusOf(seen, plan(seen));
 }
 
 describe('a detected problem', () => {
+  it.each(PROBLEM_KINDS)('of the kind %s becomes the reason of a condition', (kind) => {
+    expect(statusWith(kind).conditions.map(({ reason }) => reason)).toContain(kind);
+  });
+
   it.each([
     ['StateCorrupt', true, 'DataIntact False StateCorrupt', 'False'],
     ['StorageCorrupt', true, 'DataIntact False StorageCorrupt', 'False'],
