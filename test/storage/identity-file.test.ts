@@ -151,7 +151,7 @@ describe('the identity file', () => {
   it('reports corruption with the file, the cause and the remedy', async () => {
     const disk = planted({ ...IDENTITY, crc32c: '00000000' });
     await expect(open(disk)).rejects.toThrow(
-      /^\/d\/identity.json is corrupt: its checksum does not match; if the other members have a leader.*otherwise keep this disk/,
+      /^\/d\/identity.json is corrupt: its checksum does not match; keep this disk.*; if the other members have a leader.*another, empty directory/,
     );
   });
 

@@ -64,7 +64,7 @@ function checkEmpty<Context>(
   requestedClusterId: string,
 ): void {
   const { id } = engine.state.options;
-  const advice = 'use an empty disk, or pass the cluster that this disk belongs to';
+  const advice = 'use another, empty directory, or pass the cluster that this disk belongs to';
   if (clusterId !== '' && clusterId !== requestedClusterId) {
     const text = `this disk belongs to cluster ${clusterId}, not ${requestedClusterId}; ${advice}`;
     throw new RaftError('EEXIST', text);

@@ -28,13 +28,13 @@ export function storageError(what: string, cause: unknown): RaftError {
 }
 
 /**
- * The remedy for a corrupt disk. Without a leader, it may hold the only copy of some entries.
- * Restoring an older copy is unsafe, because it lacks the member's
- * later votes and acknowledged entries.
+ * The remedy for a corrupt disk. It may hold the only copy of some entries even if there is a
+ * leader, which older copies of disks can elect. Restoring an older copy is unsafe, because it
+ * lacks the member's later votes and acknowledged entries.
  */
 export const REPLACE_MEMBER =
-  'if the other members have a leader, remove this member from the group and add it again with ' +
-  'an empty disk; otherwise keep this disk, which may hold the only copy of some writes';
+  'keep this disk, which may hold the only copy of some writes; if the other members have a ' +
+  'leader, remove this member from the group and add it again with another, empty directory';
 
 /** Returns the EIO error for a corrupt file, including the remedy. */
 export function corruptFile(path: string, problem: string, cause?: unknown): RaftError {
