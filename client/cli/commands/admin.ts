@@ -56,14 +56,24 @@ type AdminCommand = {
   readonly run: (client: MembershipClient, flags: Required, all: AdminFlags) => Promise<Report>;
 };
 
-type Report = { readonly text?: string; readonly json: object };
+type Report = { readonly text?: string; readonly warning?: string; readonly json: object };
 
 const silent = (): Report => ({ json: { done: true } });
 
-const changed = (group: string, change: MembershipChange): Report => ({
-  text: `Configuration of replication group \`${group}' changed from ${change.oldPeers.join(',')} to ${change.newPeers.join(',')}`,
-  json: change,
-});
+const UNCHANGED =
+  'the voters did not change; unless an earlier attempt made this change, compare the spelling ' +
+  'of the peers with list_peers';
+
+/** The text is braft's, which says "changed" even if the voters are the same. */
+function changed(group: string, change: MembershipChange): Report {
+  const { oldPeers, newPeers } = change;
+  const isSame = oldPeers.toSorted().join() === newPeers.toSorted().join();
+  return {
+    text: `Configuration of replication group \`${group}' changed from ${oldPeers.join(',')} to ${newPeers.join(',')}`,
+    ...(isSame && { warning: UNCHANGED }),
+    json: change,
+  };
+}
 
 const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   add_peer: {
@@ -251,6 +261,7 @@ function commandOf(
     const required = requiredOf(name, needs, flags);
     await using client = new MembershipClient(clientOptionsOf(flags));
     const report = await withCommandError(name, () => run(client, required, flags));
+    if (report.warning !== undefined) terminal.warn(`atomic: warning: ${report.warning}`);
     if (flags.json === true) terminal.print(jsonOf(report.json));
     else if (report.text !== undefined) terminal.print(report.text);
   });

@@ -337,6 +337,14 @@ describe('admin', () => {
       leaderId: server.peerId,
       ...request,
     });
+    expect(exit.stderr).toBe('');
+  });
+
+  it('change_peers warns if the voters stay the same', async () => {
+    const response = { oldPeers: [PEER], newPeers: [PEER] };
+    server.adminReplies.set('changePeers', () => ({ response }));
+    const exit = await atomic('admin', 'change_peers', '--group=G', CONF, `--new_peers=${PEER}`);
+    expect(exit).toMatchObject({ code: 0, stderr: expect.stringContaining('did not change') });
   });
 
   it.each([
