@@ -141,7 +141,8 @@ class GrpcLeaderLink implements LeaderLink {
       forwarderId: undefined,
       consistency: 0,
       sessionId: 0,
-      position: seen && positionText(seen),
+      // The leader ignores other lineages, and a caller's long one would be repeated for every batch.
+      position: seen?.lineage === this.#origin.lineage ? positionText(seen) : undefined,
     };
     if (this.#queued.push({ message, deadline, succeeded, failed }) === 1) {
       this.#options.clock.afterPendingInput(() => {
