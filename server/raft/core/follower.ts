@@ -23,10 +23,9 @@ import { becomeFollower, reasonOf } from './step-down.ts';
 
 /** Handles AppendEntries (figure 2). */
 export function handleAppendRequest(state: RaftState, out: Outbox, request: AppendRequest): void {
-  if (!followLeader(state, out, request)) {
-    return respond(state, out, request, rejectionOf(state, request));
-  }
+  const followed = followLeader(state, out, request);
   if (detectConflict(state, out, request)) return;
+  if (!followed) return respond(state, out, request, rejectionOf(state, request));
   const { previous, entries } = afterCommitted(state, request);
   if (!state.log.holds(previous)) {
     return respond(state, out, request, rejectionOf(state, request));
@@ -61,7 +60,7 @@ export function handleHeartbeatRequest(
   request: HeartbeatRequest,
 ): void {
   const followed = followLeader(state, out, request);
-  if (followed && detectConflict(state, out, request)) return;
+  if (detectConflict(state, out, request)) return;
   const regressed = followed && detectOwnRegression(state, out, request);
   if (followed) recordTransferId(state, request);
   // Without the entry's term, this log cannot be verified against the leader's.
@@ -104,7 +103,7 @@ export function handleInstallSnapshotRequest(
 ): void {
   const { lastIncluded } = request.meta;
   const followed = followLeader(state, out, request);
-  if (followed && detectConflict(state, out, request)) return;
+  if (detectConflict(state, out, request)) return;
   if (!followed || lastIncluded.index <= state.commitIndex) {
     return out.sendDurably({
       ...replyEnvelope(state, request),

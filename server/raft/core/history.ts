@@ -4,6 +4,7 @@
  * entries (leader completeness, §5.4.3). Not in braft.
  */
 import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
+import { membersOf } from './configuration.ts';
 import { foreignElection } from './elections.ts';
 import type {
   AppendRequest,
@@ -13,7 +14,7 @@ import type {
 } from './message.ts';
 import type { Outbox } from './outbox.ts';
 import { becomeProbe, isRegressed, type Progress } from './progress.ts';
-import type { Leader, RaftState } from './state.ts';
+import { configurationOfState, type Leader, type RaftState } from './state.ts';
 
 type LeaderRequest = AppendRequest | HeartbeatRequest | InstallSnapshotRequest;
 
@@ -46,14 +47,24 @@ function knownCommitted(state: RaftState): LogId | undefined {
 }
 
 /**
- * Checks a request of the current leader against the entries that this follower must keep. Emits
+ * Checks a request of a current leader against the entries that this node must keep. Emits
  * `historyConflict` and returns true if they contradict each other.
  */
 export function detectConflict(state: RaftState, out: Outbox, request: LeaderRequest): boolean {
-  const entry = contradictedEntry(state, request);
+  const entry = isFromCurrentLeader(state, request) ? contradictedEntry(state, request) : undefined;
   if (entry === undefined) return false;
+  state.hasConflict = true;
   out.add({ type: 'historyConflict', leader: request.from, term: request.term, entry });
   return true;
+}
+
+/**
+ * Of two leaders of one term with the same members, only one keeps its quorum. With other members,
+ * both can, as when a copy of a disk from before the group grew elects itself.
+ */
+function isFromCurrentLeader(state: RaftState, { term, from }: LeaderRequest): boolean {
+  if (term !== state.hardState.term) return false;
+  return from === state.leader || !membersOf(configurationOfState(state)).has(from);
 }
 
 function contradictedEntry(state: RaftState, request: LeaderRequest): LogId | undefined {

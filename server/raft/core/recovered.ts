@@ -39,6 +39,8 @@ export type Recovered = {
   readonly initialVoters: ReadonlySet<PeerId>;
   /** False for an empty disk, which must not vote until a leader addresses its incarnation. */
   readonly joined: boolean;
+  /** Whether a `historyConflict` was recorded and no reset has followed; default false. */
+  readonly hasConflict?: boolean;
   /** The longest follower lease that this node may have granted before it restarted; default 0. */
   readonly followerLeaseMs?: number;
 };

@@ -36,6 +36,7 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
     state.configurations.override({ record, sinceTerm: term, lastLog });
     state.joined = true;
     state.lostEntry = undefined;
+    state.hasConflict = false;
     becomeFollower(state, out, { term, leader: undefined, reason: RESET });
     out.configurationChanged();
   }

@@ -162,6 +162,8 @@ export type RaftState = {
    * again. The node votes as if it still had the entry, and so does not campaign.
    */
   lostEntry: LogId | undefined;
+  /** Whether a leader has contradicted this node's history. Only a reset clears it. */
+  hasConflict: boolean;
   role: RoleState;
   /** The leader of the current term, if known. This node's own id while it is the leader. */
   leader: PeerId | undefined;
@@ -231,6 +233,7 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
     impaired: false,
     unreachableVoters: [],
     lostEntry: undefined,
+    hasConflict: recovered.hasConflict ?? false,
     role: { type: 'follower' },
     leader: undefined,
     lastLeaderContact: never,
@@ -298,12 +301,12 @@ function selfIsLeaving(state: RaftState): boolean {
 
 /**
  * Whether this node may campaign. Learners, non-members, nodes that have not joined and nodes that
- * are downloading a snapshot may not.
+ * are downloading a snapshot or have a history conflict may not.
  */
 export function mayCampaign(state: RaftState): boolean {
   const eligible = selfIsVoter(state) || selfIsLeaving(state);
   const isWhole = state.downloading === undefined && isUpToDate(state, state.log.lastId());
-  return state.joined && eligible && isWhole;
+  return state.joined && !state.hasConflict && eligible && isWhole;
 }
 
 /**

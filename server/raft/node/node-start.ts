@@ -51,7 +51,7 @@ export async function recover(start: Start): Promise<Recovered> {
   // A disk that was never used has granted no follower lease.
   const isUsed = !empty || hardState.term > 1 || hardState.votedFor !== undefined;
   await initializeIdentity(start, empty);
-  const { joined, reset, followerLeaseMs } = storage.identity.current();
+  const { joined, reset, conflict, followerLeaseMs } = storage.identity.current();
   return {
     now: options.clock.now(),
     hardState,
@@ -64,6 +64,7 @@ export async function recover(start: Start): Promise<Recovered> {
       term: reset.term,
       lastLog: reset.planned?.lastLog,
     },
+    ...(conflict !== undefined && { hasConflict: true }),
     ...(isUsed && followerLeaseMs !== undefined && { followerLeaseMs }),
   };
 }
