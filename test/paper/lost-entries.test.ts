@@ -163,6 +163,15 @@ describe('the intact member, after an older copy has formed a majority with a la
     expect(cluster.node('a').disk.entries).toEqual(before);
   });
 
+  it('is detected by a leader of the same term that no longer probes it', () => {
+    const [cluster, restartIntact] = forked({ inSameTerm: true });
+    cluster.start('a');
+    cluster.write('b', 3);
+    restartIntact();
+    cluster.run(500);
+    expect(cluster.alarms).toEqual(['a historyConflict']);
+  });
+
   it.each(['entries', 'a snapshot'])('rejects %s from a leader of an older version', (means) => {
     const [cluster, restartIntact] = forked();
     cluster.write('b', 20);

@@ -2,6 +2,10 @@
  * Detects what Raft assumes never happens: a log that loses acknowledged entries, as when an older
  * copy of a disk is put back, and a leader that was elected with such a log and so lacks committed
  * entries (leader completeness, §5.4.3). Not in braft.
+ *
+ * Both sides compare the histories. The follower checks each request, because the first one arrives
+ * before the leader knows anything about its log. The leader checks each heartbeat response, because
+ * only probes and snapshots list the elections, and replication can start or resume without a probe.
  */
 import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
 import { membersOf } from './configuration.ts';
