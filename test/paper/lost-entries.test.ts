@@ -163,6 +163,19 @@ describe('the intact member, after an older copy has formed a majority with a la
     expect(cluster.node('a').disk.entries).toEqual(before);
   });
 
+  it('rejects the first probe of a new leader whose log ends with the same term and index', () => {
+    const [cluster, restartIntact] = forked({ inSameTerm: true });
+    cluster.write('b', 10);
+    restartIntact();
+    expect(cluster.state('a').log.lastId()).toEqual(cluster.state('b').log.lastId());
+    const before = [...cluster.node('a').disk.entries];
+    cluster.transfer('b', 'c');
+    cluster.settle();
+    expect(cluster.leaders()).toEqual(['c']);
+    expect(cluster.alarms).toEqual(['a historyConflict']);
+    expect(cluster.node('a').disk.entries).toEqual(before);
+  });
+
   it('is detected by a leader of the same term that no longer probes it', () => {
     const [cluster, restartIntact] = forked({ inSameTerm: true });
     cluster.start('a');

@@ -6,7 +6,7 @@ import { configurationOfState, stallTimeoutMs, type RaftState } from '../core/st
 import type { Driver } from './driver.ts';
 
 /** A voter is unreachable after this many probes, which together take the stall timeout. */
-const UNANSWERED_PROBES_MAX = 4;
+const MISSED_PROBES_MAX = 4;
 
 /** Every version rejects a pre-vote for this term at once, and no campaign uses it. */
 const PROBE_TERM = Term(0);
@@ -18,7 +18,7 @@ const PROBE_TERM = Term(0);
 export class VoterProbes {
   readonly #state: RaftState;
   readonly #driver: Pick<Driver, 'submit' | 'sendNow'>;
-  #unanswered = new Map<PeerId, number>();
+  #missed = new Map<PeerId, number>();
   #nextProbeAt = 0;
 
   constructor(state: RaftState, driver: Pick<Driver, 'submit' | 'sendNow'>) {
@@ -29,9 +29,9 @@ export class VoterProbes {
   tick(): void {
     const state = this.#state;
     if (state.now < this.#nextProbeAt) return;
-    this.#nextProbeAt = state.now + stallTimeoutMs(state) / UNANSWERED_PROBES_MAX;
+    this.#nextProbeAt = state.now + stallTimeoutMs(state) / MISSED_PROBES_MAX;
     const voters = otherFollowingVoters(state);
-    this.#unanswered = new Map(voters.map((peer) => [peer, (this.#unanswered.get(peer) ?? 0) + 1]));
+    this.#missed = new Map(voters.map((peer) => [peer, (this.#missed.get(peer) ?? 0) + 1]));
     this.#report();
     this.#driver.sendNow(voters.map((peer) => probeOf(state, peer)));
   }
@@ -39,14 +39,14 @@ export class VoterProbes {
   /** Consumes the response to a probe, which the core must not see. False for other messages. */
   takeResponse(message: Message): boolean {
     if (message.type !== 'voteResponse' || message.requestTerm !== PROBE_TERM) return false;
-    this.#unanswered.delete(message.from);
+    this.#missed.delete(message.from);
     this.#report();
     return true;
   }
 
   #report(): void {
-    const voters = [...this.#unanswered].flatMap(([peer, probes]) =>
-      probes > UNANSWERED_PROBES_MAX ? [peer] : [],
+    const voters = [...this.#missed].flatMap(([peer, probes]) =>
+      probes > MISSED_PROBES_MAX ? [peer] : [],
     );
     if (voters.length === 0 && this.#state.unreachableVoters.length === 0) return;
     this.#driver.submit({ type: 'setUnreachable', voters });
