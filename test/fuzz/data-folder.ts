@@ -34,10 +34,23 @@ function ourFile(disk: SimulatedDisk, path: string, right: DiskContent): Decoder
     decode: async (bytes) => {
       const found = await readWith(disk, path, bytes);
       if (found.corruption !== '' || hasGap(found)) throw new RaftError('EIO', found.corruption);
-      if (!isDeepStrictEqual(found, right)) throw new Error('the decoded state is wrong');
+      if (!isEquivalent(found, right)) throw new Error('the decoded state is wrong');
     },
     rejection: RaftError,
   };
+}
+
+/** The commit record is written without a sync, so an invalid one is ignored. */
+function isEquivalent(found: DiskContent, right: DiskContent): boolean {
+  const withoutCommitIndex = (content: DiskContent): object => ({
+    ...content,
+    committedIndex: 0,
+    log: { ...content.log, committedIndex: 0 },
+  });
+  return (
+    found.committedIndex <= right.committedIndex &&
+    isDeepStrictEqual(withoutCommitIndex(found), withoutCommitIndex(right))
+  );
 }
 
 /** Returns whether entries are missing between the snapshot and the log, which prevents startup. */

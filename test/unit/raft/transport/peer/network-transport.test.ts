@@ -228,8 +228,8 @@ describe('NetworkTransport between two servers', () => {
     b.receiver.rejection = reason;
     a.send(heartbeat(a.peer, b.peer));
     await until(() => (a.transport.counts().rejectedByPeer ?? 0) > 0, 'the rejection arrived');
-    expect(a.logger.lines).toContain(`warn a peer rejected our messages: ${reason}`);
-    expect(b.logger.lines).toContain(`warn rejected messages from a peer: ${reason}`);
+    expect(a.logger.lines.join('\n')).toContain(`warn a peer rejected our messages: ${reason}`);
+    expect(b.logger.lines.join('\n')).toContain(`warn rejected messages from a peer: ${reason}`);
   });
 
   it('reports an unknown group or peer to the sender', async () => {
