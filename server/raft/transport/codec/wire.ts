@@ -63,22 +63,14 @@ export function messageToWire(message: Message): wire.PeerMessage {
 function bodyToWire(message: Message): wire.PeerMessage['body'] {
   const { type } = message;
   switch (type) {
-    case 'appendRequest': {
-      // An entry caches its record, so it is encoded once for the log and all followers.
-      const { previous, commitIndex, entries } = message;
-      const records = Buffer.concat(entries.map(recordOf));
-      const elections = [...(message.elections ?? [])];
-      return { $case: type, appendRequest: { previous, commitIndex, records, elections } };
-    }
+    case 'appendRequest':
+      return { $case: type, appendRequest: appendRequestToWire(message) };
     case 'appendResponse':
       return { $case: type, appendResponse: { ...message.outcome, readonly: message.readonly } };
     case 'heartbeatRequest':
       return { $case: type, heartbeatRequest: message };
-    case 'heartbeatResponse': {
-      const followerLeaseMs = Math.floor(message.followerLeaseMs);
-      const unreachableVoters = [...(message.unreachableVoters ?? [])];
-      return { $case: type, heartbeatResponse: { ...message, followerLeaseMs, unreachableVoters } };
-    }
+    case 'heartbeatResponse':
+      return { $case: type, heartbeatResponse: heartbeatResponseToWire(message) };
     case 'voteRequest':
       return { $case: type, voteRequest: message };
     case 'voteResponse':
@@ -98,6 +90,19 @@ function bodyToWire(message: Message): wire.PeerMessage['body'] {
     default:
       return unreachable(message);
   }
+}
+
+function appendRequestToWire(request: AppendRequest): wire.AppendRequest {
+  const { previous, commitIndex, entries, elections = [] } = request;
+  // An entry caches its record, so it is encoded once for the log and all followers.
+  const records = Buffer.concat(entries.map(recordOf));
+  return { previous, commitIndex, records, elections: [...elections] };
+}
+
+function heartbeatResponseToWire(response: HeartbeatResponse): wire.HeartbeatResponse {
+  const followerLeaseMs = Math.floor(response.followerLeaseMs);
+  const unreachableVoters = [...(response.unreachableVoters ?? [])];
+  return { ...response, followerLeaseMs, unreachableVoters };
 }
 
 /** @throws WireError if a field is missing or too long, or a peer ID is invalid. */
