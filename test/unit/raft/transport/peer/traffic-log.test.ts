@@ -45,6 +45,6 @@ describe('TrafficLog', () => {
     const fields = lines[0]?.fields as { readonly peer: string; readonly reason: string };
     expect(fields.peer).toBe('peer?error all is lost');
     expect(fields.reason.startsWith('?[2J')).toBe(true);
-    expect(fields.reason).toHaveLength(200);
+    expect(fields.reason).toHaveLength(256);
   });
 });
