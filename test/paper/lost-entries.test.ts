@@ -185,6 +185,28 @@ describe('the intact member, after an older copy has formed a majority with a la
     expect(cluster.alarms).toEqual(['a historyConflict']);
   });
 
+  it('steps down and keeps its entries if it still leads the same term', () => {
+    const cluster = new WatchedCluster();
+    const copies = { b: cluster.copyOf('b'), c: cluster.copyOf('c') };
+    cluster.restart('a');
+    cluster.elect('a');
+    cluster.write('a', 10);
+    cluster.isolate('a');
+    for (const [letter, disk] of Object.entries(copies)) cluster.start(letter, { disk });
+    cluster.elect('b');
+    expect(cluster.leaders()).toEqual(['a', 'b']);
+    expect(cluster.state('a').hardState.term).toBe(cluster.state('b').hardState.term);
+    const before = [...cluster.node('a').disk.entries];
+    cluster.heal();
+    // As after a pause of its process, it gets responses before it checks its quorum.
+    cluster.read('a');
+    cluster.settle();
+    cluster.run(5_000);
+    expect(cluster.leaders()).toEqual(['b']);
+    expect(cluster.alarms).toEqual(['a historyConflict']);
+    expect(cluster.node('a').disk.entries).toEqual(before);
+  });
+
   it.each(['entries', 'a snapshot'])('rejects %s from a leader of an older version', (means) => {
     const [cluster, restartIntact] = forked();
     cluster.write('b', 20);

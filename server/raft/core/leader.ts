@@ -185,8 +185,13 @@ function acceptResponse(state: RaftState, out: Outbox, response: Message): Respo
   const firstResponse = progress.incarnation === undefined;
   if (!acceptsResponseFrom(state, progress, response.fromIncarnation)) return undefined;
   if (rejectOlderPeer(state, out, leader, progress.peer)) return undefined;
-  progress.lastContact = state.now;
-  progress.responded = true;
+  // Round 0 is a rejection. A member that follows another leader of this term must not keep this
+  // leader's quorum alive.
+  const isRejected = response.type === 'heartbeatResponse' && response.round === 0;
+  if (!isRejected) {
+    progress.lastContact = state.now;
+    progress.responded = true;
+  }
   progress.consecutiveErrors = 0;
   if (firstResponse) refreshConfiguration(state, out, leader);
   return { leader, progress };
