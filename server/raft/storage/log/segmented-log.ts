@@ -202,20 +202,24 @@ export class SegmentedLog implements LogStorage {
 
   /** See `StorageScrub.retireSegment`. */
   async retireSegment(index: LogIndex): Promise<LogIndex> {
-    if (!this.hasSpace()) throw new RaftError('ENOSPC', 'the disk has no space for a new segment');
     const find = (): Segment | undefined =>
       this.#segments.find((one) => one.first <= index && index <= one.lastIndex());
-    // The volume may have filled since the last check, and that must not fail the log.
+    // A full volume must fail only the repair, and not the log.
     await this.#exclusively(() => this.#replaceIfDeleted(find()));
-    let last = LogIndex(0);
+    await this.#factory.settled();
+    const retired: { last: LogIndex | undefined } = { last: LogIndex(0) };
     const run = async (): Promise<void> => {
       const segment = find();
       if (segment === undefined) return;
-      last = segment.lastIndex();
-      if (segment === this.#open) await this.#closeSegment(segment);
+      retired.last = segment.lastIndex();
+      if (segment !== this.#open) return;
+      // Without the spare, the open segment is the only place for a new leader's entry.
+      if (this.hasSpace() && this.#factory.spareBytes() > 0) await this.#closeSegment(segment);
+      else retired.last = undefined;
     };
     await this.#enqueue({ type: 'task', run });
-    return last;
+    if (retired.last !== undefined) return retired.last;
+    throw new RaftError('ENOSPC', 'the disk has no space for a new segment');
   }
 
   async close(): Promise<void> {

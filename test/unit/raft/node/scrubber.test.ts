@@ -198,6 +198,28 @@ describe('the scrub of a volume that is short of space', () => {
     expect(await readDisk(disk, '/data')).toMatchObject({ corruption: '' });
   });
 
+  it('keeps the open segment, which elections need, until a spare segment exists', async () => {
+    const member = await started('a', { scrubIntervalMs: INTERVAL_MS });
+    const { disk } = member;
+    const allocation = Promise.withResolvers<undefined>();
+    disk.fault = ({ type, path }) =>
+      type === 'create' && /spare|temp/.test(path) ? 'ENOSPC' : undefined;
+    disk.delay = async ({ type, path }) => {
+      if (type === 'create' && path.includes('spare')) await allocation.promise;
+    };
+    for (const text of ['x', 'y']) await group.apply(member, text.repeat(2_100));
+    const open = pathOf(disk, FILES['open segment']);
+    disk.flipBit(open, 8 * 6);
+    await group.clock.advance(2 * INTERVAL_MS);
+    allocation.resolve(undefined);
+    await group.clock.advance(2 * INTERVAL_MS);
+    expect(problemsOf(member)).toMatchObject([{ active: true }]);
+    expect(disk.paths()).toContain(open);
+    disk.fault = undefined;
+    await group.clock.advance(10 * INTERVAL_MS);
+    await expectRepair(member);
+  });
+
   it('recreates the reserves, so that the member can vote on a full volume', async () => {
     const member = await withAllFiles();
     const { disk } = member;
