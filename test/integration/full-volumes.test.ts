@@ -1,7 +1,7 @@
 import { afterEach, describe, expect } from '@jest/globals';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { connect } from '../../client/index.ts';
+import { AtomicError, connect } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { SmallDisk } from '../support/small-disk.ts';
@@ -72,10 +72,11 @@ describe('a group on small volumes', () => {
     await servers.until('a write is rejected with the cause', () =>
       writer.add('seats').then(
         () => Promise.reject(new Error('the write was accepted')),
-        (error: unknown) => {
-          expect(error).toMatchObject({ outcome: 'notProposed' });
-          return /the data volume is full/.test(String(error));
-        },
+        // The outcome is unknown if the timeout cuts a retry short.
+        (error: unknown) =>
+          error instanceof AtomicError &&
+          error.outcome === 'notProposed' &&
+          error.message.includes('the data volume is full'),
       ),
     );
 
