@@ -204,8 +204,8 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
 function observedProblems({ clock, onProblem }: CounterNodeParts): Problems {
   const problems = new Problems(clock);
   return replaced(problems, {
-    raise: (kind, message, peer = '') => {
-      onProblem(kind, message, peer);
+    raise: (kind: ProblemKind, message: string, peer?: string) => {
+      onProblem(kind, message, peer ?? '');
       problems.raise(kind, message, peer);
     },
   });
