@@ -1,3 +1,4 @@
+import { step } from '../../../server/raft/core/step.ts';
 import { isResponsive } from '../../../server/raft/node/fault-tolerance.ts';
 import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
 import type { FaultKind, Settings } from '../settings.ts';
@@ -29,6 +30,16 @@ export const HEALTH: readonly Mutant[] = [
     name: 'counts a responsive member whose volume is full in the fault tolerance',
     bug: { faultTolerance: countResponsive },
     settings: { ...calm('diskFilled'), segmentBytesMax: 4_096 },
+  },
+  {
+    name: 'counts followers that cannot reach each other in the fault tolerance',
+    bug: {
+      step: rewriteIncoming('heartbeatResponse', (message) => ({
+        ...message,
+        unreachableVoters: [],
+      })),
+    },
+    settings: calm('partition'),
   },
   {
     name: 'reports no fault tolerance for a healed group',
@@ -80,6 +91,18 @@ export const HEALTH: readonly Mutant[] = [
       storage: async (open) => {
         const storage = await open();
         return { ...storage, log: replaced(storage.log, { recordCommitted: () => undefined }) };
+      },
+    },
+    settings: STALE_MAJORITY,
+  },
+  {
+    name: 'gives all elections the same ID',
+    bug: {
+      step: (state, event) => {
+        // The ID is derived from the sum of the seed and the time.
+        const now = 'now' in event ? event.now : state.now;
+        Object.assign(state.options, { seed: -Math.floor(Math.max(now, state.now)) });
+        return step(state, event);
       },
     },
     settings: STALE_MAJORITY,
