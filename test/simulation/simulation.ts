@@ -6,6 +6,7 @@ import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
 import { checkTolerance, type ReportedTolerance } from './checkers/fault-tolerance.ts';
 import { disagreement } from './checkers/agreement.ts';
 import { checkAlarm } from './checkers/false-alarms.ts';
+import { isExpectedStop } from './checkers/unexpected-stop.ts';
 import { StaleMajority } from './recovery/stale-majority.ts';
 import { BlackBox } from './checkers/black-box.ts';
 import type { StepListener } from './report/branches.ts';
@@ -32,7 +33,6 @@ import { RollingUpgrade } from './servers/rolling-upgrade.ts';
 import { LONG_WINDOW_MS, drawSettings, type FaultKind, type Settings } from './settings.ts';
 import { SimulatedClient } from './clients/simulated-client.ts';
 import { SimulatedClock } from './runtime/simulated-clock.ts';
-import { DISK_FAULT } from '../support/simulated-disk.ts';
 import { SimulatedOperator } from './servers/simulated-operator.ts';
 import { OTHER_MS, SimulatedServer } from './servers/simulated-server.ts';
 import { DiskTracker } from './observers/disk-tracker.ts';
@@ -377,8 +377,7 @@ class Simulation {
   /** Handles a node failure, which is a violation unless corruption or a disk error caused it. */
   #nodeFailed(server: SimulatedServer, reason: string): void {
     this.#trace.event(server.peer, () => `stops: ${reason}`);
-    const isDiskError = reason.includes(DISK_FAULT) && !reason.includes('ENOSPC');
-    if (!isDiskError && !server.diskIsFaulty && !server.hasCorruptMemory()) {
+    if (!isExpectedStop(server, reason, this.#settings)) {
       this.#verifier.fail(new Violation('unexpected stop', `${server.peer} stopped: ${reason}`));
     }
     server.kill();
