@@ -180,6 +180,9 @@ describe('older copies of two volumes that form a majority', () => {
       const { historyConflict } = await cluster.status();
       expect(historyConflict?.disks).toEqual([{ member: 'counters-1', incarnation: intact }]);
 
+      const backup = ['admin', 'backup', '--data-path=/data/atomic', '--to=/data/conflict'];
+      expect(await cluster.client('counters-1', ...backup)).toContain('up to log index');
+
       const decision = `atomicraft.dev/accept-history=${historyConflict?.id ?? ''}`;
       await cluster.kubectl('annotate', 'ac/counters', decision);
       await cluster.replaced(1, intact);
