@@ -2,7 +2,7 @@ import { DISK_FAULT } from '../../support/simulated-disk.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import type { Settings } from '../settings.ts';
 
-/** The log's reserve is a quarter of such a segment, which three configuration entries can exceed. */
+/** A few configuration entries, or the backlog of a slow disk, can exceed so small a reserve. */
 const SMALL_SEGMENT_BYTES = 4_096;
 
 /** Returns whether an injected fault justifies that a node has stopped or failed to start. */
@@ -13,8 +13,9 @@ export function isExpectedStop(
 ): boolean {
   if (server.diskIsFaulty || server.hasCorruptMemory()) return true;
   if (!reason.includes('ENOSPC')) return reason.includes(DISK_FAULT);
-  const isLogWrite = reason.startsWith('log: ');
-  return isLogWrite && segmentBytesMax <= SMALL_SEGMENT_BYTES && isWritingConfiguration(server);
+  if (!reason.startsWith('log: ') || segmentBytesMax > SMALL_SEGMENT_BYTES) return false;
+  const hadBacklog = server.tracker.durable.durableIndex() < server.lastIndexAtFill;
+  return hadBacklog || isWritingConfiguration(server);
 }
 
 function isWritingConfiguration({ tracker: { durable, observer } }: SimulatedServer): boolean {

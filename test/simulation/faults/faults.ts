@@ -55,9 +55,10 @@ function fillDisks(fault: Fault, target: SimulatedServer, { targets, random }: D
   const chosen = random.chance(0.5) ? targets.servers : [target];
   // The first start on a disk needs free space.
   const filled = chosen.filter(({ isInitialized }) => isInitialized);
-  for (const { disk, suffered } of filled) {
+  for (const server of filled) {
+    const { disk, suffered } = server;
     suffered.add(fault.kind);
-    disk.capacityBytes = isGreedy ? 0 : disk.usedBytes;
+    server.fillDisk(isGreedy ? 0 : disk.usedBytes);
     targets.timers.endAfter(STALL_FACTOR * fault.durationMs, () => {
       disk.capacityBytes = Number.MAX_SAFE_INTEGER;
     });
@@ -230,7 +231,7 @@ function injectDiskFault(
       return true;
     case 'diskFull':
       if (!target.isInitialized) return false;
-      disk.capacityBytes = disk.usedBytes + random.integer(0, FREE_BYTES_MAX);
+      target.fillDisk(disk.usedBytes + random.integer(0, FREE_BYTES_MAX));
       timers.endAfter(fault.durationMs, () => {
         disk.capacityBytes = Number.MAX_SAFE_INTEGER;
       });

@@ -107,6 +107,10 @@ export class StaleMajority {
         network.setCut(intact.peer, peer, { cut: true });
         network.setCut(peer, intact.peer, { cut: true });
       }
+      // Clients still reach it, and the newcomer must not read the lost history under its lease.
+      await this.#until('liveness', 'an isolated leader stays', () => {
+        return statusOf(intact)?.state !== 'leader';
+      });
     }
   }
 

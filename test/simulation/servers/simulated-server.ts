@@ -54,6 +54,8 @@ export class SimulatedServer {
   isJoining = false;
   /** Whether a node has started on this disk, and so has created its reserves. */
   isInitialized = false;
+  /** The last entry that the node had accepted when another writer last took the free space. */
+  lastIndexAtFill = 0;
   readonly #scheduler: Scheduler;
   readonly #random: SimulationRandom;
   readonly #startNode: StartNode;
@@ -158,6 +160,12 @@ export class SimulatedServer {
   hasCorruptMemory(): boolean {
     const state = this.#process?.node?.machine.state;
     return state !== undefined && this.corruptStates.has(state);
+  }
+
+  /** Lets another writer take the space beyond `capacityBytes`. */
+  fillDisk(capacityBytes: number): void {
+    this.disk.capacityBytes = capacityBytes;
+    this.lastIndexAtFill = this.node()?.node.status().lastIndex ?? 0;
   }
 
   /** Keeps every sync from completing until `resumeSyncs` is called. */
