@@ -8,6 +8,8 @@ export type { Random } from './simulated-file.ts';
 export const DISK_FAULT = 'simulated';
 
 const FIRST_SECTOR_BYTES = 512;
+/** Reserves rely on the usual block size. Other files get less, so that tests fill disks quickly. */
+const RESERVE_BLOCK_BYTES = 4_096;
 
 /** A disk operation, as passed to `fault` and `delay`. */
 export type DiskOperation = {
@@ -310,7 +312,8 @@ export class SimulatedDisk implements FileSystem {
     this.#count('write', path);
     const growth = Math.max(0, position + bytes.length - file.size);
     // A file that is not empty owns its first sector, so it can grow that far on a full disk.
-    const free = Math.max(this.freeBytes(), file.size > 0 ? FIRST_SECTOR_BYTES - file.size : 0);
+    const owned = path.endsWith('.reserve') ? RESERVE_BLOCK_BYTES : FIRST_SECTOR_BYTES;
+    const free = Math.max(this.freeBytes(), file.size > 0 ? owned - file.size : 0);
     const excess = Math.max(0, growth - free);
     const fitting = bytes.subarray(0, Math.max(0, bytes.length - excess));
     const before = file.size;
