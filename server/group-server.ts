@@ -114,6 +114,9 @@ export async function startGroup(
     sync: options.raftSync,
     acceptLostVote: options.acceptLostVote,
     lock: lockDirectory,
+    onLostDurableMark: (message) => {
+      logger.warn(message, { dataPath });
+    },
   });
   const { incarnation } = storage.identity.current();
   const snapshotIndex = storage.snapshots.lastIndex();

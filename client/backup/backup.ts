@@ -84,7 +84,9 @@ export async function stageBackup(
 /** Returns a warning for each reason why the backup may differ from the acknowledged writes. */
 export function warningsOf(manifest: BackupManifest): string[] {
   const { consistency, firstUnconfirmedIndex: first, lastIncludedIndex: last } = manifest;
-  const warnings = consistency === 'linearizable' ? [] : [WARNINGS[consistency ?? 'unknown']];
+  const warnings: string[] =
+    consistency === 'linearizable' ? [] : [WARNINGS[consistency ?? 'unknown']];
+  if (manifest.logEndUnverified === true) warnings.push(WARNINGS.logEndUnverified);
   if (first === undefined) return warnings;
   const entries = `the backup includes entries ${first} to ${last}, which were not known to be committed`;
   return [...warnings, `${entries}: their writes may or may not have been acknowledged`];
@@ -95,6 +97,9 @@ const WARNINGS = {
   offline:
     'the backup holds the data of one stopped member: it lacks any acknowledged write that ' +
     'this member had not received',
+  logEndUnverified:
+    "the end of the member's log cannot be verified, because log/durable was missing or invalid: " +
+    'the backup may lack writes that this member acknowledged; prefer a backup of another member',
   unknown: 'an earlier build made the backup, without checking whether it is stale',
 } as const;
 

@@ -40,6 +40,8 @@ export const manifestSchema = z.object({
   consistency: z.enum(['linearizable', 'offline', 'stale']).optional(),
   /** The entries from this index to `lastIncludedIndex` were not known to be committed. */
   firstUnconfirmedIndex: z.int().positive().optional(),
+  /** The member's durable mark was lost, so entries may be missing from the end of its log. */
+  logEndUnverified: z.boolean().optional(),
   files: z.array(fileSchema).min(1),
 });
 

@@ -11,6 +11,7 @@ import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import { lockHolder } from '../raft/storage/fs/directory-lock.ts';
 import { readIdentity } from '../raft/storage/meta/identity-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
+import { hasLostDurableMark, LOST_MARK_MESSAGE } from '../raft/storage/lost-mark.ts';
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { replicaToWire } from '../raft/admin/replica-status.ts';
 import { divergenceOnDisk } from './corruption-marker.ts';
@@ -62,6 +63,10 @@ export async function inspectDirectory(directory: string): Promise<InspectedDire
   const facts = { version: packageVersion(), corruption, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;
   const replica = { ...replicaToWire(status, facts), peerId: peer, state: 'INSPECT' };
+  if (await hasLostDurableMark(nodeFileSystem, directory)) {
+    const problem = { kind: 'LogEndUnverified', peer: '', message: LOST_MARK_MESSAGE };
+    replica.problems.push({ ...problem, active: true });
+  }
   return { group, status, replica };
 }
 
@@ -118,6 +123,7 @@ export async function checkUnused(directory: string, remedy?: string): Promise<v
   if (holder === undefined) return;
   const identity = await readIdentity(nodeFileSystem, directory).catch(() => undefined);
   const { group = 'GROUP', peer = 'PEER' } = identity ?? {};
-  const advice = remedy ?? `query it with: atomic admin get_replica --group=${group} --peer=${peer}`;
+  const advice =
+    remedy ?? `query it with: atomic admin get_replica --group=${group} --peer=${peer}`;
   throw new RaftError('EBUSY', `a server is running on ${directory} (${holder}); ${advice}`);
 }

@@ -12,6 +12,7 @@ import { EntryIterator } from '../raft/node/entry-iterator.ts';
 import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import type { DiskContent } from '../raft/storage/disk-content.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
+import { hasLostDurableMark } from '../raft/storage/lost-mark.ts';
 import { readIdentity } from '../raft/storage/meta/identity-file.ts';
 import { openStoredSnapshot, readStoredEntries } from '../raft/storage/read-data.ts';
 import { readDisk } from '../raft/storage/read-disk.ts';
@@ -57,6 +58,7 @@ export async function replayDataPath(
   // Check again: a server that started in the meantime may have changed the files.
   await checkNotChanging(directory);
   const { committedIndex } = content;
+  const logEndUnverified = await hasLostDurableMark(nodeFileSystem, directory);
   return {
     description: {
       group,
@@ -64,6 +66,7 @@ export async function replayDataPath(
       lastIncludedTerm: last.term,
       consistency: doubt === undefined ? 'offline' : 'stale',
       ...(committedIndex < last.index && { firstUnconfirmedIndex: committedIndex + 1 }),
+      ...(logEndUnverified && { logEndUnverified }),
     },
     files: [stateFileOf(stateMachine.state)],
   };

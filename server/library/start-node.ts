@@ -125,6 +125,9 @@ export async function startNode<Context = unknown>(
       peer,
       generateIncarnation: randomUUID,
       lock: lockDirectory,
+      onLostDurableMark: (message) => {
+        logger.warn(message, { dataPath });
+      },
     });
     if (initialVoters.size > 0 && !bootstrap && !storage.identity.current().joined) {
       await storage.close();

@@ -7,6 +7,7 @@ import { createPrng } from '../../server/raft/core/prng.ts';
 import { RaftError } from '../../proto/model/error.ts';
 import type { DiskContent } from '../../server/raft/storage/disk-content.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
+import { hasLostDurableMark } from '../../server/raft/storage/lost-mark.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import { peer } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
@@ -77,6 +78,49 @@ async function startupErrorOf(disk: SimulatedDisk): Promise<string> {
     throw error;
   }
 }
+
+describe('a lost durable mark', () => {
+  const MARK = '/data/log/durable';
+
+  async function reportsAtStart(disk: SimulatedDisk): Promise<boolean> {
+    let isReported = false;
+    const storage = await openStorage(disk, {
+      dataPath: '/data',
+      group: 'Atomic',
+      peer: peer('a'),
+      generateIncarnation: () => 'disk',
+      onLostDurableMark: () => (isReported = true),
+    });
+    await storage.close();
+    return isReported;
+  }
+
+  it.each(['deleted', 'overwritten'])('is reported once if it was %s', async (fault) => {
+    const disk = await usedDisk();
+    await disk.remove(MARK);
+    if (fault === 'overwritten') {
+      const file = await disk.open(MARK, 'create');
+      file.writeNow(new Uint8Array(44).fill(7), 0);
+      await file.close();
+    }
+    expect(await hasLostDurableMark(disk, '/data')).toBe(true);
+    expect(await reportsAtStart(disk)).toBe(true);
+    expect(await reportsAtStart(disk)).toBe(false);
+  });
+
+  it('is not reported for a new directory or an empty log', async () => {
+    const disk = new SimulatedDisk();
+    expect(await reportsAtStart(disk)).toBe(false);
+    expect(await reportsAtStart(disk)).toBe(false);
+  });
+
+  it("is not reported for a directory without an identity, such as braft's", async () => {
+    const disk = await usedDisk();
+    await disk.remove(MARK);
+    await disk.remove('/data/identity.json');
+    expect(await hasLostDurableMark(disk, '/data')).toBe(false);
+  });
+});
 
 describe('readDisk', () => {
   let disk: SimulatedDisk;

@@ -41,7 +41,9 @@ function conflictOf({ problems }: GetReplicaResponse): string {
   return problems.find(({ kind, active }) => kind === 'HistoryConflict' && active)?.message ?? '';
 }
 
-function verdictOf({ corruption, verified }: GetReplicaResponse): string {
+function verdictOf({ corruption, verified, problems }: GetReplicaResponse): string {
   if (corruption !== '') return `CORRUPT: ${corruption}`;
+  const unverified = problems.find(({ kind }) => kind === 'LogEndUnverified');
+  if (unverified !== undefined) return `NOT FULLY VERIFIED: ${unverified.message}`;
   return verified ? 'intact: log and snapshot were verified' : 'not verified';
 }

@@ -1,6 +1,7 @@
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
 import { rejectJournaledLog } from './legacy-journal.ts';
+import { hasLostDurableMark, LOST_MARK_MESSAGE } from './lost-mark.ts';
 import type { StorageScrub } from './storage-scrub.ts';
 import { storageError } from './storage-error.ts';
 import { openIdentity, type IdentityFile } from './meta/identity-file.ts';
@@ -30,6 +31,8 @@ export type StorageOptions = {
   readonly sync?: boolean;
   /** Starts even if this member's vote was lost. Default: false. */
   readonly acceptLostVote?: boolean;
+  /** Receives a warning if the log's durable mark was lost. Opening the log saves a new one. */
+  readonly onLostDurableMark?: (message: string) => void;
   /** Locks the directory against other servers. Only tests omit it. */
   readonly lock?: (directory: string) => Promise<() => Promise<void>>;
 };
@@ -59,6 +62,7 @@ export async function openStorage(
     const known = isKnown ? await identifyRestored(fileSystem, options) : undefined;
     // A member has acknowledged entries and cast votes, so its log and vote must exist.
     const isMember = known?.current().joined === true;
+    await reportLostMark(fileSystem, options);
     const log = await openLog(fileSystem, options, isMember);
     opened = log;
     const snapshots = await SnapshotDirectory.open(fileSystem, `${dataPath}/snapshot`);
@@ -84,6 +88,14 @@ export async function openStorage(
     await unlock?.();
     throw error;
   }
+}
+
+async function reportLostMark(
+  fileSystem: FileSystem,
+  { dataPath, onLostDurableMark }: StorageOptions,
+): Promise<void> {
+  if (onLostDurableMark === undefined) return;
+  if (await hasLostDurableMark(fileSystem, dataPath)) onLostDurableMark(LOST_MARK_MESSAGE);
 }
 
 function scrubOf({

@@ -108,11 +108,7 @@ export class DurableMark {
   async #matchesFile(): Promise<boolean> {
     const committed = this.#committed;
     const bytes = await this.#fileSystem.readFile(this.#path);
-    const isSlotValid = (at: number): boolean => {
-      const slot = bytes.subarray(at, at + SLOT_BYTES);
-      return Buffer.compare(slot, slotOf(decodeDurableMark(slot))) === 0;
-    };
-    if (!isSlotValid(0) || !isSlotValid(SLOT_BYTES)) return false;
+    if (!isSlotValid(bytes, 0) || !isSlotValid(bytes, SLOT_BYTES)) return false;
     // A commit that was recorded during the read may or may not be in the bytes.
     const recorded = decodeCommitRecord(bytes.subarray(COMMIT_RECORD_AT));
     if (committed === this.#committed && recorded?.index !== committed?.index) return false;
@@ -133,6 +129,19 @@ function slotOf(index: LogIndex): Uint8Array {
   view.setUint32(4, index % HIGH_WORD);
   view.setUint32(CHECKSUM_AT, crc32c(slot.subarray(0, CHECKSUM_AT)));
   return slot;
+}
+
+function isSlotValid(bytes: Uint8Array, at: number): boolean {
+  const slot = bytes.subarray(at, at + SLOT_BYTES);
+  return Buffer.compare(slot, slotOf(decodeDurableMark(slot))) === 0;
+}
+
+/** Returns whether the file exists and has a valid slot. A torn write leaves one. */
+export async function hasDurableMark(fileSystem: FileSystem, directory: string): Promise<boolean> {
+  const path = pathIn(directory);
+  if ((await fileSystem.stat(path)) === undefined) return false;
+  const bytes = await fileSystem.readFile(path);
+  return isSlotValid(bytes, 0) || isSlotValid(bytes, SLOT_BYTES);
 }
 
 /** Reads the file. A missing or corrupt mark is 0, and such a commit record is undefined. */

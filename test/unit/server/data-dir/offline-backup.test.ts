@@ -2,9 +2,12 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { warningsOf } from '../../../../client/backup/backup.ts';
+import { replicaText } from '../../../../client/cli/commands/replica-text.ts';
 import { Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { loadSnapshot } from '../../../../server/atomic/snapshot/load.ts';
 import { TurnBudget } from '../../../../server/atomic/turn-budget.ts';
+import { inspectDirectory } from '../../../../server/data-dir/inspect-disk.ts';
 import { replayDataPath, type ReplayOptions } from '../../../../server/data-dir/offline-backup.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
@@ -69,6 +72,15 @@ describe('an offline backup', () => {
       consistency: 'stale',
       lastIncludedIndex: last - 1,
     });
+  });
+
+  it('warns, as inspect does, if the durable mark was lost', async () => {
+    await adopt('127.0.0.1:1:0:0');
+    const { description } = await replay(folder, { allowStale: true });
+    const warnings = warningsOf({ format: 1, ...description, files: [] });
+    expect(warnings).toContainEqual(expect.stringContaining('log cannot be verified'));
+    const { replica } = await inspectDirectory(folder);
+    expect(replicaText(replica)).toMatch(/verdict +NOT FULLY VERIFIED: log\/durable/);
   });
 
   it('of a corrupt snapshot fails even with the flag', async () => {
