@@ -51,7 +51,10 @@ async function download(
   peer: PeerId,
   options: DownloadOptions,
 ): Promise<Download> {
-  const open = () => Transfer.open(peer, client.backup(peer, options));
+  const open = () =>
+    Transfer.open(peer, client.backup(peer, options)).catch((error: unknown) => {
+      throw withFullVolumeRemedy(error, peer);
+    });
   const first = await open();
   if (first.isLinearizable) return first.as(options.group, 'linearizable');
   if (options.allowStale) return first.as(options.group, 'stale');
@@ -62,6 +65,17 @@ async function download(
   if (second.lastIncludedIndex >= appliedIndex) return second.as(options.group, 'linearizable');
   await second[Symbol.asyncDispose]();
   throw new Error(`${peer} sent a snapshot that is older than its state; try again`);
+}
+
+/** A member saves a snapshot on its own volume before it sends it. */
+function withFullVolumeRemedy(error: unknown, peer: PeerId): unknown {
+  if (!(error instanceof MembershipError)) return error;
+  if (error.code !== 'ENOSPC' && !error.message.includes('ENOSPC')) return error;
+  const cause = `the data volume of ${peer} has no space for a snapshot (${error.message})`;
+  const remedy =
+    'free space on it, back up another member with --peer, or stop a member and back up its ' +
+    '--data-path to another volume';
+  return new Error(`${cause}; ${remedy}`, { cause: error });
 }
 
 /** Returns a leader's applied index after a quorum has confirmed it. */

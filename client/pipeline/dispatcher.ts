@@ -37,7 +37,7 @@ export class Dispatcher {
   #writesFormat2 = false;
   #flushScheduled = false;
   #pauseTimer: NodeJS.Timeout | undefined;
-  #lastFailure = '';
+  #lastFailure: Failure | undefined;
   #closed = false;
 
   constructor(options: DispatcherOptions) {
@@ -51,7 +51,7 @@ export class Dispatcher {
         },
         completed: (batch) => {
           this.#writesFormat2 ||= batch.path === 'write' && !batch.first.fitsFormat1;
-          this.#lastFailure = '';
+          this.#lastFailure = undefined;
           this.#writeSession.release(batch);
           this.#flushAfterCallers();
         },
@@ -218,7 +218,7 @@ export class Dispatcher {
     if (this.#closed) return;
     this.#schedule();
     if (failure === undefined || session.abandoned.aborted) return;
-    this.#lastFailure = failure.message;
+    this.#lastFailure = failure;
     // Registering twice is harmless: the server eventually evicts the unused session.
     const { failures } = this.#writeSession;
     const attempt: Attempt = { operation: 'numberedWrite', failures, maybeDone: false };
@@ -234,7 +234,7 @@ export class Dispatcher {
   }
 
   #handle(batch: Batch, failure: Failure, session: Session): void {
-    this.#lastFailure = failure.message;
+    this.#lastFailure = failure;
     this.#schedule();
     if (!this.#isAwaited(batch) || this.#closed) return;
     const attempt = attemptOf(batch);
@@ -324,15 +324,19 @@ export class Dispatcher {
     return earliest;
   }
 
-  #timeout({ outcome }: Call): AtomicError {
+  #timeout({ outcome, sent }: Call): AtomicError {
     const { server } = this.#link;
+    const { message = '', reason } = this.#lastFailure ?? {};
+    if (server !== undefined && !sent && reason === 'ENOSPC') {
+      const text = `writes were rejected with RESOURCE_EXHAUSTED until the timeout: ${message}`;
+      return new AtomicError('timeout', text, { outcome, reason });
+    }
     const { mismatch, lastError } = this.#options.finder;
     const where =
       server === undefined
         ? 'no leader was found in time'
         : `no response from ${server.address} in time`;
-    const failures =
-      server === undefined ? [mismatch, this.#lastFailure, lastError] : [this.#lastFailure];
+    const failures = server === undefined ? [mismatch, message, lastError] : [message];
     const failure = failures.find((text) => text !== '');
     const last = failure === undefined ? '' : `; the last failure was: ${failure}`;
     return new AtomicError('timeout', `${where}${last}`, { outcome });

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect } from '@jest/globals';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { startDownload } from '../../client/backup/download.ts';
 import { AtomicError, connect } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
@@ -76,8 +77,15 @@ describe('a group on small volumes', () => {
         (error: unknown) =>
           error instanceof AtomicError &&
           error.outcome === 'notProposed' &&
-          error.message.includes('the data volume is full'),
+          error.message.includes('RESOURCE_EXHAUSTED until the timeout: the data volume is full'),
       ),
+    );
+
+    const group = 'Atomic';
+    await using admin = new MembershipClient({ group, conf: servers.conf, maxRetry: 0 });
+    const backup = { group, peer: undefined, allowStale: false, maxRetry: 10 };
+    await expect(startDownload(admin, { ...backup, timeoutMs: TIMEOUT_MS })).rejects.toThrow(
+      /the data volume of \S+ has no space for a snapshot.*--data-path/,
     );
 
     for (const disk of disks) disk.free();

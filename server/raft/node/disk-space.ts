@@ -83,7 +83,7 @@ export class DiskSpace {
   ): readonly Proposal[] {
     const { state } = this.#deps;
     if (state.role.type !== 'leader') return proposals;
-    const majorityError = fullMajorityError(state);
+    const majorityError = fullMajorityError(state, this.isFull());
     let count = this.isFull() || majorityError !== undefined ? 0 : proposals.length;
     while (count > 0 && !this.#fits(bytesOf(proposals, count))) count = Math.floor(count / 2);
     if (count === proposals.length) return proposals;
@@ -184,7 +184,7 @@ function bytesOf(proposals: readonly Proposal[], count: number): number {
  * Returns an error if a commit would need a follower whose volume is full. Such entries would use
  * up the follower's reserve, which the next election needs.
  */
-function fullMajorityError(state: RaftState): RaftError | undefined {
+function fullMajorityError(state: RaftState, isLeaderFull: boolean): RaftError | undefined {
   const { role } = state;
   if (role.type !== 'leader') return undefined;
   const full: string[] = [];
@@ -197,6 +197,7 @@ function fullMajorityError(state: RaftState): RaftError | undefined {
     return progress === undefined || (!full.includes(peer) && isResponsive(state, progress));
   });
   if (canCommit) return undefined;
+  if (isLeaderFull) full.unshift(state.options.id);
   return new RaftError('ENOSPC', `the data volume is full on ${full.join(', ')}; ${REMEDY}`);
 }
 
