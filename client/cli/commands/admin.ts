@@ -22,6 +22,7 @@ import {
   withTlsFlags,
   type TlsFlags,
 } from './arguments.ts';
+import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
 import { backupCommand, type BackupDependencies } from './backup.ts';
 import { inspectCommand, type InspectDataPath } from './inspect.ts';
 import { replicaText } from './replica-text.ts';
@@ -64,22 +65,38 @@ const UNCHANGED =
   'the voters did not change; unless an earlier attempt made this change, compare the spelling ' +
   'of the peers with list_peers';
 
+const ALREADY_VOTER =
+  'the peer was already a voter, so the voters did not change; the leader replicates to it ' +
+  'without add_peer, and atomic status shows whether it has caught up';
+
 /** The text is braft's, which says "changed" even if the voters are the same. */
-function changed(group: string, change: MembershipChange): Report {
+function changed(group: string, change: MembershipChange, warning = UNCHANGED): Report {
   const { oldPeers, newPeers } = change;
   const isSame = oldPeers.toSorted().join() === newPeers.toSorted().join();
   return {
     text: `Configuration of replication group \`${group}' changed from ${oldPeers.join(',')} to ${newPeers.join(',')}`,
-    ...(isSame && { warning: UNCHANGED }),
+    ...(isSame && { warning }),
     json: change,
   };
+}
+
+/** As in braft, a member accepts a configuration that excludes it. */
+function resetReport(peer: string, newPeers: string): Report {
+  const id = toPeerId(peer);
+  const parsed = parsePeers(newPeers);
+  if (!parsed.ok || [...parsed.peers].includes(id)) return silent();
+  const warning =
+    `--new_peers does not include ${id}, so it cannot be elected and has no leader until one ` +
+    'adds it; to keep it as a voter, run reset_peer again with it in --new_peers';
+  return { ...silent(), warning };
 }
 
 const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   add_peer: {
     description: 'Add a voter; waits until it has caught up and the change is committed.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { group, peer }) => changed(group, await addAndConfirm(client, peer)),
+    run: async (client, { group, peer }) =>
+      changed(group, await addAndConfirm(client, peer), ALREADY_VOTER),
   },
   remove_peer: {
     description: 'Remove a voter.',
@@ -97,8 +114,10 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
     switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
-    run: (client, { peer, newPeers }, { allowEmpty = false }) =>
-      client.resetPeer(peer, newPeers, { allowEmpty }).then(silent),
+    run: async (client, { peer, newPeers }, { allowEmpty = false }) => {
+      await client.resetPeer(peer, newPeers, { allowEmpty });
+      return resetReport(peer, newPeers);
+    },
   },
   snapshot: {
     description: 'Take a snapshot on one member; waits until it is complete.',
@@ -276,7 +295,8 @@ function requiredOf(name: string, needs: readonly FlagName[], flags: AdminFlags)
   for (const flag of needs) {
     if ((flags[flag] ?? '') !== '') continue;
     const text = flag.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-    throw new CommandError(`${name} requires --${text}`, EXIT.braftFailure);
+    const hint = flag === 'incarnation' ? ', which get_replica prints in its disk line' : '';
+    throw new CommandError(`${name} requires --${text}${hint}`, EXIT.braftFailure);
   }
   const { group = '', conf = '', peer = '', newPeers = '', mode = '' } = flags;
   const { clusterId = '', incarnation = '' } = flags;

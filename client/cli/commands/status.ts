@@ -111,11 +111,12 @@ function tableOf(rows: readonly Row[]): string {
 /** Lists the voters that do not count towards the fault tolerance, and the members' problems. */
 function problemLines(rows: readonly Row[]): readonly string[] {
   const statuses = rows.flatMap(({ status }) => status ?? []);
-  const unavailable = statuses
-    .flatMap(({ unavailableVoters }) => unavailableVoters)
-    // An unreachable member's row already says so.
-    .filter((peer) => statuses.some(({ peerId }) => peerId === peer))
-    .map((peer) => `${peer}: cannot acknowledge writes and does not count in the fault tolerance`);
+  // An unreachable member has no status, and its row already says so.
+  const unavailable = statuses.flatMap((leader) =>
+    statuses
+      .filter(({ peerId }) => leader.unavailableVoters.includes(peerId))
+      .map((member) => unavailableLine(member, leader)),
+  );
   const problems = statuses.flatMap(({ peerId, problems: reported }) =>
     reported.map(
       ({ peer, kind, active, message }) =>
@@ -124,6 +125,19 @@ function problemLines(rows: readonly Row[]): readonly string[] {
   );
   const lines = [...unavailable, ...problems];
   return lines.length === 0 ? [] : ['', ...lines];
+}
+
+function unavailableLine(member: MemberStatus, leader: MemberStatus): string {
+  const { peerId, lineage, incarnation } = member;
+  const line = `${peerId}: cannot acknowledge writes and does not count in the fault tolerance`;
+  if (lineage !== '' && lineage !== leader.lineage) {
+    const cause = `its lineage ${lineage} differs from the leader's, ${leader.lineage}`;
+    return `${line}: ${cause}, so it belongs to another restore, reset or group`;
+  }
+  const known = leader.followers.find((one) => one.peerId === peerId)?.incarnation ?? '';
+  if (known === '' || known === incarnation) return line;
+  const cause = `its disk ${incarnation} is not the disk ${known} that the group knows`;
+  return `${line}: ${cause}; put that disk back, or run remove_peer and then add_peer`;
 }
 
 function voters(now: number, outgoing: number): string {

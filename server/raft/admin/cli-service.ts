@@ -317,7 +317,9 @@ function knownLeader(
     const incarnations = members.map((peer) => configuration.incarnations.get(peer) ?? '');
     return { leaderId: leader, members, incarnations };
   }
-  throw new RaftError('EAGAIN', 'Unknown leader');
+  const isInConflict = nodes.some((node) => node.status().state === 'conflict');
+  const cause = isInConflict ? ': this member is in a HistoryConflict; see atomic status' : '';
+  throw new RaftError('EAGAIN', `Unknown leader${cause}`);
 }
 
 function listedPeers(node: AdministeredNode): wire.ListPeersResponse {

@@ -61,7 +61,7 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     readonly: isReadonly(state),
     impaired: state.impaired,
     term: state.hardState.term,
-    committedIndex: state.commitIndex,
+    committedIndex: committedIndexOf(state, identity),
     knownAppliedIndex: state.appliedIndex,
     firstIndex: state.log.firstIndex(),
     lastIndex: last.index,
@@ -86,6 +86,12 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     electionTimeoutMs: state.timing.electionTimeoutMs,
     lastLeaderContactMs: isFollower ? Math.max(0, now - state.lastLeaderContact) : undefined,
   };
+}
+
+/** No leader restores the commit index of a member in conflict, so it reports the one on its disk. */
+function committedIndexOf(state: RaftState, { conflict }: Identity): LogIndex {
+  if (conflict === undefined) return state.commitIndex;
+  return LogIndex(Math.max(state.commitIndex, state.recoveredCommitIndex));
 }
 
 function resetStatus({ prepared, reset }: Identity): ResetStatus | undefined {

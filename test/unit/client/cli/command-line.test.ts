@@ -306,6 +306,30 @@ describe('status', () => {
     ]);
   });
 
+  it.each([
+    [{ lineage: 'other', incarnation: 'old' }, "its lineage other differs from the leader's, root"],
+    [{ lineage: '', incarnation: 'new' }, 'its disk new is not the disk old'],
+  ])('says why a voter with %j is unavailable', async (disk, cause) => {
+    const other = `localhost:${PORT}:0:0`;
+    const statuses = [
+      {
+        peerId: server.peerId,
+        state: 'LEADER',
+        lineage: 'root',
+        unavailableVoters: [other],
+        followers: [{ peerId: other, incarnation: 'old' }],
+      },
+      { peerId: other, state: 'FOLLOWER', ...disk },
+    ];
+    let calls = 0;
+    server.adminReplies.set('getStatus', () => ({
+      response: GetStatusResponse.fromPartial(statuses[calls++ % 2] ?? {}),
+    }));
+    const exit = await atomic('status', `${CONF},127.0.0.1:${PORT}:1`);
+    server.adminReplies.delete('getStatus');
+    expect(exit.stdout).toContain(cause);
+  });
+
   it('exits with 3 when there is no leader', async () => {
     expect((await atomic('status', UNREACHABLE_CONF)).code).toBe(3);
   });
@@ -338,6 +362,27 @@ describe('admin', () => {
       ...request,
     });
     expect(exit.stderr).toBe('');
+  });
+
+  it('add_peer warns if the peer was a voter already', async () => {
+    const response = { oldPeers: [PEER], newPeers: [PEER] };
+    server.adminReplies.set('addPeer', () => ({ response }));
+    server.adminReplies.set('getStatus', () => ({ response: GetStatusResponse.fromPartial({}) }));
+    const exit = await atomic('admin', 'add_peer', '--group=G', CONF, `--peer=${PEER}`);
+    server.adminReplies.delete('addPeer');
+    server.adminReplies.delete('getStatus');
+    expect(exit).toMatchObject({ code: 0, stderr: expect.stringContaining('already a voter') });
+  });
+
+  it('reset_peer warns if the new voters exclude the member', async () => {
+    const peer = `--peer=127.0.0.1:${PORT}`;
+    const exit = await atomic('admin', 'reset_peer', '--group=G', peer, `--new_peers=${PEER}`);
+    expect(exit).toMatchObject({ code: 0, stderr: expect.stringContaining('cannot be elected') });
+  });
+
+  it('join_fresh says where to find the incarnation', async () => {
+    const exit = await atomic('admin', 'join_fresh', '--group=G', `--peer=${PEER}`);
+    expect(exit).toMatchObject({ code: 255, stderr: expect.stringContaining('get_replica') });
   });
 
   it('change_peers warns if the voters stay the same', async () => {

@@ -42,6 +42,14 @@ describe('an older copy of a disk that elects itself as the only voter', () => {
     await group.apply(await group.leader(), 'the group continues');
   });
 
+  it('reports the same commit index after a restart', async () => {
+    const group = await withCopyOfSoleVoter(2);
+    const { committedIndex } = group.member('a').node.status();
+    expect(committedIndex).toBeGreaterThan(0);
+    const restarted = await group.restart('a');
+    expect(restarted.node.status().committedIndex).toBe(committedIndex);
+  });
+
   it('does not elect itself again, also after a restart', async () => {
     const group = await withCopyOfSoleVoter(2);
     const before = diskStateOf(group.member('a'));
