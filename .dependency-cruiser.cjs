@@ -209,7 +209,13 @@ module.exports = {
       name: 'operator',
       comment: 'The operator is a client of the servers.',
       from: '^operator/',
-      allowed: [GENERATED, '^server/(version|log-output)\\.ts$', CLIENT, 'node_modules/'],
+      allowed: [
+        GENERATED,
+        '^proto/backup/',
+        '^server/(version|log-output)\\.ts$',
+        CLIENT,
+        'node_modules/',
+      ],
     }),
     forbid(
       'cluster-and-recovery-are-independent',

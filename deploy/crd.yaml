@@ -1373,6 +1373,164 @@ spec:
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
+                backup:
+                  type: object
+                  properties:
+                    destination:
+                      type: object
+                      properties:
+                        s3:
+                          type: object
+                          properties:
+                            url:
+                              type: string
+                              maxLength: 512
+                              pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                              description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                            endpoint:
+                              description: "URL of an S3-compatible service. Default: Amazon S3."
+                              type: string
+                              maxLength: 255
+                              pattern: ^https?:\/\/[^\s@$]+$
+                            region:
+                              description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                              type: string
+                              maxLength: 64
+                              pattern: ^[A-Za-z0-9_-]+$
+                            secretName:
+                              type: string
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                          required:
+                            - url
+                          description: A location in S3-compatible storage.
+                        volume:
+                          type: object
+                          properties:
+                            claimName:
+                              type: string
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              description: PersistentVolumeClaim in this namespace.
+                            path:
+                              description: "Relative path of a directory on the volume. Default: its root."
+                              type: string
+                              maxLength: 512
+                              pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                          required:
+                            - claimName
+                          description: A directory on a volume. The claim is deleted with its namespace.
+                      description: Where backups are stored, in a folder that is named after the cluster ID.
+                      x-kubernetes-validations:
+                        - rule: has(self.s3) != has(self.volume)
+                          message: set exactly one of s3 and volume
+                    schedule:
+                      description: "Schedule in the format of a CronJob. Default: only backups on demand."
+                      type: string
+                      minLength: 1
+                      maxLength: 128
+                    timeZone:
+                      default: UTC
+                      description: Time zone of the schedule, such as Europe/Berlin.
+                      type: string
+                      minLength: 1
+                      maxLength: 64
+                    suspend:
+                      default: false
+                      description: Start no scheduled backups.
+                      type: boolean
+                    retention:
+                      description: Deletion of old backups, after a new one is complete.
+                      default:
+                        count: 7
+                      type: object
+                      properties:
+                        count:
+                          default: 7
+                          description: Number of complete backups of this cluster to keep in the destination.
+                          type: integer
+                          minimum: 1
+                          maximum: 10000
+                  required:
+                    - destination
+                  description: Destination, schedule and retention of backups.
+                bootstrap:
+                  type: object
+                  properties:
+                    restoreFrom:
+                      type: object
+                      properties:
+                        backupName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: A complete AtomicBackup in this namespace.
+                        location:
+                          type: object
+                          properties:
+                            s3:
+                              type: object
+                              properties:
+                                url:
+                                  type: string
+                                  maxLength: 512
+                                  pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                                  description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                                endpoint:
+                                  description: "URL of an S3-compatible service. Default: Amazon S3."
+                                  type: string
+                                  maxLength: 255
+                                  pattern: ^https?:\/\/[^\s@$]+$
+                                region:
+                                  description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                                  type: string
+                                  maxLength: 64
+                                  pattern: ^[A-Za-z0-9_-]+$
+                                secretName:
+                                  type: string
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                                  description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                              required:
+                                - url
+                              description: A location in S3-compatible storage.
+                            volume:
+                              type: object
+                              properties:
+                                claimName:
+                                  type: string
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                                  description: PersistentVolumeClaim in this namespace.
+                                path:
+                                  description: "Relative path of a directory on the volume. Default: its root."
+                                  type: string
+                                  maxLength: 512
+                                  pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                              required:
+                                - claimName
+                              description: A directory on a volume. The claim is deleted with its namespace.
+                          description: One backup, or a folder with the backups of one cluster, of which the newest is restored.
+                          x-kubernetes-validations:
+                            - rule: has(self.s3) != has(self.volume)
+                              message: set exactly one of s3 and volume
+                        volumes:
+                          description: Copies of another cluster's claims, data-NAME-N, in this namespace.
+                          type: object
+                          properties:
+                            clusterName:
+                              description: "NAME in the claims' names. Default: the name of this cluster."
+                              type: string
+                              maxLength: 40
+                              pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                      description: The data that the cluster starts with, as a new lineage.
+                      x-kubernetes-validations:
+                        - rule: "[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1"
+                          message: set exactly one of backupName, location and volumes
+                  required:
+                    - restoreFrom
+                  description: "How the cluster is created. Default: empty. Immutable."
                 hibernate:
                   default: false
                   description: Stop all pods; disks and membership are kept.
@@ -1387,6 +1545,8 @@ spec:
                   message: "members that require TLS cannot communicate with plaintext members: set tls.mode: Prefer, wait for the condition MembersUpToDate, then remove tls"
                 - rule: "!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version"
                   message: "image.digest selects the image, so a new version alone would run the same image: change or remove image.digest too"
+                - rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
+                  message: "bootstrap applies only when a cluster is created: to restore, create a new AtomicCluster"
               default:
                 replicas: 3
                 image:

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { conditionSchema } from './atomic-cluster.ts';
+import { rule } from './validation-rule.ts';
 
 /** API group, version and names of the AtomicClusterRecovery resource. */
 export const ATOMIC_CLUSTER_RECOVERY = {
@@ -13,11 +14,6 @@ export const ATOMIC_CLUSTER_RECOVERY = {
 export const APPROVE_VERB = 'approve';
 
 const NAMES_MAX = 32;
-
-/** Returns a CEL validation rule for the API server. */
-function rule(expression: string, message: string) {
-  return { rule: expression, message };
-}
 
 const memberName = (description: string) => z.string().min(1).max(63).meta({ description });
 

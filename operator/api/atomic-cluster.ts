@@ -1,8 +1,10 @@
 import { z } from 'zod';
+import { backupPolicySchema, BOOTSTRAP_RULE, bootstrapSchema } from './backup-spec.ts';
 import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
+import { rule } from './validation-rule.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
 export const ATOMIC_CLUSTER = {
@@ -38,11 +40,6 @@ const flag = (fallback: boolean, description: string) =>
 
 const optionalInteger = (most: number, description: string) =>
   z.int().min(1).max(most).optional().meta({ description });
-
-/** Returns a CEL validation rule for the API server. */
-function rule(expression: string, message: string, more: object = {}) {
-  return { rule: expression, message, ...more };
-}
 
 /** Returns a rule that limits a duration field to the range from `least` to `most`, inclusive. */
 function within(field: string, least: string, most: string) {
@@ -430,6 +427,8 @@ export const atomicClusterSpecSchema = z
       })
       .prefault({})
       .meta({ description: 'Handling of the loss of a majority.' }),
+    backup: backupPolicySchema.optional(),
+    bootstrap: bootstrapSchema.optional(),
     hibernate: flag(false, 'Stop all pods; disks and membership are kept.'),
     paused: flag(false, 'Stop making changes; the operator only updates the status.'),
   })
@@ -446,6 +445,7 @@ export const atomicClusterSpecSchema = z
         'image.digest selects the image, so a new version alone would run the same image: ' +
           'change or remove image.digest too',
       ),
+      BOOTSTRAP_RULE,
     ],
   });
 

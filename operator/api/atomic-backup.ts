@@ -1,0 +1,69 @@
+import { z } from 'zod';
+import { conditionSchema } from './atomic-cluster.ts';
+import { backupLocationSchema } from './backup-spec.ts';
+import { rule } from './validation-rule.ts';
+
+/** API group, version and names of the AtomicBackup resource. */
+export const ATOMIC_BACKUP = {
+  group: 'atomicraft.dev',
+  version: 'v1alpha1',
+  plural: 'atomicbackups',
+  kind: 'AtomicBackup',
+} as const;
+
+/** Schema of `spec`: the request for one backup. */
+export const backupSpecSchema = z
+  .object({
+    clusterName: z
+      .string()
+      .min(1)
+      .max(40)
+      .meta({ description: 'Name of the AtomicCluster in the same namespace.' }),
+    destination: backupLocationSchema(
+      "Where the backup is stored. Default: the cluster's spec.backup.destination.",
+    ).optional(),
+  })
+  .meta({
+    description: 'The backup to take. Immutable.',
+    'x-kubernetes-validations': [
+      rule('self == oldSelf', 'spec is immutable: create another backup'),
+    ],
+  });
+
+const time = (description: string) =>
+  z.string().optional().meta({ description, format: 'date-time' });
+
+/** Schema of `status`. */
+export const backupStatusSchema = z
+  .object({
+    observedGeneration: z
+      .int()
+      .optional()
+      .meta({ description: 'Most recent generation that the operator has reconciled.' }),
+    phase: z.enum(['Pending', 'Running', 'Complete', 'Failed', 'Expired']).optional().meta({
+      description:
+        'Complete: the backup was read back and verified. Expired: retention has deleted it.',
+    }),
+    clusterID: z.string().max(64).optional().meta({ description: 'ID of the cluster.' }),
+    location: backupLocationSchema(
+      'The complete backup, in the form of spec.bootstrap.restoreFrom.location.',
+    ).optional(),
+    sizeBytes: z.int().optional().meta({ description: 'Size of the backup.' }),
+    index: z.int().optional().meta({ description: 'Index of the last log entry in the backup.' }),
+    counters: z.int().optional().meta({ description: 'Number of counters in the backup.' }),
+    startedAt: time('The backup holds every write that was acknowledged before this time.'),
+    completedAt: time('Time at which the backup was verified.'),
+    conditions: z
+      .array(conditionSchema)
+      .max(8)
+      .optional()
+      .meta({
+        description: 'Standard Kubernetes conditions.',
+        'x-kubernetes-list-type': 'map',
+        'x-kubernetes-list-map-keys': ['type'],
+      }),
+  })
+  .meta({ description: 'Progress and result of the backup.' });
+
+export type BackupSpec = z.output<typeof backupSpecSchema>;
+export type BackupStatus = z.output<typeof backupStatusSchema>;

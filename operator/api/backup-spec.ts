@@ -1,0 +1,132 @@
+// The parts of an AtomicCluster and an AtomicBackup that describe backups and restores.
+import { z } from 'zod';
+import { rule } from './validation-rule.ts';
+
+const objectName = (description: string) =>
+  z
+    .string()
+    .max(253)
+    .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/)
+    .meta({ description });
+
+const s3Schema = z
+  .object({
+    url: z
+      .string()
+      .max(512)
+      .regex(/^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$/)
+      .meta({ description: 'Bucket and optional prefix: s3://BUCKET/PREFIX.' }),
+    endpoint: z
+      .string()
+      .max(255)
+      .regex(/^https?:\/\/[^\s@$]+$/)
+      .optional()
+      .meta({ description: 'URL of an S3-compatible service. Default: Amazon S3.' }),
+    region: z
+      .string()
+      .max(64)
+      .regex(/^[A-Za-z0-9_-]+$/)
+      .optional()
+      .meta({
+        description: 'Region of the bucket. Default: that of the environment, or us-east-1.',
+      }),
+    secretName: objectName(
+      'Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally ' +
+        "AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, " +
+        "with the cluster's service account.",
+    ).optional(),
+  })
+  .meta({ description: 'A location in S3-compatible storage.' });
+
+const volumeSchema = z
+  .object({
+    claimName: objectName('PersistentVolumeClaim in this namespace.'),
+    path: z
+      .string()
+      .max(512)
+      .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$/)
+      .optional()
+      .meta({ description: 'Relative path of a directory on the volume. Default: its root.' }),
+  })
+  .meta({ description: 'A directory on a volume. The claim is deleted with its namespace.' });
+
+/** Schema of a place that holds backups, or one backup. */
+export const backupLocationSchema = (description: string) =>
+  z.object({ s3: s3Schema.optional(), volume: volumeSchema.optional() }).meta({
+    description,
+    'x-kubernetes-validations': [
+      rule('has(self.s3) != has(self.volume)', 'set exactly one of s3 and volume'),
+    ],
+  });
+
+/** Schema of `spec.backup` of an AtomicCluster. */
+export const backupPolicySchema = z
+  .object({
+    destination: backupLocationSchema(
+      'Where backups are stored, in a folder that is named after the cluster ID.',
+    ),
+    schedule: z.string().min(1).max(128).optional().meta({
+      description: 'Schedule in the format of a CronJob. Default: only backups on demand.',
+    }),
+    timeZone: z
+      .string()
+      .min(1)
+      .max(64)
+      .default('UTC')
+      .meta({ description: 'Time zone of the schedule, such as Europe/Berlin.' }),
+    suspend: z.boolean().default(false).meta({ description: 'Start no scheduled backups.' }),
+    retention: z
+      .object({
+        count: z.int().min(1).max(10_000).default(7).meta({
+          description: 'Number of complete backups of this cluster to keep in the destination.',
+        }),
+      })
+      .prefault({})
+      .meta({ description: 'Deletion of old backups, after a new one is complete.' }),
+  })
+  .meta({ description: 'Destination, schedule and retention of backups.' });
+
+const restoreFromSchema = z
+  .object({
+    backupName: objectName('A complete AtomicBackup in this namespace.').optional(),
+    location: backupLocationSchema(
+      'One backup, or a folder with the backups of one cluster, of which the newest is restored.',
+    ).optional(),
+    volumes: z
+      .object({
+        clusterName: z
+          .string()
+          .max(40)
+          .regex(/^[a-z]([-a-z0-9]*[a-z0-9])?$/)
+          .optional()
+          .meta({ description: "NAME in the claims' names. Default: the name of this cluster." }),
+      })
+      .optional()
+      .meta({
+        description: "Copies of another cluster's claims, data-NAME-N, in this namespace.",
+      }),
+  })
+  .meta({
+    description: 'The data that the cluster starts with, as a new lineage.',
+    'x-kubernetes-validations': [
+      rule(
+        '[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1',
+        'set exactly one of backupName, location and volumes',
+      ),
+    ],
+  });
+
+/** Schema of `spec.bootstrap` of an AtomicCluster. */
+export const bootstrapSchema = z
+  .object({ restoreFrom: restoreFromSchema })
+  .meta({ description: 'How the cluster is created. Default: empty. Immutable.' });
+
+/** Keeps `spec.bootstrap` from being added, changed or removed. */
+export const BOOTSTRAP_RULE = rule(
+  'has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)',
+  'bootstrap applies only when a cluster is created: to restore, create a new AtomicCluster',
+);
+
+export type BackupLocation = z.output<ReturnType<typeof backupLocationSchema>>;
+export type BackupPolicy = z.output<typeof backupPolicySchema>;
+export type RestoreSource = z.output<typeof restoreFromSchema>;

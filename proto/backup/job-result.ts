@@ -1,0 +1,47 @@
+// What `atomic admin backup` and `restore` write to `--termination-log`, for the operator.
+import { z } from 'zod';
+
+/** Why a backup or a restore failed. The operator uses these as the reasons of conditions. */
+export const FAILURE_REASONS = [
+  /** Credentials are missing or wrong, or lack a permission. */
+  'AccessDenied',
+  /** The bucket or the backup does not exist. */
+  'NotFound',
+  /** The storage cannot be reached, is full or returns errors. */
+  'StorageUnavailable',
+  /** The group has no leader, or the transfer from a member broke off. */
+  'ClusterUnavailable',
+  /** The backup is incomplete, truncated or altered. */
+  'Corrupt',
+  /** The target already holds other data. */
+  'TargetNotEmpty',
+  'Failed',
+] as const;
+
+export type FailureReason = (typeof FAILURE_REASONS)[number];
+
+/** Kubernetes truncates a termination message at 4,096 bytes, so a result must be shorter. */
+export const jobResultSchema = z.discriminatedUnion('ok', [
+  z.object({
+    ok: z.literal(true),
+    /** The `s3://` URL or the path of the backup that was written or restored. */
+    location: z.string(),
+    sizeBytes: z.int().nonnegative(),
+    index: z.int().positive(),
+    counters: z.int().nonnegative(),
+    /** RFC 3339. Absent if the source of a restore does not record it. */
+    startedAt: z.string().optional(),
+    /** With `--keep`: the name of the oldest backup that was kept. Older ones were deleted. */
+    oldestKept: z.string().optional(),
+    /** For example, that the backup is stale, or that old backups could not be deleted. */
+    warnings: z.array(z.string()),
+  }),
+  z.object({
+    ok: z.literal(false),
+    reason: z.enum(FAILURE_REASONS),
+    /** The cause and the remedy. */
+    message: z.string(),
+  }),
+]);
+
+export type JobResult = z.output<typeof jobResultSchema>;
