@@ -1,6 +1,14 @@
 import { RECOVERY_STATES } from '../operator/api/atomic-cluster-recovery.ts';
-import { CONDITIONS, RECOVERY_CONDITIONS } from '../operator/api/condition-reasons.ts';
-import { atomicClusterDefinition, atomicClusterRecoveryDefinition } from '../operator/api/crd.ts';
+import {
+  BACKUP_CONDITIONS,
+  CONDITIONS,
+  RECOVERY_CONDITIONS,
+} from '../operator/api/condition-reasons.ts';
+import {
+  atomicBackupDefinition,
+  atomicClusterDefinition,
+  atomicClusterRecoveryDefinition,
+} from '../operator/api/crd.ts';
 import { NOT_ALLOWED } from '../operator/api/pod-template/schema.ts';
 
 type Schema = {
@@ -49,6 +57,11 @@ export function recoveryReference(): string {
     ),
     '',
   ]);
+}
+
+/** Renders the AtomicBackup reference: fields, columns, conditions and reasons. */
+export function backupReference(): string {
+  return referenceText(atomicBackupDefinition() as Definition, BACKUP_CONDITIONS);
 }
 
 function referenceText(

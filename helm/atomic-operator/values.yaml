@@ -38,7 +38,7 @@ crds:
   # deleting a CRD deletes all clusters.
   enabled: true
 
-# Add AtomicClusters and AtomicClusterRecoveries to the built-in view, edit and admin roles. If
+# Add the custom resources of this chart to the built-in view, edit and admin roles. If
 # this, crds.enabled and guardPolicies.enabled are all off, a release with watchNamespace creates no
 # cluster-scoped objects.
 aggregateRoles: true

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { conditionSchema } from './atomic-cluster.ts';
 import { backupLocationSchema } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
@@ -45,6 +46,13 @@ export const backupStatusSchema = z
         'Complete: the backup was read back and verified. Expired: retention has deleted it.',
     }),
     clusterID: z.string().max(64).optional().meta({ description: 'ID of the cluster.' }),
+    jobName: z
+      .string()
+      .max(63)
+      .optional()
+      .meta({
+        description: 'The Job that takes the backup. It is kept for an hour after it ends.',
+      }),
     location: backupLocationSchema(
       'The complete backup, in the form of spec.bootstrap.restoreFrom.location.',
     ).optional(),
@@ -53,6 +61,9 @@ export const backupStatusSchema = z
     counters: z.int().optional().meta({ description: 'Number of counters in the backup.' }),
     startedAt: time('The backup holds every write that was acknowledged before this time.'),
     completedAt: time('Time at which the backup was verified.'),
+    oldestKept: z.string().max(255).optional().meta({
+      description: 'Name of the oldest backup in the same folder that retention kept afterwards.',
+    }),
     conditions: z
       .array(conditionSchema)
       .max(8)
@@ -67,3 +78,8 @@ export const backupStatusSchema = z
 
 export type BackupSpec = z.output<typeof backupSpecSchema>;
 export type BackupStatus = z.output<typeof backupStatusSchema>;
+
+export type AtomicBackupObject = KubernetesObject & {
+  readonly spec?: BackupSpec;
+  readonly status?: BackupStatus;
+};

@@ -1,5 +1,10 @@
 import { z } from 'zod';
-import { backupPolicySchema, BOOTSTRAP_RULE, bootstrapSchema } from './backup-spec.ts';
+import {
+  backupPolicySchema,
+  backupSummarySchema,
+  BOOTSTRAP_RULE,
+  bootstrapSchema,
+} from './backup-spec.ts';
 import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
@@ -632,6 +637,7 @@ export const atomicClusterStatusSchema = z
         'The last evidence that the group lost committed entries. Until it is accepted or a ' +
         'recovery starts a new lineage, the operator keeps all disks and the watermark.',
     }),
+    backup: backupSummarySchema.optional(),
     lastGoodRevision: z
       .string()
       .max(253)

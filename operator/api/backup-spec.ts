@@ -86,6 +86,33 @@ export const backupPolicySchema = z
   })
   .meta({ description: 'Destination, schedule and retention of backups.' });
 
+/** Schema of `status.backup` of an AtomicCluster. */
+export const backupSummarySchema = z
+  .object({
+    lastComplete: z
+      .object({
+        name: z.string().max(253).meta({ description: 'Name of the AtomicBackup.' }),
+        location: backupLocationSchema('Where the backup is stored.'),
+        index: z.int().meta({ description: 'Index of the last log entry in the backup.' }),
+        counters: z.int().meta({ description: 'Number of counters in the backup.' }),
+        startedAt: z.string().meta({
+          description: 'The backup holds every write that was acknowledged before this time.',
+          format: 'date-time',
+        }),
+      })
+      .optional()
+      .meta({ description: 'The newest complete backup, even if its AtomicBackup was deleted.' }),
+    lastScheduleTime: z.string().optional().meta({
+      description: 'The last scheduled time for which an AtomicBackup was created.',
+      format: 'date-time',
+    }),
+    nextScheduleTime: z
+      .string()
+      .optional()
+      .meta({ description: 'The next scheduled time.', format: 'date-time' }),
+  })
+  .meta({ description: 'Backups of the cluster.' });
+
 const restoreFromSchema = z
   .object({
     backupName: objectName('A complete AtomicBackup in this namespace.').optional(),
@@ -129,4 +156,5 @@ export const BOOTSTRAP_RULE = rule(
 
 export type BackupLocation = z.output<ReturnType<typeof backupLocationSchema>>;
 export type BackupPolicy = z.output<typeof backupPolicySchema>;
+export type BackupSummary = z.output<typeof backupSummarySchema>;
 export type RestoreSource = z.output<typeof restoreFromSchema>;

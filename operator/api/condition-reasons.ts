@@ -299,6 +299,43 @@ export const RECOVERY_CONDITIONS = {
   },
 } as const satisfies Conditions;
 
+/** All conditions of an AtomicBackup, in the same form as `CONDITIONS`. */
+export const BACKUP_CONDITIONS = {
+  Complete: {
+    meaning: 'The backup is stored, and was read back, loaded and checked against its state hash.',
+    reasons: {
+      Verified: 'The backup can be restored; the message gives its location and any warnings.',
+      ClusterNotFound: 'Pending: the namespace has no AtomicCluster with this name.',
+      ClusterNotReady: 'Pending: the cluster has no leader, is paused or has an invalid spec.',
+      Queued: 'Pending: another backup of the cluster runs first.',
+      Running: 'A Job is taking the backup.',
+      Retrying: 'An attempt has failed and the Job tries again; the message gives the cause.',
+      CannotStart:
+        'Kubernetes rejects the Job or cannot start its pod, for example without its Secret, ' +
+        'claim, image or quota. The backup fails if the pod does not start within ten minutes.',
+      InvalidDestination: 'There is no destination, or it cannot be used.',
+      Superseded: 'A later scheduled backup was created before this one started.',
+      AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
+      NotFound: 'The bucket does not exist.',
+      StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
+      ClusterUnavailable: 'The cluster was deleted, had no leader, or the transfer broke off.',
+      Corrupt: 'The data that was read back differs from the data that was written.',
+      TargetNotEmpty: 'The location already holds other data.',
+      JobKilled: 'The Job was deleted, or ended without a result.',
+      Failed: 'The backup failed for another cause, which the message gives.',
+      Expired: 'Retention has deleted the backup.',
+    },
+  },
+  Reconciling: {
+    meaning: 'Present while the backup is pending or running (kstatus).',
+    reasons: { InProgress: 'See the Complete condition.' },
+  },
+  Stalled: {
+    meaning: 'Present if the backup has failed (kstatus). It is not retried: create another one.',
+    reasons: { Failed: 'See the Complete condition.' },
+  },
+} as const satisfies Conditions;
+
 type Conditions = Readonly<
   Record<string, { readonly meaning: string; readonly reasons: Readonly<Record<string, string>> }>
 >;

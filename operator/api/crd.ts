@@ -1,3 +1,4 @@
+import { ATOMIC_BACKUP, backupSpecSchema, backupStatusSchema } from './atomic-backup.ts';
 import {
   ATOMIC_CLUSTER,
   atomicClusterSpecSchema,
@@ -89,6 +90,30 @@ export function atomicClusterRecoveryDefinition(): object {
   });
 }
 
+export function atomicBackupDefinition(): object {
+  return definitionOf({
+    resource: ATOMIC_BACKUP,
+    names: { singular: 'atomicbackup', shortNames: ['ab'] },
+    subresources: { status: {} },
+    columns: backupColumns(),
+    schema: {
+      type: 'object',
+      description: 'One backup of an AtomicCluster. Deleting it does not delete the stored backup.',
+      required: ['spec'],
+      properties: {
+        ...OBJECT_FIELDS,
+        spec: structuralSchema(backupSpecSchema),
+        status: { ...structuralSchema(backupStatusSchema), default: UNOBSERVED },
+      },
+    },
+  });
+}
+
+/** Returns all CustomResourceDefinitions of the operator. */
+export function customResourceDefinitions(): readonly object[] {
+  return [atomicClusterDefinition(), atomicClusterRecoveryDefinition(), atomicBackupDefinition()];
+}
+
 /** Returns the JSON Schema of an AtomicCluster spec for chart values. It rejects unknown fields. */
 export function specJsonSchema(): object {
   return strictSchema(atomicClusterSpecSchema);
@@ -171,5 +196,19 @@ function recoveryColumns(): readonly object[] {
     column('Survivors', 'string', '.status.plan.survivors'),
     AGE,
     column('Message', 'string', '.status.message', WIDE),
+  ];
+}
+
+function backupColumns(): readonly object[] {
+  const complete = '.status.conditions[?(@.type=="Complete")]';
+  return [
+    column('Cluster', 'string', '.spec.clusterName'),
+    column('Phase', 'string', '.status.phase'),
+    column('Reason', 'string', `${complete}.reason`),
+    column('Counters', 'integer', '.status.counters'),
+    column('Bytes', 'integer', '.status.sizeBytes'),
+    AGE,
+    column('Index', 'integer', '.status.index', WIDE),
+    column('Message', 'string', `${complete}.message`, WIDE),
   ];
 }

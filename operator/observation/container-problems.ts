@@ -37,10 +37,14 @@ function firstFailure(kind: string, containers: readonly ContainerStatus[]): str
   return undefined;
 }
 
-function failureOf({ state = {} }: ContainerStatus): string | undefined {
-  const { exitCode = 0 } = state.terminated ?? {};
-  if (exitCode !== 0) return `exited with code ${exitCode}`;
-  const { reason, message } = state.waiting ?? {};
+function failureOf(container: ContainerStatus): string | undefined {
+  const { exitCode = 0 } = container.state?.terminated ?? {};
+  return exitCode === 0 ? waitOf(container) : `exited with code ${exitCode}`;
+}
+
+/** Returns why a container waits, unless the wait is part of a normal start. */
+export function waitOf(container: ContainerStatus | undefined): string | undefined {
+  const { reason, message } = container?.state?.waiting ?? {};
   if (reason === undefined || NORMAL_WAITS.has(reason)) return undefined;
   return message === undefined ? reason : `${reason}: ${message}`;
 }

@@ -71,7 +71,7 @@ export type ContainerStatus = {
   readonly lastState?: { readonly terminated?: ContainerExit };
 };
 
-type ContainerExit = {
+export type ContainerExit = {
   readonly exitCode: number;
   readonly reason?: string;
   readonly message?: string;

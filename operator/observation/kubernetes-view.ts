@@ -1,13 +1,12 @@
 import { bytesOf } from '../api/quantity.ts';
 import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../resources/names.ts';
-import { initProblemOf, sidecarProblemOf } from './container-problems.ts';
+import { initProblemOf, sidecarProblemOf, waitOf } from './container-problems.ts';
 import {
   containerStatusOf,
   isReady,
   mayRespond,
   type ClaimObject,
   type ClusterObjects,
-  type ContainerStatus,
   type HostNames,
   type PodObject,
   type StatefulSetObject,
@@ -20,9 +19,6 @@ const TERMINATION_MARGIN_MS = 30_000;
 const TERMINATION_OVERDUE =
   'its termination is overdue: wait for its node; if the node is permanently down, delete ' +
   'the Node, or taint it node.kubernetes.io/out-of-service=nodeshutdown:NoExecute';
-
-/** Container waiting reasons that resolve by themselves. */
-const NORMAL_WAITS = new Set(['ContainerCreating', 'PodInitializing']);
 
 /** Matches the scheduler's messages for nodes that other pods have made unavailable. */
 const NO_ROOM = /Insufficient |anti-affinity|free ports/;
@@ -119,12 +115,6 @@ function problemOf(pod: PodObject, now: Date): string | undefined {
     return `it cannot be scheduled: ${scheduled.message ?? 'no reason given'}`;
   }
   return waitOf(containerStatusOf(pod, CONTAINERS.server));
-}
-
-function waitOf(container: ContainerStatus | undefined): string | undefined {
-  const { reason, message } = container?.state?.waiting ?? {};
-  if (reason === undefined || NORMAL_WAITS.has(reason)) return undefined;
-  return message === undefined ? reason : `${reason}: ${message}`;
 }
 
 function sizesOf(

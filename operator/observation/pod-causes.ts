@@ -3,6 +3,7 @@ import { CONTAINERS, ordinalOf } from '../resources/names.ts';
 import {
   containerStatusOf,
   type ClusterObjects,
+  type ContainerExit,
   type ContainerStatus,
   type PodObject,
 } from './kubernetes-objects.ts';
@@ -86,13 +87,18 @@ function outOfMemoryOf(pod: PodObject): Cause | undefined {
   const { containerStatuses = [], initContainerStatuses = [] } = pod.status ?? {};
   const [latest] = [...containerStatuses, ...initContainerStatuses]
     .flatMap((container) => {
-      const { reason, message = '', finishedAt } = lastExitOf(container) ?? {};
-      const isOut = reason === 'OOMKilled' || HEAP_EXHAUSTED.test(message);
-      return isOut ? [{ name: container.name, time: finishedAt ?? undefined }] : [];
+      const exit = lastExitOf(container);
+      const time = exit?.finishedAt ?? undefined;
+      return isOutOfMemory(exit) ? [{ name: container.name, time }] : [];
     })
     .sort((a, b) => (b.time ?? '').localeCompare(a.time ?? ''));
   if (latest === undefined) return undefined;
   return { reason: 'OOMKilled', time: latest.time, message: outOfMemoryText(pod, latest.name) };
+}
+
+/** Returns whether the kernel or Node.js terminated a container for lack of memory. */
+export function isOutOfMemory(exit: ContainerExit | undefined): boolean {
+  return exit?.reason === 'OOMKilled' || HEAP_EXHAUSTED.test(exit?.message ?? '');
 }
 
 function outOfMemoryText({ spec }: PodObject, container: string): string {

@@ -123,7 +123,8 @@ export class ClusterStores {
       // Select by label and name: pods keep both when their StatefulSet is recreated.
       pods: this.pods
         .byIndex(BY_CLUSTER, key)
-        .filter(({ metadata }) => metadata.name.startsWith(podName(name, 0).slice(0, -1))),
+        .filter(({ metadata }) => metadata.name.startsWith(podName(name, 0).slice(0, -1)))
+        .filter(({ metadata }) => metadata.labels?.[LABELS.job] === undefined),
       terminatedPods: this.#terminatedPods.byIndex(BY_CLUSTER, key),
       claims: this.claims.byIndex(BY_CLUSTER, key),
       nodes: this.nodes && hostNames(this.nodes),

@@ -7,9 +7,10 @@ import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
 import { isTemplatePending, missingPods, outdatedPods } from '../observation/template-state.ts';
+import { latestWarning } from '../observation/warning-events.ts';
 import { claimMetadata } from '../resources/custom-metadata.ts';
 import { claimName, peerServiceName, podName } from '../resources/names.ts';
-import { CORE_EVENTS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
+import { PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 
 /** How long a result is reused. The cause may be fixed outside the spec, as a quota is. */
 const RECHECK_MS = 10_000;
@@ -20,13 +21,6 @@ const MESSAGE_LENGTH_MAX = 600;
 const REJECTION_CODES = [400, 403, 422, 500];
 
 type Template = { readonly metadata?: object; readonly spec?: object };
-
-type WarningEvent = KubernetesObject & {
-  readonly reason?: string;
-  readonly message?: string;
-  readonly lastTimestamp?: string | null;
-  readonly eventTime?: string | null;
-};
 
 type Result = { readonly message: string | undefined; readonly recheckAtMs: number };
 
@@ -211,27 +205,6 @@ function podFrom(
       volumes: [data, ...volumes],
     },
   };
-}
-
-async function latestWarning(
-  api: KubernetesApi,
-  namespace: string,
-  uid: string,
-): Promise<string | undefined> {
-  const fieldSelector = `involvedObject.uid=${uid},type=Warning`;
-  const timeOf = (event: WarningEvent): string => event.lastTimestamp ?? event.eventTime ?? '';
-  try {
-    const { items } = await api.list<WarningEvent>(CORE_EVENTS, { namespace, fieldSelector });
-    // A scheduling failure is in the pod's status for as long as it applies.
-    const relevant = items.filter(({ reason }) => reason !== 'FailedScheduling');
-    const latest = relevant.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).at(-1);
-    if (latest === undefined) return undefined;
-    return `${latest.reason ?? 'Warning'}: ${latest.message ?? ''}`.slice(0, MESSAGE_LENGTH_MAX);
-  } catch (error) {
-    // Events only add detail, so reconciliation continues without them.
-    if (error instanceof ApiError) return undefined;
-    throw error;
-  }
 }
 
 function exceedsQuota(message: string): boolean {

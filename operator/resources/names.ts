@@ -13,7 +13,7 @@ export const PORTS = { grpc: 8100, http: 8200, health: 8300 } as const;
  * Names of the containers that the operator defines. Always select a container by name: admission
  * can inject sidecars at any position, and the kubelet sorts container statuses by name.
  */
-export const CONTAINERS = { server: 'server', reader: 'reader' } as const;
+export const CONTAINERS = { server: 'server', reader: 'reader', job: 'job' } as const;
 
 export const OPERATOR = 'atomicraft-operator';
 
@@ -29,6 +29,8 @@ export const LABELS = {
   lineage: 'atomicraft.dev/lineage',
   /** On volume reader Jobs and their pods: the name of the Job. */
   reader: 'atomicraft.dev/reader',
+  /** On backup and restore Jobs and their pods: the name of the Job. */
+  job: 'atomicraft.dev/job',
 } as const;
 
 /** Standard Kubernetes label by which volumes and spread constraints identify a node. */
@@ -98,6 +100,21 @@ export function readerLabels(name: string, job: string): Readonly<Record<string,
     [LABELS.managedBy]: OPERATOR,
     [LABELS.cluster]: name,
     [LABELS.reader]: job,
+  };
+}
+
+/** Returns the labels of a backup or restore Job and its pods. Only the NetworkPolicy selects them. */
+export function jobLabels(
+  name: string,
+  component: 'backup' | 'restore',
+  job: string,
+): Readonly<Record<string, string>> {
+  return {
+    'app.kubernetes.io/component': component,
+    'app.kubernetes.io/part-of': 'atomicraft',
+    [LABELS.managedBy]: OPERATOR,
+    [LABELS.cluster]: name,
+    [LABELS.job]: job,
   };
 }
 

@@ -1,6 +1,7 @@
 // Tests the AtomicCluster CRD on a real API server. Pods and claims are the reference for quantities.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
+import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
 import { atomicClusterDefinition, specJsonSchema } from '../../operator/api/crd.ts';
@@ -147,6 +148,7 @@ describe('quantities', () => {
 describe('a new object', () => {
   it.each([
     { type: ATOMIC_CLUSTER, spec: {} },
+    { type: ATOMIC_BACKUP, spec: { clusterName: 'counters' } },
     { type: ATOMIC_CLUSTER_RECOVERY, spec: { clusterName: 'counters' } },
   ])('of kind $type.kind reports that it has not been observed', async ({ type, spec }) => {
     expect(await create(type, { spec })).toMatchObject({ status: { observedGeneration: 0 } });

@@ -9,7 +9,11 @@ import { BareApiServer } from './support/bare-api-server.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
 
 const MINUTES = 60_000;
-const CRDS = ['crd/atomicclusters.atomicraft.dev', 'crd/atomicclusterrecoveries.atomicraft.dev'];
+const CRDS = [
+  'crd/atomicclusters.atomicraft.dev',
+  'crd/atomicclusterrecoveries.atomicraft.dev',
+  'crd/atomicbackups.atomicraft.dev',
+];
 const NEW_VERSION = '--set=version=v2';
 
 let server: BareApiServer;

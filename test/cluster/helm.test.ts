@@ -26,7 +26,7 @@ const canI = async (verb: string, what: string, namespace: string): Promise<stri
 beforeAll(async () => {
   await apply(restrictedNamespace(SYSTEM), restrictedNamespace(NAMESPACE));
   // Helm does not adopt objects that it did not install.
-  const crds = ['atomicclusters', 'atomicclusterrecoveries'].map(
+  const crds = ['atomicclusters', 'atomicclusterrecoveries', 'atomicbackups'].map(
     (name) => `${name}.atomicraft.dev`,
   );
   await kubectl('delete', 'crd', ...crds, '--ignore-not-found');

@@ -1739,6 +1739,91 @@ spec:
                     - lineage
                     - detectedAt
                     - disks
+                backup:
+                  type: object
+                  properties:
+                    lastComplete:
+                      description: The newest complete backup, even if its AtomicBackup was deleted.
+                      type: object
+                      properties:
+                        name:
+                          type: string
+                          maxLength: 253
+                          description: Name of the AtomicBackup.
+                        location:
+                          type: object
+                          properties:
+                            s3:
+                              type: object
+                              properties:
+                                url:
+                                  type: string
+                                  maxLength: 512
+                                  pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                                  description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                                endpoint:
+                                  description: "URL of an S3-compatible service. Default: Amazon S3."
+                                  type: string
+                                  maxLength: 255
+                                  pattern: ^https?:\/\/[^\s@$]+$
+                                region:
+                                  description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                                  type: string
+                                  maxLength: 64
+                                  pattern: ^[A-Za-z0-9_-]+$
+                                secretName:
+                                  type: string
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                                  description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                              required:
+                                - url
+                              description: A location in S3-compatible storage.
+                            volume:
+                              type: object
+                              properties:
+                                claimName:
+                                  type: string
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                                  description: PersistentVolumeClaim in this namespace.
+                                path:
+                                  description: "Relative path of a directory on the volume. Default: its root."
+                                  type: string
+                                  maxLength: 512
+                                  pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                              required:
+                                - claimName
+                              description: A directory on a volume. The claim is deleted with its namespace.
+                          description: Where the backup is stored.
+                          x-kubernetes-validations:
+                            - rule: has(self.s3) != has(self.volume)
+                              message: set exactly one of s3 and volume
+                        index:
+                          type: integer
+                          description: Index of the last log entry in the backup.
+                        counters:
+                          type: integer
+                          description: Number of counters in the backup.
+                        startedAt:
+                          type: string
+                          description: The backup holds every write that was acknowledged before this time.
+                          format: date-time
+                      required:
+                        - name
+                        - location
+                        - index
+                        - counters
+                        - startedAt
+                    lastScheduleTime:
+                      description: The last scheduled time for which an AtomicBackup was created.
+                      format: date-time
+                      type: string
+                    nextScheduleTime:
+                      description: The next scheduled time.
+                      format: date-time
+                      type: string
+                  description: Backups of the cluster.
                 lastGoodRevision:
                   description: Last revision at which all members were healthy.
                   type: string
@@ -2325,6 +2410,275 @@ spec:
                       - reason
                       - message
               description: Inventory, plan and progress of the recovery.
+              default:
+                observedGeneration: 0
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: atomicbackups.atomicraft.dev
+  annotations:
+    helm.sh/resource-policy: keep
+    atomicraft.dev/version: "{{ .Chart.AppVersion }}"
+spec:
+  group: atomicraft.dev
+  scope: Namespaced
+  names:
+    kind: AtomicBackup
+    listKind: AtomicBackupList
+    plural: atomicbackups
+    singular: atomicbackup
+    shortNames:
+      - ab
+    categories:
+      - atomic
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Cluster
+          type: string
+          jsonPath: .spec.clusterName
+        - name: Phase
+          type: string
+          jsonPath: .status.phase
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Complete")].reason
+        - name: Counters
+          type: integer
+          jsonPath: .status.counters
+        - name: Bytes
+          type: integer
+          jsonPath: .status.sizeBytes
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+        - name: Index
+          type: integer
+          jsonPath: .status.index
+          priority: 1
+        - name: Message
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Complete")].message
+          priority: 1
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+              description: Version of the schema of this object.
+            kind:
+              type: string
+              description: Kind of this object.
+            metadata:
+              type: object
+            spec:
+              type: object
+              properties:
+                clusterName:
+                  type: string
+                  minLength: 1
+                  maxLength: 40
+                  description: Name of the AtomicCluster in the same namespace.
+                destination:
+                  type: object
+                  properties:
+                    s3:
+                      type: object
+                      properties:
+                        url:
+                          type: string
+                          maxLength: 512
+                          pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                          description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                        endpoint:
+                          description: "URL of an S3-compatible service. Default: Amazon S3."
+                          type: string
+                          maxLength: 255
+                          pattern: ^https?:\/\/[^\s@$]+$
+                        region:
+                          description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                          type: string
+                          maxLength: 64
+                          pattern: ^[A-Za-z0-9_-]+$
+                        secretName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                      required:
+                        - url
+                      description: A location in S3-compatible storage.
+                    volume:
+                      type: object
+                      properties:
+                        claimName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: PersistentVolumeClaim in this namespace.
+                        path:
+                          description: "Relative path of a directory on the volume. Default: its root."
+                          type: string
+                          maxLength: 512
+                          pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                      required:
+                        - claimName
+                      description: A directory on a volume. The claim is deleted with its namespace.
+                  description: "Where the backup is stored. Default: the cluster's spec.backup.destination."
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.volume)
+                      message: set exactly one of s3 and volume
+              required:
+                - clusterName
+              description: The backup to take. Immutable.
+              x-kubernetes-validations:
+                - rule: self == oldSelf
+                  message: "spec is immutable: create another backup"
+            status:
+              type: object
+              properties:
+                observedGeneration:
+                  description: Most recent generation that the operator has reconciled.
+                  type: integer
+                phase:
+                  description: "Complete: the backup was read back and verified. Expired: retention has deleted it."
+                  type: string
+                  enum:
+                    - Pending
+                    - Running
+                    - Complete
+                    - Failed
+                    - Expired
+                clusterID:
+                  description: ID of the cluster.
+                  type: string
+                  maxLength: 64
+                jobName:
+                  description: The Job that takes the backup. It is kept for an hour after it ends.
+                  type: string
+                  maxLength: 63
+                location:
+                  type: object
+                  properties:
+                    s3:
+                      type: object
+                      properties:
+                        url:
+                          type: string
+                          maxLength: 512
+                          pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                          description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                        endpoint:
+                          description: "URL of an S3-compatible service. Default: Amazon S3."
+                          type: string
+                          maxLength: 255
+                          pattern: ^https?:\/\/[^\s@$]+$
+                        region:
+                          description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                          type: string
+                          maxLength: 64
+                          pattern: ^[A-Za-z0-9_-]+$
+                        secretName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                      required:
+                        - url
+                      description: A location in S3-compatible storage.
+                    volume:
+                      type: object
+                      properties:
+                        claimName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: PersistentVolumeClaim in this namespace.
+                        path:
+                          description: "Relative path of a directory on the volume. Default: its root."
+                          type: string
+                          maxLength: 512
+                          pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                      required:
+                        - claimName
+                      description: A directory on a volume. The claim is deleted with its namespace.
+                  description: The complete backup, in the form of spec.bootstrap.restoreFrom.location.
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.volume)
+                      message: set exactly one of s3 and volume
+                sizeBytes:
+                  description: Size of the backup.
+                  type: integer
+                index:
+                  description: Index of the last log entry in the backup.
+                  type: integer
+                counters:
+                  description: Number of counters in the backup.
+                  type: integer
+                startedAt:
+                  description: The backup holds every write that was acknowledged before this time.
+                  format: date-time
+                  type: string
+                completedAt:
+                  description: Time at which the backup was verified.
+                  format: date-time
+                  type: string
+                oldestKept:
+                  description: Name of the oldest backup in the same folder that retention kept afterwards.
+                  type: string
+                  maxLength: 255
+                conditions:
+                  description: Standard Kubernetes conditions.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  maxItems: 8
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      type:
+                        type: string
+                        maxLength: 64
+                        description: Type of the condition.
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                        description: Status of the condition.
+                      observedGeneration:
+                        description: Generation for which the condition was computed.
+                        type: integer
+                      lastTransitionTime:
+                        type: string
+                        description: Time of the last change of status.
+                        format: date-time
+                      reason:
+                        type: string
+                        maxLength: 64
+                        description: Machine-readable reason for the status.
+                      message:
+                        type: string
+                        maxLength: 4096
+                        description: Human-readable cause and remedy.
+                    required:
+                      - type
+                      - status
+                      - lastTransitionTime
+                      - reason
+                      - message
+              description: Progress and result of the backup.
               default:
                 observedGeneration: 0
 {{- end }}

@@ -105,7 +105,7 @@ subjects:
 {{- end }}
 {{- if .Values.aggregateRoles }}
 ---
-# Adds AtomicClusters and AtomicClusterRecoveries to the built-in view, edit and admin roles.
+# Adds the resources of this operator to the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -115,7 +115,7 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
 rules:
   - apiGroups: [atomicraft.dev]
-    resources: [atomicclusters, atomicclusterrecoveries]
+    resources: [atomicclusters, atomicclusterrecoveries, atomicbackups]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -128,6 +128,6 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
 rules:
   - apiGroups: [atomicraft.dev]
-    resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries]
+    resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries, atomicbackups]
     verbs: [get, list, watch, create, update, patch, delete]
 {{- end }}

@@ -80,10 +80,17 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # Jobs inspect the volume of a member whose pod cannot run.
+  # The operator creates the scheduled backups and deletes their old objects.
+  - apiGroups: [atomicraft.dev]
+    resources: [atomicbackups]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [atomicraft.dev]
+    resources: [atomicbackups/status]
+    verbs: [patch]
+  # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [create, delete]
+    verbs: [get, create, delete]
   # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]

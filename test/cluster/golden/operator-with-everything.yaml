@@ -2387,10 +2387,17 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # Jobs inspect the volume of a member whose pod cannot run.
+  # The operator creates the scheduled backups and deletes their old objects.
+  - apiGroups: [atomicraft.dev]
+    resources: [atomicbackups]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [atomicraft.dev]
+    resources: [atomicbackups/status]
+    verbs: [patch]
+  # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [create, delete]
+    verbs: [get, create, delete]
   # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
@@ -2446,7 +2453,7 @@ rules:
     verbs: [get]
 ---
 # Source: atomic-operator/templates/rbac.yaml
-# Adds AtomicClusters and AtomicClusterRecoveries to the built-in view, edit and admin roles.
+# Adds the resources of this operator to the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -2462,7 +2469,7 @@ metadata:
     helm.sh/chart: atomic-operator-0.1.0
 rules:
   - apiGroups: [atomicraft.dev]
-    resources: [atomicclusters, atomicclusterrecoveries]
+    resources: [atomicclusters, atomicclusterrecoveries, atomicbackups]
     verbs: [get, list, watch]
 ---
 # Source: atomic-operator/templates/rbac.yaml
@@ -2482,7 +2489,7 @@ metadata:
     helm.sh/chart: atomic-operator-0.1.0
 rules:
   - apiGroups: [atomicraft.dev]
-    resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries]
+    resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries, atomicbackups]
     verbs: [get, list, watch, create, update, patch, delete]
 
 ---

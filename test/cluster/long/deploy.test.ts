@@ -17,7 +17,11 @@ import { REGISTRY_HOST, startLocalRegistry } from '../support/local-registry.ts'
 const SYSTEM = 'atomicraft-system';
 const TENANT = 'deploy-tenant';
 const REPOSITORY = `${REGISTRY_HOST}/team/atomicraft`;
-const CRDS = ['crd/atomicclusters.atomicraft.dev', 'crd/atomicclusterrecoveries.atomicraft.dev'];
+const CRDS = [
+  'crd/atomicclusters.atomicraft.dev',
+  'crd/atomicclusterrecoveries.atomicraft.dev',
+  'crd/atomicbackups.atomicraft.dev',
+];
 
 const onTestCluster = requires('expendableNodes');
 const resources = new AsyncDisposableStack();

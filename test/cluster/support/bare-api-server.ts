@@ -6,12 +6,10 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ATOMIC_BACKUP } from '../../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../../operator/api/atomic-cluster-recovery.ts';
-import {
-  atomicClusterDefinition,
-  atomicClusterRecoveryDefinition,
-} from '../../../operator/api/crd.ts';
+import { customResourceDefinitions } from '../../../operator/api/crd.ts';
 import { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { ResourceType } from '../../../operator/controller/kubernetes-object.ts';
 import { findPrograms, type ProgramName } from '../../../scripts/local-kubernetes/programs.ts';
@@ -54,7 +52,7 @@ export class BareApiServer implements AsyncDisposable {
     this.#options = { authorization: 'AlwaysAllow', controllers: true, ...options };
   }
 
-  /** Starts the server; resolves when it serves both of the operator's CRDs. */
+  /** Starts the server; resolves when it serves the operator's CRDs. */
   static async start(options: BareApiServerOptions = {}): Promise<BareApiServer> {
     const print = (line: string): boolean => process.stderr.write(`${line}\n`);
     const server = new BareApiServer(await findPrograms(PROGRAMS, print), options);
@@ -105,7 +103,7 @@ export class BareApiServer implements AsyncDisposable {
     const client = this.connect();
     await eventually('the API server is ready', () => this.#isReady(client));
     const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
-    for (const body of [atomicClusterDefinition(), atomicClusterRecoveryDefinition()]) {
+    for (const body of customResourceDefinitions()) {
       await client.request({ method: 'POST', path, body });
     }
     const isServed = (type: ResourceType): Promise<boolean> =>
@@ -115,6 +113,7 @@ export class BareApiServer implements AsyncDisposable {
       );
     await eventually('AtomicClusters are served', () => isServed(ATOMIC_CLUSTER));
     await eventually('AtomicClusterRecoveries are served', () => isServed(ATOMIC_CLUSTER_RECOVERY));
+    await eventually('AtomicBackups are served', () => isServed(ATOMIC_BACKUP));
     if (this.#options.controllers) {
       this.#run('kube-controller-manager', controllerFlags(this.#folder));
     }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { ATOMIC_BACKUP } from '../../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import { conditionOf } from '../../../operator/api/condition.ts';
@@ -21,6 +22,7 @@ function specOf(object: unknown): Spec | undefined {
 
 const NAMESPACE = 'demo';
 const WITH_STATUS = [
+  ATOMIC_BACKUP.plural,
   ATOMIC_CLUSTER.plural,
   ATOMIC_CLUSTER_RECOVERY.plural,
   types.STATEFUL_SETS.plural,
@@ -28,6 +30,7 @@ const WITH_STATUS = [
 ];
 
 const KINDS: readonly FakeKind[] = [
+  ATOMIC_BACKUP,
   ATOMIC_CLUSTER,
   ATOMIC_CLUSTER_RECOVERY,
   LEASES,

@@ -32,7 +32,7 @@ describe('the charts', () => {
     const text = read('helm/atomic-operator/templates/crd.yaml');
     const kept = text.match(/helm\.sh\/resource-policy: keep/g) ?? [];
     expect(kept).toHaveLength(text.match(/^kind: CustomResourceDefinition$/gm)?.length ?? 0);
-    expect(kept).toHaveLength(2);
+    expect(kept).toHaveLength(3);
   });
 
   it('set no default for any spec field, including replicas', () => {

@@ -51,12 +51,14 @@ const ALL_BUT_UPDATE = 'create delete get list patch watch';
 const PERMISSIONS = [
   'apps/controllerrevisions: get',
   'apps/statefulsets: create delete get list patch watch',
+  'atomicraft.dev/atomicbackups/status: patch',
+  'atomicraft.dev/atomicbackups: create delete get list watch',
   'atomicraft.dev/atomicclusterrecoveries/status: patch',
   'atomicraft.dev/atomicclusterrecoveries: create get list watch',
   'atomicraft.dev/atomicclusters/finalizers: update',
   'atomicraft.dev/atomicclusters/status: patch',
   'atomicraft.dev/atomicclusters: get list watch',
-  'batch/jobs: create delete',
+  'batch/jobs: create delete get',
   `core/configmaps: ${ALL_BUT_UPDATE}`,
   'core/events: list',
   'core/persistentvolumeclaims: delete get list patch watch',
@@ -237,7 +239,7 @@ it('the plain manifests contain the current CRDs', () => {
       .filter(({ kind }) => kind === 'CustomResourceDefinition')
       .map(({ metadata, spec }) => [metadata.name, spec] as const)
       .toSorted(([one], [other]) => one.localeCompare(other));
-  expect(definitions('deploy/crd.yaml')).toHaveLength(2);
+  expect(definitions('deploy/crd.yaml')).toHaveLength(3);
   expect(definitions('deploy/operator.yaml')).toEqual(definitions('deploy/crd.yaml'));
 });
 

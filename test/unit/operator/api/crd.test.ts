@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
 import { recoverySpecSchema } from '../../../../operator/api/atomic-cluster-recovery.ts';
 import {
+  atomicBackupDefinition,
   atomicClusterDefinition,
   atomicClusterRecoveryDefinition,
   specJsonSchema,
@@ -40,6 +41,7 @@ type Definition = {
 };
 
 const DEFINITIONS = {
+  AtomicBackup: atomicBackupDefinition() as Definition,
   AtomicCluster: atomicClusterDefinition() as Definition,
   AtomicClusterRecovery: atomicClusterRecoveryDefinition() as Definition,
 };
