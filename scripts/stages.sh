@@ -15,7 +15,15 @@ install_test_tools() {
   if [ -z "${CHROMIUM_PATH:-}" ] && ! command -v chromium chromium-browser google-chrome >/dev/null; then
     packages+=(chromium fonts-dejavu-core=chromium)
   fi
-  scripts/install-packages.sh "${packages[@]}"
+  scripts/install-packages.sh "${packages[@]}" && install_s3_server
+}
+
+# Puts SeaweedFS on the PATH, from conda-forge if the machine lacks it.
+install_s3_server() {
+  local prefix=$PWD/.cache/s3-server
+  PATH=$PATH:$prefix/bin
+  command -v weed >/dev/null ||
+    micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge seaweedfs=4.18
 }
 
 # Puts Go, Python and grpcurl on the PATH, from conda-forge if the machine lacks them.

@@ -17,7 +17,8 @@ export type Facility =
   | 'promtool'
   | 'python3'
   | 'root'
-  | 'strace';
+  | 'strace'
+  | 'weed';
 
 type Requirement = { readonly isMet: () => boolean; readonly remedy: string };
 
@@ -69,6 +70,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   python3: { isMet: () => isOnPath('python3'), remedy: 'apt-get install python3-venv' },
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
+  weed: { isMet: () => isOnPath('weed'), remedy: 'install seaweedfs 4.18 from conda-forge' },
 };
 
 function isOnPath(program: string): boolean {
