@@ -258,6 +258,7 @@ module.exports = {
       '^client/',
       ...COMPOSITION,
     ]),
+    onlyIn('@aws-sdk', ['^client/backup/s3-']),
     onlyIn('winston', COMPOSITION),
     onlyIn('prom-client', ['^server/http/', '^operator/', ...COMPOSITION]),
     onlyIn('@kubernetes/client-node', ['^operator/']),

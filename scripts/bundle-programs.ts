@@ -24,8 +24,11 @@ const PROGRAMS = {
 
 const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 
-/** Packages that read files from their own folders, so only the image bundles them. */
-const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection'];
+/**
+ * Only the image bundles these: the first two read files from their own folders, and the AWS SDK is
+ * large and rarely loaded.
+ */
+const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection', '@aws-sdk/*'];
 
 /** `debug` uses this if it is installed. It is not a production dependency, so not in the SBOM. */
 const OPTIONAL_PACKAGES = ['supports-color'];

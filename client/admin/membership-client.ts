@@ -232,11 +232,17 @@ export class MembershipClient implements AsyncDisposable {
    */
   async *backup(
     peer: string,
-    { timeoutMs, allowStale }: { readonly timeoutMs: number; readonly allowStale: boolean },
+    options: {
+      readonly timeoutMs: number;
+      readonly allowStale: boolean;
+      readonly signal?: AbortSignal;
+    },
   ): AsyncGenerator<BackupResponse> {
+    const { timeoutMs, allowStale, signal } = options;
     const address = peerAddress(peerOf('peer', peer));
     const relay = await this.#findRelay(address);
     const route = relay === undefined ? { address } : { address: relay, relayTo: address };
+    signal?.throwIfAborted();
     const stream = this.#pool
       .to(route.address)
       .maintenance.backup({ group: this.#group, allowStale }, this.#metadata(route), {
@@ -244,12 +250,17 @@ export class MembershipClient implements AsyncDisposable {
       });
     // Cancelling emits an error after the reader has gone.
     stream.on('error', () => undefined);
+    const cancel = (): void => {
+      stream.cancel();
+    };
+    signal?.addEventListener('abort', cancel);
     try {
       yield* relay === undefined ? stream : relayedBackup(stream, relay, address);
     } catch (error) {
       throw isServiceError(error) ? errorOf(error, address) : error;
     } finally {
-      stream.cancel();
+      signal?.removeEventListener('abort', cancel);
+      cancel();
     }
   }
 

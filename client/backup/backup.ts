@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import {
   MANIFEST_FILE,
   manifestSchema,
@@ -8,6 +9,7 @@ import {
 import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
+import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
 import type { BackupReader, BackupWriter, ByteStream } from './store.ts';
 
 const MANIFEST_BYTES_MAX = 1 << 20;
@@ -17,18 +19,21 @@ export type SourceFile = { readonly name: string; readonly bytes: ByteStream };
 
 /** A snapshot that is about to be saved as a backup. */
 export type BackupSource = {
-  readonly description: Omit<BackupManifest, 'format' | 'files'>;
+  readonly description: Omit<BackupManifest, 'format' | 'files' | 'counters'>;
   readonly files: AsyncIterable<SourceFile> | Iterable<SourceFile>;
 };
 
 /**
  * Rejects unless a server could load a snapshot with these files and its content matches its state
- * hash. Supplied by server/cli/main.ts.
+ * hash. Resolves with the number of counters. Supplied by server/cli/main.ts.
  */
 export type ValidateContent = (
   names: readonly string[],
   read: BackupReader['read'],
-) => Promise<void>;
+) => Promise<number>;
+
+/** The manifest of a backup whose files have been validated. */
+export type VerifiedManifest = BackupManifest & { readonly counters: number };
 
 /**
  * Writes a backup, reads it back and validates it, and only then stores its manifest. On failure,
@@ -38,35 +43,41 @@ export function saveBackup(
   source: BackupSource,
   writer: BackupWriter,
   validate: ValidateContent,
-): Promise<BackupManifest> {
-  return committing(writer, async (): Promise<BackupManifest> => {
+): Promise<VerifiedManifest> {
+  return committing(writer, async (): Promise<VerifiedManifest> => {
     const files: BackupFile[] = [];
     for await (const { name, bytes } of source.files) {
       const digest = new Digest();
       await writer.write(name, digest.passThrough(bytes));
-      files.push({ name, size: digest.size, crc32c: digest.checksum });
+      files.push({ name, ...digest.finish() });
     }
-    await verifyFiles(writer, files, validate);
-    return { format: 1, ...source.description, files };
+    const counters = await verifyFiles(writer, files, validate).catch((error: unknown) => {
+      throw asCorruption(error, 'the backup was discarded; check the storage and the member');
+    });
+    return { format: 1, ...source.description, counters, files };
   });
 }
 
 /**
- * Reads the manifest of a backup, and verifies the size, checksum and content of its files.
+ * Reads the manifest of a backup, and verifies the size, checksums and content of its files.
  *
- * @throws Error that names the missing or corrupt file.
+ * @throws BackupError that names the missing or corrupt file.
  */
 export async function verifyBackup(
   reader: BackupReader,
   validate: ValidateContent,
-): Promise<BackupManifest> {
+): Promise<VerifiedManifest> {
   const manifest = await readManifest(reader);
   try {
-    await verifyFiles(reader, manifest.files, validate);
-  } catch (cause) {
-    throw new Error(`${messageOf(cause)}; use another backup`, { cause });
+    return { ...manifest, counters: await verifyFiles(reader, manifest.files, validate) };
+  } catch (error) {
+    throw asCorruption(error, 'use another backup');
   }
-  return manifest;
+}
+
+/** Returns the total size of the files of a backup, in bytes. */
+export function sizeOf({ files }: BackupManifest): number {
+  return files.reduce((sum, file) => sum + file.size, 0);
 }
 
 /** Copies the files of a verified backup and then stores `request` as their manifest. */
@@ -118,20 +129,22 @@ async function committing<T extends object>(
   }
 }
 
-async function readManifest(reader: BackupReader): Promise<BackupManifest> {
+/** @throws BackupError NotFound if there is no manifest; Corrupt if it is invalid. */
+export async function readManifest(reader: BackupReader): Promise<BackupManifest> {
   const { location } = reader;
   let manifest: unknown;
   try {
     manifest = unsealedJson(await manifestText(reader.read(MANIFEST_FILE)));
   } catch (cause) {
+    if (isAccessFailure(cause)) throw cause;
     const text = `cannot read the manifest of ${location}: ${messageOf(cause)}`;
-    throw new Error(`${text}; it is not a backup, or the backup is incomplete or corrupt`, {
-      cause,
-    });
+    const message = `${text}; it is not a backup, or the backup is incomplete or corrupt`;
+    throw new BackupError(reasonOf(cause) ?? 'Corrupt', message, { cause });
   }
   const parsed = manifestSchema.safeParse(manifest);
   if (parsed.success) return parsed.data;
-  throw new Error(`${location} has no valid format 1 manifest; a newer version may have made it`);
+  const text = `${location} has no valid format 1 manifest; a newer version may have made it`;
+  throw new BackupError('Corrupt', text);
 }
 
 async function manifestText(bytes: ByteStream): Promise<string> {
@@ -143,23 +156,40 @@ async function manifestText(bytes: ByteStream): Promise<string> {
   return all.toString();
 }
 
+/** Reads each file of an intact backup once, and returns the number of counters. */
 async function verifyFiles(
   reader: BackupReader,
   files: readonly BackupFile[],
   validate: ValidateContent,
-): Promise<void> {
-  // Checksums come first, so that an altered file is reported as such.
-  for (const file of files) {
-    const bytes = checkedBytes(reader, file);
-    while ((await bytes.next()).done !== true);
+): Promise<number> {
+  const unchecked = new Set(files);
+  async function* read(name: string): AsyncGenerator<Uint8Array> {
+    const file = files.find((one) => one.name === name);
+    if (file === undefined) throw new Error(`the manifest does not list ${name}`);
+    yield* checkedBytes(reader, file);
+    unchecked.delete(file);
   }
+  const checkRemaining = async (): Promise<void> => {
+    for (const file of unchecked) {
+      const bytes = checkedBytes(reader, file);
+      while ((await bytes.next()).done !== true);
+    }
+  };
   const names = files.map(({ name }) => name);
-  try {
-    await validate(names, (name) => reader.read(name));
-  } catch (cause) {
+  const counters = await validate(names, read).catch(async (cause: unknown) => {
+    if (reasonOf(cause) !== undefined) throw cause;
+    // Checksums take precedence, so that an altered file is reported as such.
+    await checkRemaining();
     const text = `the content of ${reader.location} is invalid: ${messageOf(cause)}`;
-    throw new Error(text, { cause });
-  }
+    throw new BackupError('Corrupt', text, { cause });
+  });
+  await checkRemaining();
+  return counters;
+}
+
+function asCorruption(cause: unknown, remedy: string): unknown {
+  if (isAccessFailure(cause)) return cause;
+  return new BackupError('Corrupt', `${messageOf(cause)}; ${remedy}`, { cause });
 }
 
 /** Yields the bytes of a file, and throws at its end if they differ from the manifest. */
@@ -167,25 +197,35 @@ async function* checkedBytes(reader: BackupReader, file: BackupFile): AsyncGener
   const digest = new Digest();
   yield* digest.passThrough(reader.read(file.name));
   const corrupt = (problem: string): Error =>
-    new Error(`${file.name} in ${reader.location} is corrupt: ${problem}`);
-  if (digest.size !== file.size) throw corrupt(`it has ${digest.size} bytes, not ${file.size}`);
-  if (digest.checksum !== file.crc32c) throw corrupt('the checksum does not match');
+    new BackupError('Corrupt', `${file.name} in ${reader.location} is corrupt: ${problem}`);
+  const found = digest.finish();
+  if (found.size !== file.size) throw corrupt(`it has ${found.size} bytes, not ${file.size}`);
+  if (found.crc32c !== file.crc32c) throw corrupt('the checksum does not match');
+  if (file.sha256 !== undefined && found.sha256 !== file.sha256) {
+    throw corrupt('the SHA-256 digest does not match');
+  }
 }
 
-/** The size and checksum of the bytes that have passed through. */
+/** The size and checksums of the bytes that have passed through. */
 class Digest {
-  size = 0;
+  #size = 0;
   #crc = 0;
-
-  get checksum(): string {
-    return checksumText(this.#crc);
-  }
+  readonly #sha256 = createHash('sha256');
 
   async *passThrough(bytes: ByteStream): AsyncGenerator<Uint8Array> {
     for await (const chunk of bytes) {
       this.#crc = crc32c(chunk, this.#crc);
-      this.size += chunk.length;
+      this.#sha256.update(chunk);
+      this.#size += chunk.length;
       yield chunk;
     }
+  }
+
+  finish(): Omit<BackupFile, 'name'> {
+    return {
+      size: this.#size,
+      crc32c: checksumText(this.#crc),
+      sha256: this.#sha256.digest('hex'),
+    };
   }
 }

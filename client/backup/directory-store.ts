@@ -1,17 +1,24 @@
 import { createReadStream } from 'node:fs';
-import { access, constants, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { access, constants, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { withoutFileSystemEntries } from '../../proto/backup/empty-directory.ts';
+import type { FailureReason } from '../../proto/backup/job-result.ts';
 import {
   MANIFEST_FILE,
   RESTORE_FOLDER,
   RESTORE_REQUEST_FILE,
 } from '../../proto/backup/manifest.ts';
 import { messageOf, systemErrorCode } from '../../proto/model/error.ts';
-import type { BackupReader, BackupWriter, ByteStream } from './store.ts';
+import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
+import type {
+  BackupFolder,
+  BackupReader,
+  BackupWriter,
+  ByteStream,
+  FolderListing,
+} from './store.ts';
 
 const READ_BYTES = 1 << 18;
-const NAMES_SHOWN_MAX = 3;
 
 /** Causes and remedies by system error code. */
 const WRITE_FAILURES: Readonly<Record<string, string>> = {
@@ -24,9 +31,40 @@ const WRITE_FAILURES: Readonly<Record<string, string>> = {
   ENOTDIR: 'a part of the path is not a directory; choose a new or empty directory',
 };
 
+/** By system error code. Any other failure is `StorageUnavailable`. */
+const REASONS: Readonly<Record<string, FailureReason>> = {
+  EACCES: 'AccessDenied',
+  EPERM: 'AccessDenied',
+  EROFS: 'AccessDenied',
+  EEXIST: 'TargetNotEmpty',
+  ENOTDIR: 'TargetNotEmpty',
+};
+
+/** Returns a directory as a folder of backups. `signal` interrupts reads and writes. */
+export function directoryFolder(folder: string, signal?: AbortSignal): BackupFolder {
+  return {
+    ...directoryReader(folder, signal),
+    child: (name) => directoryFolder(join(folder, name), signal),
+    list: () => listDirectory(folder),
+    openWriter: () => directoryWriter(folder, signal),
+    deleteFile: (name) =>
+      writing(folder, async () => {
+        await rm(join(folder, name), { force: true });
+        await syncDirectory(folder);
+      }),
+    deleteIfEmpty: () =>
+      writing(folder, () =>
+        rmdir(folder).catch((error: unknown) => {
+          if (!['ENOTEMPTY', 'ENOENT'].includes(systemErrorCode(error))) throw error;
+        }),
+      ),
+    abortUploads: () => Promise.resolve(),
+  };
+}
+
 /** Returns a reader for the backup in a directory. */
-export function directoryReader(folder: string): BackupReader {
-  return { location: folder, read: (name) => readChunks(join(folder, name)) };
+export function directoryReader(folder: string, signal?: AbortSignal): BackupReader {
+  return { location: folder, read: (name) => readChunks(join(folder, name), signal) };
 }
 
 /**
@@ -34,9 +72,9 @@ export function directoryReader(folder: string): BackupReader {
  *
  * @throws Error unless the directory is empty and writable.
  */
-export async function directoryWriter(folder: string): Promise<BackupWriter> {
+export async function directoryWriter(folder: string, signal?: AbortSignal): Promise<BackupWriter> {
   checkEmpty(folder, await prepareDirectory(folder));
-  return new DirectoryWriter(folder, join(folder, MANIFEST_FILE));
+  return new DirectoryWriter(folder, join(folder, MANIFEST_FILE), signal);
 }
 
 /**
@@ -59,15 +97,17 @@ export async function stagingWriter(dataPath: string): Promise<BackupWriter> {
 class DirectoryWriter implements BackupWriter {
   readonly location: string;
   readonly #manifestPath: string;
+  readonly #signal: AbortSignal | undefined;
   readonly #created: string[] = [];
 
-  constructor(folder: string, manifestPath: string) {
+  constructor(folder: string, manifestPath: string, signal?: AbortSignal) {
     this.location = folder;
     this.#manifestPath = manifestPath;
+    this.#signal = signal;
   }
 
   read(name: string): ByteStream {
-    return readChunks(join(this.location, name));
+    return readChunks(join(this.location, name), this.#signal);
   }
 
   write(name: string, bytes: ByteStream): Promise<void> {
@@ -86,27 +126,56 @@ class DirectoryWriter implements BackupWriter {
   }
 
   async discard(): Promise<void> {
-    // In reverse order, so that the manifest never outlasts its files.
-    for (const path of this.#created.toReversed()) await rm(path).catch(() => undefined);
+    try {
+      for (const path of this.#created.toReversed()) await rm(path, { force: true });
+    } catch {
+      // The earlier files stay as well, so that the manifest never outlasts them.
+    }
   }
 
   async #create(path: string, bytes: ByteStream | readonly Uint8Array[]): Promise<void> {
     await using file = await writing(path, () => open(path, 'wx'));
     this.#created.push(path);
     // Unlike `write`, `writeFile` continues after a partial write.
-    for await (const chunk of bytes) await writing(path, () => file.writeFile(chunk));
+    for await (const chunk of bytes) {
+      checkNotInterrupted(this.#signal);
+      await writing(path, () => file.writeFile(chunk));
+    }
     await writing(path, () => file.sync());
   }
 }
 
-async function* readChunks(path: string): AsyncGenerator<Uint8Array> {
+async function* readChunks(path: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
   try {
-    yield* createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Uint8Array>;
+    const stream = createReadStream(path, { highWaterMark: READ_BYTES, signal });
+    yield* stream as AsyncIterable<Uint8Array>;
   } catch (cause) {
-    const isMissing = ['ENOENT', 'ENOTDIR'].includes(systemErrorCode(cause));
-    const text = isMissing ? `${path} is missing` : `cannot read ${path}: ${messageOf(cause)}`;
-    throw new Error(text, { cause });
+    checkNotInterrupted(signal);
+    if (isMissing(cause)) throw new BackupError('NotFound', `${path} is missing`, { cause });
+    throw readFailure(path, cause);
   }
+}
+
+/** A symbolic link counts as a file, so that retention never follows one. */
+async function listDirectory(folder: string): Promise<FolderListing> {
+  const entries = await readdir(folder, { withFileTypes: true }).catch((cause: unknown) => {
+    if (isMissing(cause)) return [];
+    throw readFailure(folder, cause);
+  });
+  const namesOf = (isFolder: boolean): string[] => {
+    const selected = entries.filter((entry) => entry.isDirectory() === isFolder);
+    return withoutFileSystemEntries(selected.map(({ name }) => name)).sort();
+  };
+  return { files: namesOf(false), folders: namesOf(true) };
+}
+
+function isMissing(error: unknown): boolean {
+  return ['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error));
+}
+
+function readFailure(path: string, cause: unknown): BackupError {
+  const text = `cannot read ${path}: ${messageOf(cause)}; check the volume and its permissions`;
+  return new BackupError(REASONS[systemErrorCode(cause)] ?? 'StorageUnavailable', text, { cause });
 }
 
 /** Creates a directory durably, checks that it is writable and returns the names in it. */
@@ -132,15 +201,6 @@ async function createDirectory(path: string): Promise<void> {
   await syncDirectory(dirname(path));
 }
 
-function checkEmpty(folder: string, names: readonly string[]): void {
-  if (names.length === 0) return;
-  const more = names.length > NAMES_SHOWN_MAX ? ', ...' : '';
-  const found = `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${more}`;
-  throw new Error(
-    `${folder} is not empty (${found}), so nothing was changed; choose a new or empty directory`,
-  );
-}
-
 async function syncDirectory(path: string): Promise<void> {
   await using directory = await open(path, 'r');
   await directory.sync();
@@ -151,7 +211,8 @@ async function writing<T>(path: string, operation: () => Promise<T>): Promise<T>
   try {
     return await operation();
   } catch (cause) {
-    const reason = WRITE_FAILURES[systemErrorCode(cause)] ?? messageOf(cause);
-    throw new Error(`cannot write to ${path}: ${reason}`, { cause });
+    const code = systemErrorCode(cause);
+    const text = `cannot write to ${path}: ${WRITE_FAILURES[code] ?? messageOf(cause)}`;
+    throw new BackupError(REASONS[code] ?? 'StorageUnavailable', text, { cause });
   }
 }

@@ -7,6 +7,7 @@ import type { PeerId } from '../../proto/model/ids.ts';
 import type { MembershipClient } from '../admin/membership-client.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../routing/retry.ts';
+import { BackupError, checkNotInterrupted } from './backup-error.ts';
 import type { BackupSource, SourceFile } from './backup.ts';
 
 export type DownloadOptions = {
@@ -19,6 +20,8 @@ export type DownloadOptions = {
   readonly maxRetry: number;
   /** Limits the whole transfer, in milliseconds. */
   readonly timeoutMs: number;
+  /** Cancels the transfer. */
+  readonly signal: AbortSignal;
 };
 
 /** A snapshot that a member has begun to send. Disposing of it cancels the transfer. */
@@ -26,10 +29,14 @@ export type Download = BackupSource & AsyncDisposable & { readonly peer: PeerId 
 
 /** Failures after which a new attempt may find a leader or reach the member. */
 const TRANSIENT = ['EAGAIN', 'EHOSTDOWN', 'EHOSTUNREACH', 'EPERM', 'UNAVAILABLE'];
+/** Failures that mean that the member does not accept this caller. */
+const DENIED = ['EACCES', 'PERMISSION_DENIED', 'UNAUTHENTICATED'];
 
 /**
  * Starts to download a new snapshot of a running member. Unless `allowStale` is set, it includes
  * every write that was acknowledged before this call. `client` should not retry by itself.
+ *
+ * @throws BackupError ClusterUnavailable or AccessDenied, as do the streams of the files.
  */
 export async function startDownload(
   client: MembershipClient,
@@ -40,10 +47,24 @@ export async function startDownload(
       return await download(client, options.peer ?? (await client.getLeader()), options);
     } catch (error) {
       const isTransient = error instanceof MembershipError && TRANSIENT.includes(error.code);
-      if (!isTransient || failures > options.maxRetry) throw error;
-      await setTimeout(10 * backoffMs(failures, Math.random()));
+      checkNotInterrupted(options.signal);
+      if (!isTransient || failures > options.maxRetry) throw clusterFailure(error);
+      const delayMs = 10 * backoffMs(failures, Math.random());
+      await setTimeout(delayMs, undefined, { signal: options.signal }).catch(() => undefined);
+      checkNotInterrupted(options.signal);
     }
   }
+}
+
+function clusterFailure(cause: unknown): BackupError {
+  const code = cause instanceof MembershipError ? cause.code : '';
+  const reason = DENIED.includes(code) ? 'AccessDenied' : 'ClusterUnavailable';
+  // EAGAIN means that there is no leader or that it could not confirm a member.
+  const alternatives =
+    '; if the group has lost its quorum, stop a member and back up its --data-path, or accept a ' +
+    'stale backup with --peer and --allow-stale';
+  const text = `${messageOf(cause)}${code === 'EAGAIN' ? alternatives : ''}`;
+  return new BackupError(reason, text, { cause });
 }
 
 async function download(
@@ -52,7 +73,7 @@ async function download(
   options: DownloadOptions,
 ): Promise<Download> {
   const open = () =>
-    Transfer.open(peer, client.backup(peer, options)).catch((error: unknown) => {
+    Transfer.open(peer, client.backup(peer, options), options.signal).catch((error: unknown) => {
       throw withFullVolumeRemedy(error, peer);
     });
   const first = await open();
@@ -97,8 +118,10 @@ class Transfer implements AsyncDisposable {
   readonly isLinearizable: boolean;
   readonly lastIncludedIndex: number;
   readonly #lastIncludedTerm: number;
+  readonly #clusterId: string;
   readonly #peer: PeerId;
   readonly #responses: AsyncGenerator<BackupResponse>;
+  readonly #signal: AbortSignal;
   /** The next chunk to consume. Undefined after the last one. */
   #chunk: BackupResponse | undefined;
 
@@ -106,25 +129,39 @@ class Transfer implements AsyncDisposable {
     peer: PeerId,
     responses: AsyncGenerator<BackupResponse>,
     first: BackupResponse,
+    signal: AbortSignal,
   ) {
+    this.#signal = signal;
     this.#peer = peer;
     this.#responses = responses;
     this.#chunk = first;
     this.isLinearizable = first.linearizable;
     this.lastIncludedIndex = first.lastIncludedIndex;
     this.#lastIncludedTerm = first.lastIncludedTerm;
+    this.#clusterId = first.clusterId;
   }
 
-  static async open(peer: PeerId, responses: AsyncGenerator<BackupResponse>): Promise<Transfer> {
-    return new Transfer(peer, responses, await nextOf(responses));
+  static async open(
+    peer: PeerId,
+    responses: AsyncGenerator<BackupResponse>,
+    signal: AbortSignal,
+  ): Promise<Transfer> {
+    return new Transfer(peer, responses, await nextOf(responses), signal);
   }
 
   as(group: string, consistency: BackupManifest['consistency']): Download {
     const { lastIncludedIndex } = this;
     const lastIncludedTerm = this.#lastIncludedTerm;
+    const clusterId = this.#clusterId;
     return {
       peer: this.#peer,
-      description: { group, lastIncludedIndex, lastIncludedTerm, consistency },
+      description: {
+        group,
+        ...(clusterId !== '' && { clusterId }),
+        lastIncludedIndex,
+        lastIncludedTerm,
+        consistency,
+      },
       files: this.#files(),
       [Symbol.asyncDispose]: () => this[Symbol.asyncDispose](),
     };
@@ -151,13 +188,25 @@ class Transfer implements AsyncDisposable {
       checksum = crc32c(data, checksum);
       size += data.length;
       yield data;
-      this.#chunk = last ? undefined : await nextOf(this.#responses);
+      this.#chunk = last ? undefined : await this.#nextChunk();
     }
     if (size !== fileSize) throw new Error(`${file}: got ${size} bytes instead of ${fileSize}`);
     if (fileChecksum === '' || fileChecksum === checksumText(checksum)) return;
     throw new Error(
       `${file} of ${this.#peer} does not match its checksum; back up another member with --peer`,
     );
+  }
+
+  async #nextChunk(): Promise<BackupResponse> {
+    try {
+      return await nextOf(this.#responses);
+    } catch (cause) {
+      checkNotInterrupted(this.#signal);
+      const isLate = cause instanceof MembershipError && cause.code === 'ETIMEDOUT';
+      const remedy = isLate ? 'raise --timeout-ms' : 'try again when the group has a leader';
+      const text = `the transfer from ${this.#peer} broke off (${messageOf(cause)}); ${remedy}`;
+      throw new BackupError('ClusterUnavailable', text, { cause });
+    }
   }
 }
 

@@ -18,3 +18,23 @@ export type BackupWriter = BackupReader & {
   /** Removes what this writer has written, as far as possible. Never rejects. */
   readonly discard: () => Promise<void>;
 };
+
+/** The names directly in a folder, sorted. */
+export type FolderListing = {
+  readonly files: readonly string[];
+  readonly folders: readonly string[];
+};
+
+/** A directory or an S3 prefix, which need not exist. Methods reject with a `BackupError`. */
+export type BackupFolder = BackupReader & {
+  readonly child: (name: string) => BackupFolder;
+  readonly list: () => Promise<FolderListing>;
+  /** Rejects unless the folder is empty. */
+  readonly openWriter: () => Promise<BackupWriter>;
+  /** Deletes a file durably, if it exists. */
+  readonly deleteFile: (name: string) => Promise<void>;
+  /** Deletes the folder itself, unless it holds anything. */
+  readonly deleteIfEmpty: () => Promise<void>;
+  /** Discards the parts of unfinished uploads to the selected child folders, which no listing shows. */
+  readonly abortUploads: (isSelected: (child: string) => boolean) => Promise<void>;
+};

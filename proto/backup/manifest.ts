@@ -22,12 +22,23 @@ const fileSchema = z.object({
   size: z.int().nonnegative(),
   /** CRC-32C of the file in lower-case hex. */
   crc32c: z.string().regex(/^[0-9a-f]{8}$/),
+  /** In lower-case hex. Absent in the backups of earlier builds. */
+  sha256: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/)
+    .optional(),
 });
 
 /** The content of `MANIFEST_FILE`, which is stored with `sealedJson`. */
 export const manifestSchema = z.object({
   format: z.literal(1),
   group: z.string(),
+  /** ID of the cluster that was backed up, if it has one. */
+  clusterId: z.string().optional(),
+  /** When the backup began, by the clock of the command (RFC 3339). */
+  startedAt: z.iso.datetime().optional(),
+  /** Number of counters in the files. */
+  counters: z.int().nonnegative().optional(),
   /** Index of the last log entry that the backup includes. */
   lastIncludedIndex: z.int().positive(),
   lastIncludedTerm: z.int().positive(),

@@ -58,10 +58,12 @@ export async function replayDataPath(
   // Check again: a server that started in the meantime may have changed the files.
   await checkNotChanging(directory);
   const { committedIndex } = content;
+  const { clusterId } = status.identity;
   const logEndUnverified = await hasLostDurableMark(nodeFileSystem, directory);
   return {
     description: {
       group,
+      ...(clusterId !== '' && { clusterId }),
       lastIncludedIndex: last.index,
       lastIncludedTerm: last.term,
       consistency: doubt === undefined ? 'offline' : 'stale',

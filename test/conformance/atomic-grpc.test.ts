@@ -23,6 +23,7 @@ import { LogIndex, RaftError } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
 import { OTHER, peer } from '../support/atomic-node.ts';
 import { int64Column, int64Values, writes, type Write } from '../support/atomic-writes.ts';
+import { LEADER_STATUS } from '../support/leader-status.ts';
 import { SnapshotFolder } from '../support/snapshot-folder.ts';
 
 const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
@@ -349,6 +350,7 @@ describe('atomic.v1.MaintenanceService', () => {
     const hashes = new Map([[7, 2n ** 63n + 5n]]);
     await using rig = await AtomicGrpc.start(22_040, {
       node: {
+        status: () => LEADER_STATUS,
         readIndex: () => Promise.resolve(LogIndex(7)),
         snapshot: () => {
           saved++;
@@ -396,13 +398,19 @@ describe('atomic.v1.MaintenanceService', () => {
       return Promise.resolve();
     };
     await using rig = await AtomicGrpc.start(22_041, {
-      node: { snapshot, readIndex: () => Promise.resolve(LogIndex(8)) },
+      node: {
+        snapshot,
+        status: () => LEADER_STATUS,
+        readIndex: () => Promise.resolve(LogIndex(8)),
+      },
       stateMachine: new AtomicStateMachine(),
       desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(savedIndex),
     });
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());
-    const chunks: unknown[] = await maintenance.backup({ group: 'Atomic', allowStale: false }).toArray();
+    const chunks: unknown[] = await maintenance
+      .backup({ group: 'Atomic', allowStale: false })
+      .toArray();
     maintenance.close();
     expect(chunks).toMatchObject([{ lastIncludedIndex: 9, linearizable: true, last: true }]);
   });

@@ -83,7 +83,13 @@ describe('a group on small volumes', () => {
 
     const group = 'Atomic';
     await using admin = new MembershipClient({ group, conf: servers.conf, maxRetry: 0 });
-    const backup = { group, peer: undefined, allowStale: false, maxRetry: 10 };
+    const backup = {
+      group,
+      peer: undefined,
+      allowStale: false,
+      maxRetry: 10,
+      signal: new AbortController().signal,
+    };
     await expect(startDownload(admin, { ...backup, timeoutMs: TIMEOUT_MS })).rejects.toThrow(
       /the data volume of \S+ has no space for a snapshot.*--data-path/,
     );

@@ -26,6 +26,7 @@ import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
 import { backupCommand, type BackupDependencies } from './backup.ts';
 import { inspectCommand, type InspectDataPath } from './inspect.ts';
 import { replicaText } from './replica-text.ts';
+import { listBackupsCommand } from './list-backups.ts';
 import { restoreCommand } from './restore.ts';
 
 type AdminFlags = TlsFlags & {
@@ -245,6 +246,7 @@ export function adminCommand(terminal: Terminal, deps: AdminDependencies): Comma
     admin.addCommand(commandOf(name, command, terminal));
   }
   admin.addCommand(backupCommand(terminal, deps));
+  admin.addCommand(listBackupsCommand(terminal));
   admin.addCommand(restoreCommand(terminal, deps.validateContent));
   admin.addCommand(inspectCommand(terminal, deps.inspect));
   return admin;

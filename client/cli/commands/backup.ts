@@ -1,17 +1,19 @@
 import { Command, Option } from 'commander';
-import type { BackupManifest } from '../../../proto/backup/manifest.ts';
+import { isPlainName } from '../../../proto/backup/manifest.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { parsePeerId, peerAddress } from '../../../proto/model/peer-id.ts';
 import { MembershipClient } from '../../admin/membership-client.ts';
 import {
   saveBackup,
+  sizeOf,
   warningsOf,
   type BackupSource,
   type ValidateContent,
 } from '../../backup/backup.ts';
-import { directoryWriter } from '../../backup/directory-store.ts';
+import { newBackupName } from '../../backup/catalog.ts';
 import { startDownload } from '../../backup/download.ts';
-import { MembershipError } from '../../errors/membership-error.ts';
+import { applyRetention } from '../../backup/retention.ts';
+import type { BackupFolder } from '../../backup/store.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import {
@@ -21,6 +23,8 @@ import {
   withSecretFlag,
   type GroupFlags,
 } from './arguments.ts';
+import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
+import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
 
 /** The server code that backups need. Supplied by server/cli/main.ts. */
 export type BackupDependencies = {
@@ -32,57 +36,154 @@ export type BackupDependencies = {
   ) => Promise<BackupSource>;
 };
 
-type BackupFlags = GroupFlags & {
-  readonly to: string;
-  readonly peer?: string;
-  readonly dataPath?: string;
-  readonly allowStale?: boolean;
-  readonly maxRetry: number;
-  readonly authSecretFile: string;
+type BackupFlags = GroupFlags &
+  StorageFlags & {
+    readonly to?: string;
+    readonly into?: string;
+    readonly clusterId?: string;
+    readonly keep?: number;
+    readonly peer?: string;
+    readonly dataPath?: string;
+    readonly allowStale?: boolean;
+    readonly maxRetry: number;
+    readonly authSecretFile: string;
+    readonly terminationLog?: string;
+  };
+
+type BackupRun = {
+  readonly flags: BackupFlags;
+  /** Whether --group was given. A data directory may name its own. */
+  readonly hasGroup: boolean;
+  readonly deps: BackupDependencies;
+  readonly signal: AbortSignal;
 };
 
-/** `source` is the address of the member, or its data path. */
-type SavedBackup = { readonly source: string; readonly manifest: BackupManifest };
+/** `name` is the address of the member, or its data path. */
+type OpenSource = BackupSource & AsyncDisposable & { readonly name: string };
+
+type SavedBackup = BackupOutcome & { readonly source: string };
 
 /** Limits each attempt to find the leader, because --timeout-ms is sized for the transfer. */
 const DISCOVERY_TIMEOUT_MS = 10_000;
 
 /** Creates `atomic admin backup`, which saves the state of a group or of a stopped member. */
 export function backupCommand(terminal: Terminal, deps: BackupDependencies): Command {
-  const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
-  const command = withSecretFlag(withGroupFlags(new Command('backup'), 600_000))
-    .description(
-      'Save and verify a backup that includes every write acknowledged before it began. ' +
-        'With --data-path, save the snapshot and the whole log of one stopped member instead.',
-    )
-    .requiredOption('--to <folder>', 'a new or empty directory')
-    .option('--peer <peer>', 'the member to back up; default: the leader')
-    .addOption(offline.conflicts('peer'))
-    .option('--allow-stale', 'accept a backup that may lack acknowledged writes, and mark it')
-    .option('--max-retry <n>', 'maximum retries while unavailable', wholeNumber(0, 1_000), 3);
+  const command = withBackupFlags(new Command('backup')).description(
+    'Save and verify a backup that includes every write acknowledged before it began. ' +
+      'With --data-path, save the snapshot and the whole log of one stopped member instead.',
+  );
   return command.action(async () => {
     const flags = command.opts<BackupFlags>();
-    const { dataPath, to } = flags;
-    const group = command.getOptionValueSource('group') === 'default' ? undefined : flags.group;
-    const { source, manifest } = await withCommandError('backup', () =>
-      dataPath === undefined
-        ? backUpMember(flags, deps)
-        : backUpDirectory({ ...flags, dataPath, group }, deps),
+    const hasGroup = command.getOptionValueSource('group') !== 'default';
+    const run = { flags, hasGroup, deps, signal: terminal.stopSignal() };
+    const { location, source, manifest, warnings, oldestKept } = await withCommandError(
+      'backup',
+      () => withTerminationLog(flags.terminationLog, () => backUp(run)),
     );
-    for (const warning of warningsOf(manifest)) terminal.warn(`atomic: warning: ${warning}`);
-    const bytes = manifest.files.reduce((sum, file) => sum + file.size, 0);
+    for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
     terminal.print(
       flags.json === true
-        ? jsonOf({ folder: to, source, ...manifest })
-        : `${to}: ${manifest.files.length} files, ${bytes} bytes, up to log index ${manifest.lastIncludedIndex}`,
+        ? jsonOf({ folder: location, source, ...manifest, oldestKept })
+        : `${location}: ${manifest.counters} counters, ${sizeOf(manifest)} bytes, up to log index ${manifest.lastIncludedIndex}`,
     );
   });
 }
 
-async function backUpMember(flags: BackupFlags, deps: BackupDependencies): Promise<SavedBackup> {
+function withBackupFlags(command: Command): Command {
+  const into = new Option(
+    '--into <location>',
+    'a destination, in which CLUSTER_ID/NAME is created',
+  );
+  const clusterId = new Option('--cluster-id <id>', 'with --into: fail for any other cluster');
+  const keep = new Option(
+    '--keep <n>',
+    "with --into: then delete all but n of the cluster's backups",
+  );
+  const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
+  return (
+    withStorageFlags(withSecretFlag(withGroupFlags(command, 600_000)))
+      .option('--to <location>', 'a new or empty directory, or s3://BUCKET/PREFIX')
+      .addOption(into.conflicts('to'))
+      .addOption(clusterId.conflicts('to'))
+      // A backup that may lack acknowledged writes must not displace those that have them.
+      .addOption(keep.argParser(wholeNumber(1)).conflicts(['to', 'allowStale', 'dataPath']))
+      .option('--peer <peer>', 'the member to back up; default: the leader')
+      .addOption(offline.conflicts('peer'))
+      .option('--allow-stale', 'accept a backup that may lack acknowledged writes, and mark it')
+      .option('--max-retry <n>', 'maximum retries while unavailable', wholeNumber(0, 1_000), 3)
+      .addOption(terminationLogOption())
+  );
+}
+
+async function backUp(run: BackupRun): Promise<SavedBackup> {
+  const { flags, signal } = run;
+  const target = flags.to ?? flags.into;
+  if (target === undefined) {
+    throw new Error('give --to with the location of the backup, or --into with a destination');
+  }
+  using location = await locationOf(target, flags, signal);
+  const save = flags.to === undefined ? saveInto : saveTo;
+  return await save(location.folder, run);
+}
+
+async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup> {
+  const startedAt = new Date().toISOString();
+  // An unusable target should not cost a running member a snapshot. A data directory is read first,
+  // so that a mistake there creates no target.
+  const earlyWriter = run.flags.dataPath === undefined ? await folder.openWriter() : undefined;
+  await using source = await openSource(run);
+  const writer = earlyWriter ?? (await folder.openWriter());
+  const dated = { files: source.files, description: { ...source.description, startedAt } };
+  const manifest = await saveBackup(dated, writer, run.deps.validateContent);
+  return {
+    location: folder.location,
+    source: source.name,
+    manifest,
+    warnings: warningsOf(manifest),
+  };
+}
+
+async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
+  const { keep, clusterId: expectedId } = run.flags;
+  const started = new Date();
+  await using source = await openSource(run);
+  const clusterFolder = destination.child(checkedClusterId(source, expectedId));
+  const name = newBackupName(started);
+  const writer = await clusterFolder.child(name).openWriter();
+  const description = { ...source.description, startedAt: started.toISOString() };
+  const dated = { files: source.files, description };
+  const manifest = await saveBackup(dated, writer, run.deps.validateContent);
+  const retention =
+    keep === undefined ? undefined : await applyRetention(clusterFolder, { name, keep });
+  const warnings = [...warningsOf(manifest), ...(retention?.warnings ?? [])];
+  return { ...retention, location: writer.location, source: source.name, manifest, warnings };
+}
+
+function checkedClusterId({ name, description }: OpenSource, expected: string | undefined): string {
+  const { clusterId = '' } = description;
+  if (expected !== undefined && clusterId !== expected) {
+    const found = clusterId === '' ? 'reports no cluster ID' : `belongs to cluster ${clusterId}`;
+    throw new Error(
+      `${name} ${found}, but ${expected} was expected; check --conf and --cluster-id`,
+    );
+  }
+  if (isPlainName(clusterId)) return clusterId;
+  const problem = `${name} reports no cluster ID that can name a folder ("${clusterId}")`;
+  throw new Error(`${problem}; use --to, or run current servers with --cluster_id`);
+}
+
+async function openSource(run: BackupRun): Promise<OpenSource> {
+  const { dataPath, group, allowStale = false } = run.flags;
+  if (dataPath === undefined) return openMember(run);
+  const options = { group: run.hasGroup ? group : undefined, allowStale };
+  const source = await run.deps.replayDataPath(dataPath, options);
+  return { ...source, name: dataPath, [Symbol.asyncDispose]: () => Promise.resolve() };
+}
+
+async function openMember({ flags, signal }: BackupRun): Promise<OpenSource> {
   const { group, conf, authSecretFile, maxRetry, timeoutMs, allowStale = false } = flags;
   const peer = flags.peer === undefined ? undefined : peerOf(flags.peer);
-  await using client = new MembershipClient({
+  const client = new MembershipClient({
     group,
     conf,
     authSecretFile,
@@ -90,37 +191,23 @@ async function backUpMember(flags: BackupFlags, deps: BackupDependencies): Promi
     maxRetry: 0,
     tls: tlsOf(flags),
   });
-  const writer = await directoryWriter(flags.to);
-  const options = { group, peer, allowStale, maxRetry, timeoutMs };
-  await using download = await startDownload(client, options).catch(addAlternatives);
-  const manifest = await saveBackup(download, writer, deps.validateContent);
-  return { source: peerAddress(download.peer), manifest };
-}
-
-async function backUpDirectory(
-  flags: Pick<BackupFlags, 'to' | 'allowStale'> & {
-    readonly dataPath: string;
-    readonly group: string | undefined;
-  },
-  deps: BackupDependencies,
-): Promise<SavedBackup> {
-  const { to, dataPath, group, allowStale = false } = flags;
-  const source = await deps.replayDataPath(dataPath, { group, allowStale });
-  const manifest = await saveBackup(source, await directoryWriter(to), deps.validateContent);
-  return { source: dataPath, manifest };
+  const options = { group, peer, allowStale, maxRetry, timeoutMs, signal };
+  const download = await startDownload(client, options).catch(async (error: unknown) => {
+    await client[Symbol.asyncDispose]();
+    throw error;
+  });
+  return {
+    ...download,
+    name: peerAddress(download.peer),
+    [Symbol.asyncDispose]: async () => {
+      await download[Symbol.asyncDispose]();
+      await client[Symbol.asyncDispose]();
+    },
+  };
 }
 
 function peerOf(text: string): PeerId {
   const parsed = parsePeerId(text);
   if (parsed.ok) return parsed.peer;
   throw new Error(`--peer: ${parsed.reason}`);
-}
-
-/** Rethrows an error. EAGAIN means that there is no leader or that it could not confirm a member. */
-function addAlternatives(error: unknown): never {
-  if (!(error instanceof MembershipError) || error.code !== 'EAGAIN') throw error;
-  const alternatives =
-    'if the group has lost its quorum, stop a member and back up its --data-path, or accept a ' +
-    'stale backup with --peer and --allow-stale';
-  throw new Error(`${error.message}; ${alternatives}`, { cause: error });
 }

@@ -22,7 +22,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
-  readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex'>;
+  readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex' | 'status'>;
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
   readonly desiredSettings: Settings;
   /** Opens the newest snapshot on disk. The service closes the reader. */
@@ -87,7 +87,8 @@ async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
     if (reader.meta.lastIncluded.index < (readIndex ?? 0)) {
       throw new RaftError('EAGAIN', 'the newest snapshot is older than the read index');
     }
-    await streamFiles(reader, call, readIndex !== undefined);
+    const { clusterId } = group.node.status().identity;
+    await streamFiles(reader, call, { linearizable: readIndex !== undefined, clusterId });
   } finally {
     await reader.close();
   }
@@ -123,7 +124,11 @@ async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
   }
 }
 
-async function streamFiles(reader: SnapshotReader, call: BackupCall, isLinearizable: boolean): Promise<void> {
+async function streamFiles(
+  reader: SnapshotReader,
+  call: BackupCall,
+  origin: Pick<BackupResponse, 'linearizable' | 'clusterId'>,
+): Promise<void> {
   const { index, term } = reader.meta.lastIncluded;
   const lastFile = reader.files.at(-1);
   let first = true;
@@ -147,7 +152,7 @@ async function streamFiles(reader: SnapshotReader, call: BackupCall, isLineariza
         fileChecksum: start === 0 ? file.checksum : '',
         lastIncludedIndex: first ? index : 0,
         lastIncludedTerm: first ? term : 0,
-        linearizable: first && isLinearizable,
+        ...(first ? origin : { linearizable: false, clusterId: '' }),
         last: file === lastFile && ended,
       });
       first = false;

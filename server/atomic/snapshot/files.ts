@@ -93,18 +93,27 @@ export async function validateSnapshotFiles(
   await validateStateFile(name, readChunks(snapshot, name), budget);
 }
 
-/** As `validateSnapshotFiles`, for files that can only be read in order, such as a backup's. */
+/**
+ * As `validateSnapshotFiles`, for files that can only be read in order, such as a backup's. Returns
+ * the number of counters.
+ */
 export async function validateSnapshotStreams(
   names: readonly string[],
   read: (name: string) => FileChunks,
-): Promise<void> {
+): Promise<number> {
   const name = stateFileAmong(names);
-  await validateStateFile(name, read(name), new TurnBudget(systemClock));
+  return validateStateFile(name, read(name), new TurnBudget(systemClock));
 }
 
-function validateStateFile(name: string, chunks: FileChunks, budget: TurnBudget): Promise<void> {
+async function validateStateFile(
+  name: string,
+  chunks: FileChunks,
+  budget: TurnBudget,
+): Promise<number> {
   if (name === COUNTERS_FILE) return validateSnapshot(chunks, budget);
-  return parseBraftText(chunks, budget, () => undefined);
+  let counters = 0;
+  await parseBraftText(chunks, budget, () => counters++);
+  return counters;
 }
 
 function stateFileAmong(names: readonly string[]): string {

@@ -11,12 +11,12 @@ const KEY_WORDS_MAX = KEY_AT + 256;
 
 /**
  * Checks that a file in this server's format can be loaded and matches its state hash. It holds
- * one block and the session IDs in memory, and builds no state.
+ * one block and the session IDs in memory, and builds no state. Returns the number of counters.
  *
  * @throws SnapshotFormatError if the file is corrupt or incomplete.
  */
-export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<void> {
-  await parseSnapshot(chunks, budget, (header) => {
+export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<number> {
+  const sink = await parseSnapshot(chunks, budget, (header) => {
     const { version2 } = header;
     const hashing = version2 === undefined ? UNKEYED_HASHING : new KeyedHashing(version2.seed);
     const counters = new RecordValidator(hashing);
@@ -31,6 +31,7 @@ export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): 
     };
     return { counters, requests, sessions, forwarders, hash: () => combinedHash(digests, header) };
   });
+  return sink.counters.size;
 }
 
 /** Requires strictly ascending keys, which rules out duplicates without remembering the keys. */

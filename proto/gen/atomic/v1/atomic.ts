@@ -490,6 +490,8 @@ export interface BackupResponse {
    * never by earlier builds.
    */
   linearizable: boolean;
+  /** Set only in the first chunk. Empty if the cluster has no ID, and from earlier builds. */
+  clusterId: string;
 }
 
 function createBaseWriteId(): WriteId {
@@ -3578,6 +3580,7 @@ function createBaseBackupResponse(): BackupResponse {
     lastIncludedTerm: 0,
     last: false,
     linearizable: false,
+    clusterId: "",
   };
 }
 
@@ -3623,6 +3626,9 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
     if (message.linearizable !== false) {
       writer.uint32(72).bool(message.linearizable);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(82).string(message.clusterId);
     }
     return writer;
   },
@@ -3712,6 +3718,14 @@ export const BackupResponse: MessageFns<BackupResponse> = {
             message.linearizable = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3738,6 +3752,7 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     message.lastIncludedTerm = object.lastIncludedTerm ?? 0;
     message.last = object.last ?? false;
     message.linearizable = object.linearizable ?? false;
+    message.clusterId = object.clusterId ?? "";
     return message;
   },
 };

@@ -1,6 +1,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { GetStatusResponse } from '../../../../proto/gen/raft/v1/cli.ts';
@@ -468,6 +469,7 @@ describe('backup and restore', () => {
 
   function chunk(part: Partial<BackupResponse>): BackupResponse {
     return {
+      clusterId: '',
       file: 'data',
       offset: 0,
       data: Buffer.alloc(0),
@@ -502,7 +504,16 @@ describe('backup and restore', () => {
       lastIncludedTerm: 3,
       consistency: 'linearizable',
       restoreId: 'first',
-      files: [{ name: 'data', size: data.length, crc32c: first.fileChecksum }],
+      startedAt: expect.any(String),
+      counters: 2,
+      files: [
+        {
+          name: 'data',
+          size: data.length,
+          crc32c: first.fileChecksum,
+          sha256: createHash('sha256').update(data).digest('hex'),
+        },
+      ],
       crc32c: expect.stringMatching(/^[0-9a-f]{8}$/),
     });
     const again = await restore(backup, target);
