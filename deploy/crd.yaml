@@ -1524,6 +1524,9 @@ spec:
                               type: string
                               maxLength: 40
                               pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                            allowStale:
+                              description: Restore even if too few volumes are readable to hold every acknowledged write.
+                              type: boolean
                       description: The data that the cluster starts with, as a new lineage.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1"
@@ -1819,6 +1822,36 @@ spec:
                       format: date-time
                       type: string
                   description: Backups of the cluster.
+                restore:
+                  type: object
+                  properties:
+                    sourceClaim:
+                      description: The most up-to-date of the copied volumes, which is the one that is restored.
+                      type: string
+                      maxLength: 253
+                    source:
+                      description: The backup or the volume that was restored.
+                      type: string
+                      maxLength: 1024
+                    index:
+                      description: Index of the last restored log entry.
+                      type: integer
+                    counters:
+                      description: Number of restored counters.
+                      type: integer
+                    backupStartedAt:
+                      description: Time at which the backup began. Later writes may be missing.
+                      type: string
+                      maxLength: 64
+                    warnings:
+                      description: Reasons why the data may differ from the acknowledged writes.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 1024
+                  description: The result of spec.bootstrap.restoreFrom.
                 lastGoodRevision:
                   description: Last revision at which all members were healthy.
                   type: string

@@ -1571,6 +1571,9 @@ spec:
                               type: string
                               maxLength: 40
                               pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                            allowStale:
+                              description: Restore even if too few volumes are readable to hold every acknowledged write.
+                              type: boolean
                       description: The data that the cluster starts with, as a new lineage.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1"
@@ -1866,6 +1869,36 @@ spec:
                       format: date-time
                       type: string
                   description: Backups of the cluster.
+                restore:
+                  type: object
+                  properties:
+                    sourceClaim:
+                      description: The most up-to-date of the copied volumes, which is the one that is restored.
+                      type: string
+                      maxLength: 253
+                    source:
+                      description: The backup or the volume that was restored.
+                      type: string
+                      maxLength: 1024
+                    index:
+                      description: Index of the last restored log entry.
+                      type: integer
+                    counters:
+                      description: Number of restored counters.
+                      type: integer
+                    backupStartedAt:
+                      description: Time at which the backup began. Later writes may be missing.
+                      type: string
+                      maxLength: 64
+                    warnings:
+                      description: Reasons why the data may differ from the acknowledged writes.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 1024
+                  description: The result of spec.bootstrap.restoreFrom.
                 lastGoodRevision:
                   description: Last revision at which all members were healthy.
                   type: string
@@ -2792,7 +2825,7 @@ rules:
   # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [get, create, delete]
+    verbs: [get, list, create, delete]
   # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
@@ -2819,9 +2852,10 @@ rules:
   - apiGroups: ['']
     resources: [pods/eviction]
     verbs: [create]
+  # A restore fills the first claim before the StatefulSet exists.
   - apiGroups: ['']
     resources: [persistentvolumeclaims]
-    verbs: [get, list, watch, patch, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: ['']
     resources: [secrets]
     verbs: [get, create]

@@ -19,6 +19,7 @@ import type {
 } from './store.ts';
 
 const READ_BYTES = 1 << 18;
+const LOCK_FILE = 'lock';
 
 /** Causes and remedies by system error code. */
 const WRITE_FAILURES: Readonly<Record<string, string>> = {
@@ -77,21 +78,52 @@ export async function directoryWriter(folder: string, signal?: AbortSignal): Pro
   return new DirectoryWriter(folder, join(folder, MANIFEST_FILE), signal);
 }
 
+/** Locks a data directory and resolves with the release. Supplied by server/cli/main.ts. */
+export type LockDirectory = (directory: string) => Promise<() => Promise<void>>;
+
 /**
  * Returns a writer that stages a backup in a data directory. Its manifest is the restore request.
+ * It holds the directory's lock until it is disposed, which keeps servers and other attempts out.
  *
- * A failed attempt leaves an empty `RESTORE_FOLDER`. That keeps a server from mistaking the
- * directory for an empty disk, and does not block another attempt.
+ * A failed attempt leaves `RESTORE_FOLDER`. That keeps a server from mistaking the directory for an
+ * empty disk, and does not block another attempt, which removes the files of one that was killed.
  *
- * @throws Error unless the directory is empty and writable.
+ * @throws Error unless the directory is writable, and empty except for such an attempt.
  */
-export async function stagingWriter(dataPath: string): Promise<BackupWriter> {
-  const names = await prepareDirectory(dataPath);
-  const isRetry = names.length === 1 && names[0] === RESTORE_FOLDER;
-  if (!isRetry) checkEmpty(dataPath, names);
+export async function stagingWriter(
+  dataPath: string,
+  lock: LockDirectory,
+): Promise<BackupWriter & AsyncDisposable> {
   const folder = join(dataPath, RESTORE_FOLDER);
-  checkEmpty(folder, await prepareDirectory(folder));
-  return new DirectoryWriter(folder, join(dataPath, RESTORE_REQUEST_FILE));
+  const request = join(dataPath, RESTORE_REQUEST_FILE);
+  const names = await prepareStaging(dataPath);
+  const staged = await prepareDirectory(folder);
+  // Every attempt creates the lock file first, so without it these files are someone else's.
+  if (!names.includes(LOCK_FILE)) checkEmpty(folder, staged);
+  const unlock = await lock(dataPath);
+  try {
+    // Another attempt may have finished in the meantime.
+    await prepareStaging(dataPath);
+    await writing(folder, async () => {
+      for (const name of await readdir(folder)) await rm(join(folder, name));
+      await rm(`${request}.tmp`, { force: true });
+    });
+  } catch (error) {
+    await unlock();
+    throw error;
+  }
+  return Object.assign(new DirectoryWriter(folder, request), { [Symbol.asyncDispose]: unlock });
+}
+
+/** As `prepareDirectory`, but throws if it holds more than an unfinished attempt leaves. */
+async function prepareStaging(dataPath: string): Promise<string[]> {
+  const names = await prepareDirectory(dataPath);
+  const own = [RESTORE_FOLDER, LOCK_FILE, `${LOCK_FILE}.pid`, `${RESTORE_REQUEST_FILE}.tmp`];
+  checkEmpty(
+    dataPath,
+    names.filter((name) => !own.includes(name)),
+  );
+  return names;
 }
 
 class DirectoryWriter implements BackupWriter {

@@ -4,6 +4,7 @@ import {
   backupSummarySchema,
   BOOTSTRAP_RULE,
   bootstrapSchema,
+  restoreStatusSchema,
 } from './backup-spec.ts';
 import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
@@ -638,6 +639,7 @@ export const atomicClusterStatusSchema = z
         'recovery starts a new lineage, the operator keeps all disks and the watermark.',
     }),
     backup: backupSummarySchema.optional(),
+    restore: restoreStatusSchema.optional(),
     lastGoodRevision: z
       .string()
       .max(253)

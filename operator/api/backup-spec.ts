@@ -127,6 +127,10 @@ const restoreFromSchema = z
           .regex(/^[a-z]([-a-z0-9]*[a-z0-9])?$/)
           .optional()
           .meta({ description: "NAME in the claims' names. Default: the name of this cluster." }),
+        allowStale: z.boolean().optional().meta({
+          description:
+            'Restore even if too few volumes are readable to hold every acknowledged write.',
+        }),
       })
       .optional()
       .meta({
@@ -148,6 +152,29 @@ export const bootstrapSchema = z
   .object({ restoreFrom: restoreFromSchema })
   .meta({ description: 'How the cluster is created. Default: empty. Immutable.' });
 
+/** Schema of `status.restore` of an AtomicCluster. */
+export const restoreStatusSchema = z
+  .object({
+    sourceClaim: z.string().max(253).optional().meta({
+      description: 'The most up-to-date of the copied volumes, which is the one that is restored.',
+    }),
+    source: z
+      .string()
+      .max(1024)
+      .optional()
+      .meta({ description: 'The backup or the volume that was restored.' }),
+    index: z.int().optional().meta({ description: 'Index of the last restored log entry.' }),
+    counters: z.int().optional().meta({ description: 'Number of restored counters.' }),
+    backupStartedAt: z.string().max(64).optional().meta({
+      description: 'Time at which the backup began. Later writes may be missing.',
+    }),
+    warnings: z.array(z.string().max(1024)).max(16).optional().meta({
+      description: 'Reasons why the data may differ from the acknowledged writes.',
+      'x-kubernetes-list-type': 'atomic',
+    }),
+  })
+  .meta({ description: 'The result of spec.bootstrap.restoreFrom.' });
+
 /** Keeps `spec.bootstrap` from being added, changed or removed. */
 export const BOOTSTRAP_RULE = rule(
   'has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)',
@@ -158,3 +185,4 @@ export type BackupLocation = z.output<ReturnType<typeof backupLocationSchema>>;
 export type BackupPolicy = z.output<typeof backupPolicySchema>;
 export type BackupSummary = z.output<typeof backupSummarySchema>;
 export type RestoreSource = z.output<typeof restoreFromSchema>;
+export type RestoreStatus = z.output<typeof restoreStatusSchema>;

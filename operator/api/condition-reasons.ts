@@ -76,6 +76,10 @@ export const CONDITIONS = {
         'The operator rejects a field, which the message names; the pods keep their template.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
+      CopiedVolumes:
+        'The volumes were copied from another namespace or filled by hand, so no server can ' +
+        'start from them: use spec.bootstrap.restoreFrom.',
+      RestoreFailed: 'The restore cannot continue; see the Restored condition.',
       LineageInconsistent: 'Members belong to different clusters or lineages.',
       HistoryConflict:
         'The group lacks entries that were committed; the operator keeps all disks until an ' +
@@ -232,6 +236,25 @@ export const CONDITIONS = {
       ForeignObject: 'A ServiceMonitor with this name has another owner.',
       Rejected: 'Kubernetes rejected the ServiceMonitor.',
       Unknown: 'The operator has not checked the ServiceMonitor yet.',
+    },
+  },
+  Restored: {
+    meaning: 'The group has started with the data of spec.bootstrap.restoreFrom.',
+    reasons: {
+      Restored: 'The message gives the source, its log index and any warnings.',
+      NotRequested: 'spec.bootstrap.restoreFrom is not set.',
+      Restoring: 'The restore is in progress; the message gives the current step.',
+      Adopted: 'The cluster continues with existing volumes, so nothing was restored.',
+      AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
+      NotFound: 'The bucket, the backup or the copied volumes do not exist.',
+      StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
+      Corrupt: 'The backup is incomplete, truncated or altered.',
+      TargetNotEmpty: "The cluster's volumes hold other data, which is never overwritten.",
+      StaleVolumes: 'The readable copied volumes may lack acknowledged writes.',
+      MixedVolumes: 'The copied volumes belong to different clusters or lineages.',
+      CannotStart: 'The pod of a Job cannot start; the message quotes Kubernetes.',
+      Failed: 'The restore failed for another reason, which the message gives.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   Paused: {

@@ -46,7 +46,10 @@ export type JobOutcome =
 export async function observeJob(
   api: KubernetesApi,
   { namespace, name }: { readonly namespace: string; readonly name: string },
-): Promise<{ readonly job: JobObject; readonly outcome: JobOutcome } | undefined> {
+): Promise<
+  | { readonly job: JobObject; readonly pods: readonly PodObject[]; readonly outcome: JobOutcome }
+  | undefined
+> {
   const job = await api.get<JobObject>(JOBS, { namespace, name });
   if (job === undefined) return undefined;
   const labelSelector = `${LABELS.job}=${name}`;
@@ -56,12 +59,12 @@ export async function observeJob(
     metadata.ownerReferences?.some(({ uid }) => uid === job.metadata.uid),
   );
   const outcome = outcomeOf(job, pods);
-  if (outcome.type !== 'running') return { job, outcome };
+  if (outcome.type !== 'running') return { job, pods, outcome };
   // Only events tell why a pod is not created or a volume is not mounted.
   const active = pods.find((pod) => !hasEnded(pod));
   const waiting = active === undefined ? job : isRunning(active) ? undefined : active;
   const message = waiting && (await latestWarning(api, namespace, waiting.metadata.uid ?? ''));
-  return { job, outcome: message === undefined ? outcome : { type: 'cannotStart', message } };
+  return { job, pods, outcome: message === undefined ? outcome : { type: 'cannotStart', message } };
 }
 
 function outcomeOf(job: JobObject, pods: readonly PodObject[]): JobOutcome {

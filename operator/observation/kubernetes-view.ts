@@ -83,9 +83,14 @@ function lacksRoom({ status }: PodObject): boolean {
   return scheduled?.status === 'False' && NO_ROOM.test(scheduled.message ?? '');
 }
 
-export function claimView(objects: ClusterObjects, claim: ClaimObject): ClaimView | undefined {
+/** Returns the view of a claim, or undefined if it is not that of a member of cluster `name`. */
+export function claimView(
+  objects: ClusterObjects,
+  claim: ClaimObject,
+  name = objects.cluster.metadata.name,
+): ClaimView | undefined {
   const { metadata, status } = claim;
-  const ordinal = ordinalOf(`data-${objects.cluster.metadata.name}`, metadata.name);
+  const ordinal = ordinalOf(`data-${name}`, metadata.name);
   if (ordinal === undefined) return undefined;
   return {
     ordinal,
@@ -96,7 +101,17 @@ export function claimView(objects: ClusterObjects, claim: ClaimObject): ClaimVie
     quarantinedAt: metadata.annotations?.[ANNOTATIONS.quarantinedAt],
     lost: isLost(objects, claim),
     ...sizesOf(claim),
+    ...originOf(claim),
   };
+}
+
+function originOf({ metadata }: ClaimObject): Pick<ClaimView, 'isOriginal' | 'copiedFrom'> {
+  const [namespace, uid] = metadata.annotations?.[ANNOTATIONS.original]?.split('/') ?? [];
+  const isMarked = metadata.annotations?.[ANNOTATIONS.clusterId] !== undefined;
+  if (namespace === undefined || !isMarked) return {};
+  return namespace === metadata.namespace
+    ? { isOriginal: uid === metadata.uid }
+    : { copiedFrom: namespace };
 }
 
 /**

@@ -99,7 +99,7 @@ export function podsNeeded(observed: Observed): number {
 }
 
 /** Returns the number of pods needed to use all claims that are not quarantined; at least one. */
-export function podsOfClaims({ claims }: Observed): number {
+export function podsOfClaims({ claims }: Pick<Observed, 'claims'>): number {
   const kept = claims.filter(({ quarantinedAt }) => quarantinedAt === undefined);
   return afterLast(kept.map(({ ordinal }) => ordinal));
 }

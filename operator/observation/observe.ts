@@ -8,7 +8,7 @@ import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
-import { terminationsOf, withCauses } from './pod-causes.ts';
+import { terminationsOf, withCauses, withForeignData } from './pod-causes.ts';
 import { desiredTls, transportOf } from './pod-tls.ts';
 import { problemViews, type ProblemReport } from './problems.ts';
 import type { InspectedReplica, Replicas } from './replicas.ts';
@@ -64,6 +64,7 @@ export async function observe(
     monitored,
     certificate,
     expansionRejection: expansionRejection(spec.storage.size),
+    uid: cluster.metadata.uid,
     generation: generation ?? 0,
     deleting: deletionTimestamp !== undefined,
     adoptClusterId: annotations?.[ANNOTATIONS.adoptClusterId],
@@ -168,7 +169,7 @@ function podViews(
         detected,
         diskFull: status && (status.diskFull || detected.some(isDiskFull)),
       };
-      return [withCauses(reported, pod, spec)];
+      return [withForeignData(withCauses(reported, pod, spec), pod)];
     })
     .sort((a, b) => a.ordinal - b.ordinal);
 }

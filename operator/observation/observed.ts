@@ -1,13 +1,17 @@
 import type { Problem } from '../../proto/model/problem.ts';
+import type { BackupStatus } from '../api/atomic-backup.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';
 import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pod-tls.ts';
+import type { RestoreJobView } from './restore-jobs.ts';
 
 /** The complete input of the planner: plain data, read at the start of the reconciliation. */
 export type Observed = {
   readonly namespace: string;
   readonly name: string;
+  /** UID of the AtomicCluster. A restore uses it as the cluster ID and as the restore ID. */
+  readonly uid?: string | undefined;
   readonly generation: number;
   readonly deleting: boolean;
   readonly spec: AtomicClusterSpec;
@@ -45,10 +49,23 @@ export type Observed = {
   readonly certificate?: CertificateView | undefined;
   /** The current or most recent recovery; undefined if there is none. */
   readonly recovery?: RecoveryView | undefined;
+  /** The objects of a pending restore. Only the operator reads them. */
+  readonly restore?: RestoreView | undefined;
   /** How long each fact (see evidence.ts) has held without interruption. */
   readonly facts: ReadonlyMap<string, Fact>;
   /** Wall clock, ISO 8601. */
   readonly now: string;
+};
+
+/** The objects of a restore, read from the API server instead of the caches. */
+export type RestoreView = {
+  /** This cluster's claims, including those that lack its labels. */
+  readonly claims: readonly ClaimView[];
+  /** The copied claims. They are the same as `claims` if the copied cluster has the same name. */
+  readonly copies: readonly ClaimView[];
+  /** The status of the AtomicBackup to restore; undefined if there is no such object. */
+  readonly backup: BackupStatus | undefined;
+  readonly jobs: readonly RestoreJobView[];
 };
 
 /** The parts of an AtomicClusterRecovery that the cluster's planner needs. */
@@ -118,6 +135,8 @@ export type PodView = {
   readonly diskFull?: boolean | undefined;
   /** True if the scheduler cannot place the pod because of `spec.disruption.spread`. */
   readonly violatesSpread?: boolean;
+  /** The server's error, if it exits because its data directory was made for another server. */
+  readonly foreignData?: string;
   /** Kubernetes' reason for terminating the pod, such as an eviction. */
   readonly disruption?: string | undefined;
 };
@@ -157,6 +176,10 @@ export type ClaimView = {
   readonly deleting: boolean;
   /** ID of the cluster whose data the volume holds, from the operator's annotation. */
   readonly clusterId: string | undefined;
+  /** True if the operator annotated this very claim, and not one of which it is a copy. */
+  readonly isOriginal?: boolean;
+  /** The namespace from which the claim was copied, if it is another one. */
+  readonly copiedFrom?: string;
   /** ISO 8601; set after a scale-down has removed the member. */
   readonly quarantinedAt: string | undefined;
   /** True if the volume is gone or is restricted to a node that is gone. */

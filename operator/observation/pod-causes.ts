@@ -12,6 +12,9 @@ import type { PodView } from './observed.ts';
 /** Termination messages hold the end of a failed container's log. */
 const HEAP_EXHAUSTED = /JavaScript heap out of memory/;
 const NO_SPACE = /ENOSPC|no space left/i;
+/** The errors of a server whose directory has another identity, or awaits a restore by hand. */
+export const FOREIGN_DATA =
+  /the data directory \S+ belongs to (peer|group) \S+, not [^\s;]+|\S+ is to be restored, and [^;\n]+/;
 
 export const DISK_FULL = 'its disk is full: increase spec.storage.size';
 
@@ -26,6 +29,14 @@ export function withCauses(view: PodView, pod: PodObject, spec: AtomicClusterSpe
   const causes = [view.problem, terminationOf(pod)?.message, diskFull && DISK_FULL, spread];
   const problem = causes.filter((cause) => typeof cause === 'string').join('; ');
   return { ...view, diskFull, disruption, problem, violatesSpread: spread !== undefined };
+}
+
+/** Adds the error of a server that exits because its volume was made for another server. */
+export function withForeignData(view: PodView, pod: PodObject): PodView {
+  if (view.report !== undefined || view.ready) return view;
+  const { message = '' } = lastExitOf(containerStatusOf(pod, CONTAINERS.server)) ?? {};
+  const [foreignData] = FOREIGN_DATA.exec(message) ?? [];
+  return foreignData === undefined ? view : { ...view, foreignData };
 }
 
 function spreadRemedy(pod: PodObject, { disruption }: AtomicClusterSpec): string | undefined {

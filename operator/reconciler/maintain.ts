@@ -4,8 +4,8 @@ import {
   type KubernetesObject,
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
-import { claimMetadataPatch } from '../resources/custom-metadata.ts';
-import { ANNOTATIONS, claimName, podName } from '../resources/names.ts';
+import { claimMetadataPatch, ownClaimAnnotations } from '../resources/custom-metadata.ts';
+import { claimName, podName } from '../resources/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { WriteAttempts } from '../cluster/objects/write-attempts.ts';
 import type { ClusterStores } from './cluster-stores.ts';
@@ -121,16 +121,16 @@ async function markClaims(
   const ours = claims.filter(
     (claim) => !claim.deleting && !isForeignClaim(claim, clusterId ?? status.clusterID),
   );
-  for (const { ordinal, uid, clusterId: recorded } of ours) {
+  for (const { ordinal, uid, clusterId: recorded, isOriginal } of ours) {
     const key = { namespace, name: claimName(name, ordinal) };
     const live = objects.claims.find(({ metadata }) => metadata.name === key.name);
     const isOwned = isControlledBy(live, owner.uid);
     // The claim will be deleted with a former cluster, or has another owner.
     if (!isOwned && live !== undefined && controllerOf(live) !== undefined) continue;
-    const marks = recorded === undefined && clusterId !== undefined;
+    const marks = clusterId !== undefined && isOriginal !== true;
     // A claim without the annotation may hold another cluster's data.
     if (!marks && (recorded === undefined || isOwned === owned)) continue;
-    const annotations = marks ? { [ANNOTATIONS.clusterId]: clusterId } : {};
+    const annotations = marks ? ownClaimAnnotations({ namespace, uid }, clusterId) : {};
     const ownerReferences = owned ? [owner] : [];
     const body = { metadata: { uid, annotations, ownerReferences } };
     await attempts.write(nameOf(CLAIMS, { metadata: key }), () =>

@@ -50,6 +50,7 @@ import {
   TerminatingObject,
 } from '../cluster/objects/ownership.ts';
 import type { Fact, Observed } from '../observation/observed.ts';
+import { observeRestore } from '../observation/restore.ts';
 import type { GuardCheck } from '../recovery/guard-check.ts';
 import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
@@ -63,6 +64,14 @@ const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
 /** Delay before a rejected volume expansion is retried; the storage class or quota may change. */
 const EXPANSION_RETRY_MS = 300_000;
+
+/** Actions whose objects Kubernetes can reject as invalid because of the spec. */
+const BUILT_FROM_SPEC: readonly Action['type'][] = [
+  'createStatefulSet',
+  'applyTemplate',
+  'createClaim',
+  'startRestoreJob',
+];
 
 const withinLimits = limiterFor(atomicClusterStatusSchema);
 
@@ -182,7 +191,8 @@ export class ClusterReconciler {
     memory.secret.setSuspect(observation.pods.some(({ report }) => report === undefined));
     const facts = memory.facts.record(observedFacts(observation), clock.now());
     const recovered = await this.#recover(observation, facts, reconciliation);
-    const observed = { ...observation, facts, recovery: recovered.view };
+    const restore = await observeRestore(observation, objects, api);
+    const observed = { ...observation, facts, recovery: recovered.view, restore };
     let next = this.#rollSlots.plan(keyText(cluster.metadata), observed);
     context.signal.throwIfAborted();
     if (!observed.deleting && !observed.spec.paused) {
@@ -518,12 +528,17 @@ function isPermanent({ code }: ApiError): boolean {
  */
 function isPermanentRejection({ action }: Plan, error: Error): error is ApiError {
   if (!(error instanceof ApiError)) return false;
-  const applies = action?.type === 'createStatefulSet' || action?.type === 'applyTemplate';
+  const applies = action !== undefined && BUILT_FROM_SPEC.includes(action.type);
   return error.code === 403 || (applies && (error.code === 400 || error.code === 422));
 }
 
 /** Returns the fields of an action as strings for logging. */
 function logFieldsOf(action: Action): Readonly<Record<string, string>> {
   const fields = Object.entries(action).filter(([name]) => name !== 'type');
-  return Object.fromEntries(fields.map(([name, value]) => [name, String(value)]));
+  return Object.fromEntries(fields.map(([name, value]) => [name, logText(value)]));
+}
+
+function logText(value: unknown): string {
+  if (Array.isArray(value)) return value.join(',');
+  return typeof value === 'string' ? value : JSON.stringify(value);
 }

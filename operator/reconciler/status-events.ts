@@ -1,8 +1,11 @@
 import type { AtomicClusterStatus, MemberState } from '../api/atomic-cluster.ts';
 import type { RecordedEvent } from '../controller/event-recorder.ts';
+import type { NewCondition } from '../controller/status-writer.ts';
 
 type StatusEvent = Omit<RecordedEvent, 'regarding'>;
-type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict'>;
+type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict'> & {
+  readonly conditions?: readonly NewCondition[] | undefined;
+};
 
 const action = 'Observe';
 
@@ -12,7 +15,26 @@ export function statusEvents(before: Status, after: Status): readonly StatusEven
     const old = before.members?.find(({ name }) => name === member.name);
     return [...terminationEvents(old, member), ...problemEvents(old, member)];
   });
-  return [...ofMembers, ...conflictEvents(before.historyConflict, after.historyConflict)];
+  return [
+    ...ofMembers,
+    ...conflictEvents(before.historyConflict, after.historyConflict),
+    ...restoreEvents(before, after),
+  ];
+}
+
+/** Reports the end of a restore, and each new reason why it cannot continue. */
+function restoreEvents(before: Status, after: Status): readonly StatusEvent[] {
+  const [old, now] = [before, after].map(({ conditions }) =>
+    conditions?.find(({ type }) => type === 'Restored'),
+  );
+  if (now === undefined || now.reason === old?.reason) return [];
+  const note = now.message;
+  if (now.status === 'True') {
+    return old?.status === 'False' ? [{ type: 'Normal', reason: 'Restored', action, note }] : [];
+  }
+  const stalled = after.conditions?.find(({ type }) => type === 'Stalled');
+  if (stalled?.reason !== 'RestoreFailed') return [];
+  return [{ type: 'Warning', reason: 'RestoreFailed', action, note }];
 }
 
 function terminationEvents(

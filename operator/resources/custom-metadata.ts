@@ -33,6 +33,14 @@ export function claimMetadata(cluster: string, custom: CustomMetadata): Metadata
   };
 }
 
+/** Returns the annotations of a claim that holds the data of the cluster `clusterId`. */
+export function ownClaimAnnotations(
+  { namespace, uid }: { readonly namespace: string; readonly uid: string },
+  clusterId: string,
+): StringMap {
+  return { [ANNOTATIONS.clusterId]: clusterId, [ANNOTATIONS.original]: `${namespace}/${uid}` };
+}
+
 /**
  * Returns the merge patch of `metadata` that gives a claim the custom labels and annotations, and
  * removes former ones. Returns undefined if the claim is up to date.

@@ -50,6 +50,8 @@ export const ANNOTATIONS = {
   customKeys: 'atomicraft.dev/custom-keys',
   /** On claims: ID of the cluster whose data they hold. */
   clusterId: 'atomicraft.dev/cluster-id',
+  /** On claims: `NAMESPACE/UID` of the claim itself. In a copy, it still names the original. */
+  original: 'atomicraft.dev/original',
   /** On claims: the time at which they were quarantined after a scale-down. */
   quarantinedAt: 'atomicraft.dev/quarantined-at',
   /**

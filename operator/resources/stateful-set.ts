@@ -141,16 +141,22 @@ export function statefulSet(
           apiVersion: 'v1',
           kind: 'PersistentVolumeClaim',
           metadata: { name: 'data', ...claimMetadata(name, storage) },
-          spec: {
-            accessModes: [storage.accessMode],
-            resources: { requests: { storage: claimSize } },
-            ...(storage.storageClassName !== undefined && {
-              storageClassName: storage.storageClassName,
-            }),
-          },
+          spec: claimSpec(storage, claimSize),
         },
       ],
     },
+  };
+}
+
+/** Returns the spec of a member's claim. `size` is a Kubernetes quantity. */
+export function claimSpec(
+  { accessMode, storageClassName }: AtomicClusterSpec['storage'],
+  size: string,
+): object {
+  return {
+    accessModes: [accessMode],
+    resources: { requests: { storage: size } },
+    ...(storageClassName !== undefined && { storageClassName }),
   };
 }
 

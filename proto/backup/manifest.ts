@@ -5,6 +5,8 @@ export const MANIFEST_FILE = 'manifest.json';
 
 /** The file in a data directory that requests a restore at the server's next start. */
 export const RESTORE_REQUEST_FILE = 'restore.json';
+/** The name that the request gets once a server has executed it. */
+export const RESTORE_RECORD_FILE = 'restored.json';
 /** The folder in a data directory that holds the files of the backup until then. */
 export const RESTORE_FOLDER = 'restore';
 
@@ -59,6 +61,14 @@ export const manifestSchema = z.object({
 /** The content of `RESTORE_REQUEST_FILE`. Earlier builds wrote no restore ID. */
 export const restoreRequestSchema = manifestSchema.extend({
   restoreId: z.string().regex(RESTORE_ID_PATTERN).optional(),
+  /** The location or the data directory from which the files were copied. */
+  source: z.string().optional(),
+  /** What the command found while it selected that backup. */
+  warnings: z.array(z.string()).optional(),
+  /** The peer IDs of the new voters, separated by commas. Default: the server's `--conf`. */
+  voters: z.string().optional(),
+  /** Default: the server's `--cluster_id`. */
+  newClusterId: z.string().optional(),
 });
 
 export type BackupFile = Readonly<z.output<typeof fileSchema>>;

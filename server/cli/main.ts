@@ -16,6 +16,10 @@ await runCommandLine(argv.slice(2), packageVersion(), {
     (await import('../data-dir/inspect-disk.ts')).inspectDataPath(dataPath),
   replayDataPath: async (dataPath, options) =>
     (await import('../data-dir/offline-backup.ts')).replayDataPath(dataPath, options),
+  lockDirectory: async (directory) =>
+    (await import('../raft/storage/fs/directory-lock.ts')).lockDirectory(directory),
+  moveAside: async (dataPath, to) =>
+    (await import('../data-dir/move-aside.ts')).moveAside(dataPath, to),
   validateContent: async (names, read) =>
     (await import('../atomic/snapshot/files.ts')).validateSnapshotStreams(names, read),
 });

@@ -4,11 +4,13 @@ import { copyFile, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   RESTORE_FOLDER,
+  RESTORE_RECORD_FILE,
   RESTORE_REQUEST_FILE,
   restoreRequestSchema,
   type RestoreRequest,
 } from '../../proto/backup/manifest.ts';
 import { messageOf, systemErrorCode } from '../../proto/model/error.ts';
+import { parsePeers } from '../../proto/model/peer-id.ts';
 import { validateSnapshotStreams } from '../atomic/snapshot/files.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { Lineage, LogIndex, peersText, RaftError, Term, type Logger } from '../raft/index.ts';
@@ -27,25 +29,26 @@ const PREPARE_AGAIN = 'prepare a new directory with: atomic admin restore';
 
 /**
  * Executes a pending restore request. The backup becomes the first snapshot of a new lineage whose
- * voters are those of --conf. Members derive the same lineage only if they have the same restore ID,
- * backup and --conf, and they reject messages from any other.
+ * voters are those of the request or of --conf. Members derive the same lineage only if they have the same restore ID,
+ * backup and voters, and they reject messages from any other.
  *
- * The request is removed last, so the next start repeats the restore after a crash.
+ * The request is renamed last, so the next start repeats the restore after a crash.
  *
  * @throws RaftError EINVAL if the request does not match the flags or has no restore ID; EIO if a
  * file is corrupt.
  */
 export async function restoreIfRequested(
   group: ServerGroup,
-  options: ServerOptions,
+  flags: ServerOptions,
   logger: Logger,
 ): Promise<void> {
   const { dataPath } = group;
   const request = await readRequest(dataPath);
   if (request === undefined) {
-    await checkNotUnprepared(group, options);
+    await checkNotUnprepared(group, flags);
     return;
   }
+  const options = withRequestedIdentity(request, group, flags);
   checkMatchesFlags(request, group, options);
   const lineage = lineageOf(request, group, options);
   const unlock = await lockDirectory(dataPath);
@@ -54,7 +57,7 @@ export async function restoreIfRequested(
     // No server has run here while the request exists.
     for (const name of LEFTOVERS) await rm(join(dataPath, name), { recursive: true, force: true });
     await writeInitialState({ ...request, lineage }, group, options);
-    await rename(join(dataPath, RESTORE_REQUEST_FILE), join(dataPath, RESTORE_FOLDER, 'done.json'));
+    await rename(join(dataPath, RESTORE_REQUEST_FILE), join(dataPath, RESTORE_RECORD_FILE));
     await nodeFileSystem.syncDirectory(dataPath);
     await rm(join(dataPath, RESTORE_FOLDER), { recursive: true });
   } catch (error) {
@@ -110,6 +113,34 @@ async function checkNotUnprepared(
   throw new RaftError('EINVAL', `${text}; move the prepared files to the directory of their group`);
 }
 
+/**
+ * Returns the options with the voters and the cluster ID of the request, where it has them.
+ *
+ * @throws RaftError EINVAL if a flag contradicts the request.
+ */
+function withRequestedIdentity(
+  { voters, newClusterId }: RestoreRequest,
+  { dataPath }: ServerGroup,
+  options: ServerOptions,
+): ServerOptions {
+  const conflict = (flag: string, value: string): RaftError =>
+    new RaftError(
+      'EINVAL',
+      `${dataPath} is to be restored, and ${flag} differs from the prepared ${value}; omit the flag`,
+    );
+  const parsed = parsePeers(voters ?? peersText(options.conf));
+  if (!parsed.ok) throw new RaftError('EIO', `${dataPath}: ${parsed.reason}; ${PREPARE_AGAIN}`);
+  const conf = parsed.peers;
+  if (options.conf.size > 0 && peersText(options.conf) !== peersText(conf)) {
+    throw conflict('--conf', peersText(conf));
+  }
+  const clusterId = newClusterId ?? options.clusterId;
+  if (options.clusterId !== '' && options.clusterId !== clusterId) {
+    throw conflict('--cluster_id', clusterId);
+  }
+  return { ...options, conf, clusterId };
+}
+
 function checkMatchesFlags(
   request: RestoreRequest,
   group: ServerGroup,
@@ -119,6 +150,10 @@ function checkMatchesFlags(
   if (request.group !== name) {
     const text = `${dataPath} was prepared to restore group ${request.group}, not ${name}`;
     throw new RaftError('EINVAL', `${text}; correct --group`);
+  }
+  if (request.voters !== undefined && !options.conf.has(options.peer)) {
+    const text = `${dataPath} is to be restored, and its voters ${request.voters} lack this server`;
+    throw new RaftError('EINVAL', `${text} (${options.peer}); correct --peer, or ${PREPARE_AGAIN}`);
   }
   if (!options.conf.has(options.peer)) {
     const text = `${dataPath} is to be restored, and --conf does not name this server`;

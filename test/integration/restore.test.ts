@@ -1,10 +1,20 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '../../client/index.ts';
+import { FOREIGN_DATA } from '../../operator/observation/pod-causes.ts';
 import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
@@ -74,6 +84,46 @@ describe('a backup', () => {
     expect(started.code).toBe(74);
     expect(started.stderr).toContain('size or checksum differ');
     expect(readdirSync(dataPath).sort()).toEqual(['lock', 'restore', 'restore.json']);
+  });
+});
+
+describe('the data directory of another server', () => {
+  it('is moved aside and restored for a server without --conf, and a repetition changes nothing', async () => {
+    const old = new ClusterProcess({ size: 1, firstPort: 30_850 });
+    clusters.push(old);
+    await old.start();
+    await using writer = connect({ servers: old.conf, timeoutMs: 60_000 });
+    await writer.exchange('name', 7n);
+    await old.kill(old.server(0));
+    const dataPath = join(newFolder(), 'data');
+    cpSync(old.server(0).dataPath, dataPath, { recursive: true });
+    const peer = '127.0.0.1:30860';
+    const flags = ['--port=30860', `--peer=${peer}`, `--data_path=${dataPath}`];
+    // The operator recognizes a copied volume by this message.
+    expect((await runProgram('server/main.ts', flags)).stderr).toMatch(FOREIGN_DATA);
+
+    const prepare = async (): Promise<string> => {
+      const target = `--data-path=${dataPath}`;
+      const moved = await old.atomic('admin', 'move_aside', target, `--to=${dataPath}.old`);
+      const ids = ['--restore-id=first', '--cluster-id=new', `--conf=${peer}`];
+      const from = `--from-data-path=${dataPath}.old`;
+      const staged = await old.atomic('admin', 'restore', from, target, ...ids);
+      expect([moved, staged]).toMatchObject([{ code: 0 }, { code: 0 }]);
+      return staged.stdout;
+    };
+    expect(await prepare()).toContain('ready to start');
+    const server = spawn(process.execPath, ['server/main.ts', ...flags], { stdio: 'ignore' });
+    try {
+      await using client = connect({ servers: peer, timeoutMs: 60_000 });
+      expect(await client.exchange('name', 8n)).toBe(7n);
+      expect(await prepare()).toContain('unchanged');
+      expect(await client.get('name')).toBe(8n);
+      const identity = readFileSync(join(dataPath, 'identity.json'), 'utf8');
+      expect(JSON.parse(identity)).toMatchObject({ clusterId: 'new' });
+    } finally {
+      server.kill('SIGKILL');
+      await once(server, 'exit');
+    }
   });
 });
 

@@ -23,11 +23,12 @@ import {
   type TlsFlags,
 } from './arguments.ts';
 import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
-import { backupCommand, type BackupDependencies } from './backup.ts';
+import { backupCommand } from './backup.ts';
 import { inspectCommand, type InspectDataPath } from './inspect.ts';
 import { replicaText } from './replica-text.ts';
 import { listBackupsCommand } from './list-backups.ts';
-import { restoreCommand } from './restore.ts';
+import { moveAsideCommand, type MoveAside } from './move-aside.ts';
+import { restoreCommand, type RestoreDependencies } from './restore.ts';
 
 type AdminFlags = TlsFlags & {
   readonly group?: string;
@@ -234,7 +235,10 @@ const EXTRA_FLAGS = {
 } as const;
 
 /** Server functionality that the admin commands need. */
-export type AdminDependencies = BackupDependencies & { readonly inspect: InspectDataPath };
+export type AdminDependencies = RestoreDependencies & {
+  readonly inspect: InspectDataPath;
+  readonly moveAside: MoveAside;
+};
 
 /** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
 export function adminCommand(terminal: Terminal, deps: AdminDependencies): Command {
@@ -247,7 +251,8 @@ export function adminCommand(terminal: Terminal, deps: AdminDependencies): Comma
   }
   admin.addCommand(backupCommand(terminal, deps));
   admin.addCommand(listBackupsCommand(terminal));
-  admin.addCommand(restoreCommand(terminal, deps.validateContent));
+  admin.addCommand(restoreCommand(terminal, deps));
+  admin.addCommand(moveAsideCommand(terminal, deps.moveAside));
   admin.addCommand(inspectCommand(terminal, deps.inspect));
   return admin;
 }

@@ -73,7 +73,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
 - apiGroups: [batch]
   resources: [jobs]
-  verbs: [get, create, delete]
+  verbs: [get, list, create, delete]
 # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusters/finalizers]
@@ -100,9 +100,10 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 - apiGroups: ['']
   resources: [pods/eviction]
   verbs: [create]
+# A restore fills the first claim before the StatefulSet exists.
 - apiGroups: ['']
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: ['']
   resources: [secrets]
   verbs: [get, create]

@@ -13,6 +13,8 @@ export function eventMessageOf(name: string, action: Action, operation: Plan['op
       return `${claimName(name, action.ordinal)} is in use again`;
     case 'deleteClaim':
       return `the quarantine of ${claimName(name, action.ordinal)} has expired`;
+    case 'deleteRestoreJob':
+      return `the failed Job ${action.job} is deleted before another attempt`;
     default:
       return action.type;
   }

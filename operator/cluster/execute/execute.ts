@@ -20,7 +20,13 @@ import {
 } from '../../resources/resource-types.ts';
 import { statefulSet, type PodTemplate } from '../../resources/stateful-set.ts';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
-import type { Action, MembershipAction } from '../plan/action.ts';
+import {
+  isRestoreAction,
+  type Action,
+  type MembershipAction,
+  type RestoreAction,
+} from '../plan/action.ts';
+import { executeRestoreAction } from './restore-actions.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
 import type { ClaimObject } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
@@ -114,6 +120,7 @@ async function dispatch(
   deps: ConfirmedDependencies,
 ): Promise<void> {
   if (isServerAction(action)) return callServer(action, observation, deps);
+  if (isRestoreAction(action)) return executeRestoreAction(action, observation, deps);
   if (isPodOrClaimAction(action)) return changePodOrClaim(action, observation, deps);
   return changeStatefulSet(action, observation, deps);
 }
@@ -150,7 +157,7 @@ function isPodOrClaimAction(action: Action): action is PodOrClaimAction {
 type ActionOf<T extends Action['type']> = Extract<Action, { readonly type: T }>;
 
 async function changeStatefulSet(
-  action: Exclude<Action, ServerAction | PodOrClaimAction>,
+  action: Exclude<Action, ServerAction | PodOrClaimAction | RestoreAction>,
   observation: Observation,
   { api, owner, resourceVersions, live }: ConfirmedDependencies,
 ): Promise<void> {

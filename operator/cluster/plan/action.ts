@@ -1,3 +1,7 @@
+import type { RestoreStatus } from '../../api/backup-spec.ts';
+import type { ReasonOf } from '../../api/condition-reasons.ts';
+import type { RestoreTask } from '../../resources/restore-job.ts';
+
 /** The single side effect of a reconciliation. Every action is idempotent. */
 export type Action =
   /**
@@ -16,6 +20,7 @@ export type Action =
       readonly discardHistory?: true;
     }
   | MembershipAction
+  | RestoreAction
   | { readonly type: 'transferLeader'; readonly to: number }
   | { readonly type: 'applyTemplate' }
   /** Restores an older revision and records the template that failed, and why. */
@@ -40,6 +45,38 @@ export type Action =
   /** Deletes the StatefulSet but not its pods, which the recreated StatefulSet adopts. */
   | { readonly type: 'orphanPods'; readonly uid: string };
 
+/** A step of a restore, before the StatefulSet exists. */
+export type RestoreAction =
+  | { readonly type: 'createClaim'; readonly ordinal: number }
+  | { readonly type: 'startRestoreJob'; readonly job: string; readonly task: RestoreTask }
+  | { readonly type: 'deleteRestoreJob'; readonly job: string; readonly uid: string }
+  | { readonly type: 'recordRestore'; readonly restore: RestoreStatus }
+  /** Makes a claim this cluster's. With `isSeed`, also records that it holds the restored data. */
+  | {
+      readonly type: 'takeClaim';
+      readonly ordinal: number;
+      readonly uid: string;
+      readonly isSeed: boolean;
+    };
+
+const RESTORE_ACTIONS: readonly Action['type'][] = [
+  'createClaim',
+  'startRestoreJob',
+  'deleteRestoreJob',
+  'recordRestore',
+  'takeClaim',
+] satisfies RestoreAction['type'][];
+
+export function isRestoreAction(action: Action): action is RestoreAction {
+  return RESTORE_ACTIONS.includes(action.type);
+}
+
+/** The reasons of the condition Restored that stall the cluster. */
+export type RestoreFailure = Exclude<
+  ReasonOf<'Restored'>,
+  'Restored' | 'NotRequested' | 'Restoring' | 'Adopted' | 'Unknown'
+>;
+
 /** A change of the voters, named after the call that makes it. */
 export type MembershipAction =
   | ({ readonly type: 'addPeer'; readonly ordinal: number } & GuardedChange)
@@ -55,6 +92,7 @@ type GuardedChange = {
 
 export type OperationType =
   | 'Bootstrap'
+  | 'Restore'
   | 'ScaleUp'
   | 'ScaleDown'
   | 'Replace'
@@ -73,6 +111,8 @@ export type Plan = {
     readonly reason:
       | 'SpecInvalid'
       | 'ForeignDisks'
+      | 'CopiedVolumes'
+      | 'RestoreFailed'
       | 'LineageInconsistent'
       | 'HistoryConflict'
       | 'RolloutFailed'
@@ -84,6 +124,8 @@ export type Plan = {
       | 'Rejected';
     readonly message: string;
   };
+  /** The cause, if the cluster is stalled with RestoreFailed. */
+  readonly restoreFailure?: RestoreFailure;
   /** True if a template from an operator upgrade waits for other clusters to finish rolling. */
   readonly awaitsRollSlot?: boolean;
   /** Delay before the next reconciliation if no watch event arrives earlier. */

@@ -2,6 +2,7 @@ import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims } from '../../observation/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
+import { failure, RECREATE } from './restore/steps.ts';
 import { REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
 /**
@@ -29,7 +30,8 @@ export function planBootstrap(observed: Observed): Plan | undefined {
   return planFirstMember(observed);
 }
 
-function planFirstPods(observed: Observed): Plan {
+/** Creates the StatefulSet for the existing claims, unless they hold another cluster's data. */
+export function planFirstPods(observed: Observed): Plan {
   const { status, claims, adoptClusterId } = observed;
   const known = adoptClusterId ?? status.clusterID;
   const marks = claims.flatMap(({ clusterId }) => clusterId ?? []);
@@ -46,7 +48,11 @@ function planFirstPods(observed: Observed): Plan {
   };
 }
 
-function planFirstMember({ status: { clusterID } }: Observed): Plan {
+function planFirstMember({ spec, status: { clusterID } }: Observed): Plan {
+  if (spec.bootstrap !== undefined) {
+    const cause = 'the pods have started without the restored data, and no empty group is created';
+    return failure('Failed', `${cause}: ${RECREATE}`);
+  }
   if (clusterID === undefined) return recordClusterId(undefined);
   return {
     action: { type: 'bootstrap', clusterId: clusterID },
@@ -72,7 +78,7 @@ function isEmpty(report: MemberReport, clusterId: string | undefined): boolean {
   return (report.clusterId === '' || report.clusterId === clusterId) && report.lastIndex === 0;
 }
 
-function foreignDisks({ claims, name, status }: Observed, reported = ''): Plan {
+function foreignDisks({ claims, name, status, spec }: Observed, reported = ''): Plan {
   const ids = new Set(claims.flatMap(({ clusterId }) => clusterId ?? []));
   if (reported !== '') ids.add(reported);
   ids.delete(status.clusterID ?? '');
@@ -82,6 +88,7 @@ function foreignDisks({ claims, name, status }: Observed, reported = ''): Plan {
     first === undefined
       ? ''
       : `to adopt them, run kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first}; `;
-  const message = `volumes data-${name}-* ${found} exist: ${adopt}to start empty and keep their data, give the AtomicCluster another name`;
+  const start = spec.bootstrap === undefined ? 'start empty' : 'restore';
+  const message = `volumes data-${name}-* ${found} exist: ${adopt}to ${start} and keep their data, give the AtomicCluster another name`;
   return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
 }

@@ -2,6 +2,7 @@ import type { Plan } from './action.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { planBootstrap } from './bootstrap.ts';
 import { planClaims } from './claims.ts';
+import { planCopiedVolumes } from './copied-volumes.ts';
 import { planChangeInFlight, planFence } from './fence.ts';
 import { planHistoryConflict } from './history-conflict.ts';
 import { withObstacles } from './obstacles.ts';
@@ -10,6 +11,7 @@ import { planHibernation, planLineage, planPods, planWithoutLeader } from './pre
 import { planRecovering } from './recovering.ts';
 import { withSpecRejection } from './rejected-spec.ts';
 import { planReplacement } from './replacement.ts';
+import { planRestore } from './restore/restore.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
@@ -20,6 +22,8 @@ import { REQUEUE_IDLE_MS } from './waiting.ts';
 const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planNothing,
   planHibernation,
+  planRestore,
+  planCopiedVolumes,
   planBootstrap,
   planLineage,
   planPods,

@@ -2,11 +2,12 @@ import type { Observed } from '../../observation/observed.ts';
 import type { Action, Plan } from './action.ts';
 import { REQUEUE_IDLE_MS } from './waiting.ts';
 
-/** Actions that build a StatefulSet from the spec, or delete one in order to do so. */
+/** Actions that build pods from the spec, or delete a StatefulSet in order to do so. */
 const NEED_VALID_SPEC: readonly Action['type'][] = [
   'createStatefulSet',
   'applyTemplate',
   'orphanPods',
+  'startRestoreJob',
 ];
 
 /** Reports a rejected override, and removes from the plan an action that would use it. */

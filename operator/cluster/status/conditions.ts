@@ -12,6 +12,7 @@ import { undersizedClaims } from '../plan/volumes.ts';
 import { falseCondition, type ConditionState } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
 import { dataIntact, limitReached, stalledSyncs } from './problem-conditions.ts';
+import { restored } from './restore-condition.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
 
@@ -34,6 +35,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     spreadDegraded(observed),
     tlsReady(observed),
     monitored(observed),
+    restored(observed, plan),
     paused(observed),
     hibernated(observed),
   ];
@@ -42,6 +44,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
 /** Reason of Ready=False during each operation. */
 const READY_DURING: Readonly<Record<OperationType, ReasonOf<'Ready'>>> = {
   Bootstrap: 'Creating',
+  Restore: 'Creating',
   ScaleUp: 'Scaling',
   ScaleDown: 'Scaling',
   Replace: 'Replacing',

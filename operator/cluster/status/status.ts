@@ -51,6 +51,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
       .join(','),
     endpoint: `${name}.${namespace}.svc:${PORTS.grpc}`,
     ...historyOf(observed),
+    ...(status.restore !== undefined && { restore: status.restore }),
     ...revisionsOf(observed),
     members: membersOf(observed),
     ...operationOf(observed, plan),

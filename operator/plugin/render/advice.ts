@@ -13,6 +13,10 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     `correct the fields shown above: kubectl edit ac/${name} -n ${namespace}`,
   ForeignDisks: () =>
     'adopt the volumes with the annotation, or give the AtomicCluster another name to start empty',
+  CopiedVolumes: () =>
+    'keep the claims, and create the AtomicCluster again with spec.bootstrap.restoreFrom',
+  RestoreFailed: () =>
+    'fix the cause shown above; for another source, delete the AtomicCluster and create it again',
   LineageInconsistent: () =>
     'compare the lineages with atomic admin get_replica, and back up each of them before you ' +
     'remove a disk: the one that differs may hold the only copy of its data',

@@ -1,5 +1,10 @@
 import { quantityBytes } from '../../api/quantity.ts';
-import type { Action, MembershipAction } from '../../cluster/plan/action.ts';
+import {
+  isRestoreAction,
+  type Action,
+  type MembershipAction,
+  type RestoreAction,
+} from '../../cluster/plan/action.ts';
 import type {
   ClaimView,
   GroupView,
@@ -12,20 +17,25 @@ import type {
 /** Placeholder for a revision, node or disk that does not exist yet. */
 const PLANNED = 'planned';
 
-type ObjectAction = Extract<Action, { readonly ordinal: number; readonly uid: string }>;
+type ObjectAction = Extract<
+  Exclude<Action, RestoreAction>,
+  { readonly ordinal: number; readonly uid: string }
+>;
 
 /**
  * Returns the observed state after an action and its consequences, assuming that nothing fails:
  * requested pods run, restarted members participate and new members have caught up. Pure.
  */
 export function apply(action: Action, observed: Observed): Observed {
+  // Restore actions need objects that only the operator observes, so they are never planned here.
+  if (isRestoreAction(action)) return observed;
   if ('ordinal' in action && 'uid' in action) return applyToObject(action, observed);
   if ('voters' in action) return withVoters(observed, action.voters);
   return applyToCluster(action, observed);
 }
 
 function applyToCluster(
-  action: Exclude<Action, ObjectAction | MembershipAction>,
+  action: Exclude<Action, ObjectAction | MembershipAction | RestoreAction>,
   observed: Observed,
 ): Observed {
   switch (action.type) {

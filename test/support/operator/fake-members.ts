@@ -33,6 +33,13 @@ export class FakeMembers {
     this.#peers.set(ip, peer);
   }
 
+  /** Gives a member the disk that a restore prepares: it is the only voter of a new group. */
+  restoreDisk(cluster: ClusterName, ordinal: number, clusterId: string): void {
+    this.#format(cluster, ordinal, '-restored');
+    const disk = this.disk(cluster, ordinal);
+    disk.group = { ...bootstrapGroup(disk, clusterId), lineage: `restored-as-${clusterId}` };
+  }
+
   /** Replaces a member's disk with an empty one. */
   loseDisk(cluster: ClusterName, ordinal: number): void {
     this.#format(cluster, ordinal, '-replaced');
@@ -135,6 +142,8 @@ export class FakeMembers {
       return [peer, group.voters.get(peer) ?? disk?.incarnation ?? ''] as const;
     });
     group.voters = new Map(voters);
+    // A leader that removes itself hands over to a remaining voter.
+    if (!group.voters.has(group.leader)) group.leader = peers[0] ?? '';
     group.index++;
     group.configurationIndex = group.index;
   }

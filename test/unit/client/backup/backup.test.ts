@@ -19,6 +19,7 @@ import type { BackupManifest } from '../../../../proto/backup/manifest.ts';
 import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import { sealedJson } from '../../../../proto/model/sealed-json.ts';
 import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
+import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
 import { requires } from '../../../support/requires.ts';
 import { SmallDisk } from '../../../support/small-disk.ts';
 
@@ -46,7 +47,8 @@ const verify = (from: string) => verifyBackup(directoryReader(from), validate);
 
 async function stage(from: string, dataPath: string): Promise<void> {
   const request = { ...(await verify(from)), restoreId: 'first' };
-  await stageBackup(directoryReader(from), await stagingWriter(dataPath), request);
+  await using writer = await stagingWriter(dataPath, lockDirectory);
+  await stageBackup(directoryReader(from), writer, request);
 }
 
 /** Writes a backup as earlier builds did, without validating its content. */
@@ -119,7 +121,11 @@ it('does not stage a backup over one that is stored in the data directory', asyn
 });
 
 describe('a freshly mounted volume', () => {
-  requires('linux', 'root', 'loopDevice')('takes a backup and a restore, also after it was full', async () => {
+  requires(
+    'linux',
+    'root',
+    'loopDevice',
+  )('takes a backup and a restore, also after it was full', async () => {
     const text = '1 2\n'.repeat(50_000);
     const disk = new SmallDisk(8);
     try {
@@ -129,7 +135,7 @@ describe('a freshly mounted volume', () => {
       expect(await readdir(join(disk.path, 'backup'))).toEqual([]);
       await save(folder, text);
       await expect(stage(folder, join(disk.path, 'data'))).rejects.toThrow(/the volume is full/);
-      expect(await readdir(join(disk.path, 'data'), { recursive: true })).toEqual(['restore']);
+      expect(await readdir(join(disk.path, 'data', 'restore'))).toEqual([]);
       disk.free();
       await stage(folder, join(disk.path, 'data'));
 

@@ -21,14 +21,19 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }));
 
 /** Stages a backup in a new data directory, and returns its path. */
-async function stage(name: string, restoreId: string | undefined, text = '1 2\n'): Promise<string> {
+async function stage(
+  name: string,
+  restoreId: string | undefined,
+  text = '1 2\n',
+  fields = {},
+): Promise<string> {
   const dataPath = join(folder, name);
   const data = Buffer.from(text);
   await mkdir(join(dataPath, 'restore'), { recursive: true });
   await writeFile(join(dataPath, 'restore/data'), data);
   const files = [{ name: 'data', size: data.length, crc32c: checksumText(crc32c(data)) }];
   const position = { lastIncludedIndex: 12, lastIncludedTerm: 3 };
-  const request = { format: 1, group: 'Atomic', ...position, files, restoreId };
+  const request = { format: 1, group: 'Atomic', ...position, files, restoreId, ...fields };
   await writeFile(join(dataPath, 'restore.json'), sealedJson(request));
   return dataPath;
 }
@@ -54,6 +59,16 @@ describe('a restore', () => {
   it('is rejected without a restore ID, as an earlier build prepared it', async () => {
     const dataPath = await stage('a', undefined);
     await expect(restore(dataPath)).rejects.toThrow(/without a restore ID.*--restore-id/);
+    expect((await readdir(dataPath)).sort()).toEqual(['restore', 'restore.json']);
+  });
+
+  it.each([
+    [{ voters: '127.0.0.1:8100:0:0' }, [], /--conf differs/],
+    [{ newClusterId: 'a' }, ['--cluster_id=b'], /--cluster_id differs/],
+    [{ voters: '127.0.0.1:8101:0:0' }, ['--conf='], /its voters .* lack this server/],
+  ])('is rejected if the flags contradict the prepared %j', async (fields, flags, error) => {
+    const dataPath = await stage('a', 'first', undefined, fields);
+    await expect(restore(dataPath, ...flags)).rejects.toThrow(error);
     expect((await readdir(dataPath)).sort()).toEqual(['restore', 'restore.json']);
   });
 

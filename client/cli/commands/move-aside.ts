@@ -1,0 +1,34 @@
+import { writeFile } from 'node:fs/promises';
+import { Command } from 'commander';
+import { withCommandError } from '../exit-code.ts';
+import type { Terminal } from '../terminal.ts';
+
+/** Resolves with false if `to` already existed. Supplied by server/cli/main.ts. */
+export type MoveAside = (dataPath: string, to: string) => Promise<boolean>;
+
+type MoveFlags = {
+  readonly dataPath: string;
+  readonly to: string;
+  readonly terminationLog?: string;
+};
+
+/** Creates `atomic admin move_aside`, with which a Job frees a copied volume. The image has no shell. */
+export function moveAsideCommand(terminal: Terminal, moveAside: MoveAside): Command {
+  const command = new Command('move_aside')
+    .description(
+      'Rename the data directory of a stopped server, so that the next server starts empty. ' +
+        'Changes nothing if the new name exists.',
+    )
+    .requiredOption('--data-path <folder>', 'the --data_path of the server')
+    .requiredOption('--to <folder>', 'the new name, on the same volume')
+    .option('--termination-log <file>', 'also write the result there');
+  return command.action(() =>
+    withCommandError('move_aside', async () => {
+      const { dataPath, to, terminationLog } = command.opts<MoveFlags>();
+      const isMoved = await moveAside(dataPath, to);
+      const text = isMoved ? `moved ${dataPath} to ${to}` : `${to} exists, so nothing was changed`;
+      if (terminationLog !== undefined) await writeFile(terminationLog, text);
+      terminal.print(text);
+    }),
+  );
+}

@@ -1,0 +1,42 @@
+import type { Observed } from '../../observation/observed.ts';
+import { claimName, podName } from '../../resources/names.ts';
+import type { Plan } from './action.ts';
+import { REQUEUE_IDLE_MS } from './waiting.ts';
+
+/**
+ * Stalls a cluster whose volumes hold data from which its servers cannot start, because a member's
+ * identity includes its namespace and name. No quorum was lost, and no recovery would help.
+ */
+export function planCopiedVolumes(observed: Observed): Plan | undefined {
+  const { group, pods, spec } = observed;
+  const hasMember = pods.some(({ report }) => report !== undefined && report.voters.length > 0);
+  const found = group === undefined && !hasMember ? findingOf(observed) : undefined;
+  if (found === undefined) return undefined;
+  const retain =
+    spec.storage.retention.whenDeleted === 'Delete'
+      ? 'set spec.storage.retention.whenDeleted to Retain, then '
+      : '';
+  const message = `${found.cause}: ${retain}delete the AtomicCluster, which keeps the claims, and ${found.remedy}`;
+  return { stalled: { reason: 'CopiedVolumes', message }, requeueAfterMs: REQUEUE_IDLE_MS };
+}
+
+function findingOf({
+  name,
+  claims,
+  pods,
+}: Observed): { readonly cause: string; readonly remedy: string } | undefined {
+  const remedy = 'create it again with spec.bootstrap.restoreFrom.volumes: {}';
+  const copy = claims.find(({ copiedFrom }) => copiedFrom !== undefined);
+  if (copy?.copiedFrom !== undefined) {
+    const claim = claimName(name, copy.ordinal);
+    return { cause: `${claim} is a copy of a volume in namespace ${copy.copiedFrom}`, remedy };
+  }
+  const pod = pods.find(({ foreignData }) => foreignData !== undefined);
+  if (pod?.foreignData === undefined) return undefined;
+  const cause = `${podName(name, pod.ordinal)} cannot start from its volume (${pod.foreignData})`;
+  if (!pod.foreignData.includes('is to be restored')) return { cause, remedy };
+  return {
+    cause,
+    remedy: 'create one with another name and with the backup in spec.bootstrap.restoreFrom',
+  };
+}

@@ -1,0 +1,55 @@
+import type { RestoreSource } from '../../../api/backup-spec.ts';
+import { claimName } from '../../../resources/names.ts';
+import type { Plan } from '../action.ts';
+import { selectCopy } from './select-copy.ts';
+import { planStaging } from './staging.ts';
+import { desiredJob, failure, planJobs, planOtherJobs, step, type Restoring } from './steps.ts';
+
+/**
+ * Plans a restore from copied volumes: inspect them all, record the most up-to-date one, and stage
+ * its data. Copies with another name are only read. Copies with this cluster's name become its
+ * volumes, and the member on the selected one is the first voter, so no pod needs two volumes.
+ */
+export function planFromVolumes(
+  observed: Restoring,
+  { clusterName = observed.name, allowStale = false }: NonNullable<RestoreSource['volumes']>,
+): Plan {
+  const { restore, status } = observed;
+  const copies = restore.copies.filter(({ deleting }) => !deleting);
+  const claim = status.restore?.sourceClaim;
+  const source = copies.find(({ ordinal }) => claimName(clusterName, ordinal) === claim);
+  if (claim !== undefined && source !== undefined) {
+    const from = { claim, allowStale };
+    return clusterName === observed.name
+      ? planStaging(observed, { ordinal: source.ordinal, from, occupied: copies })
+      : planStaging(observed, { ordinal: 0, from, occupied: [] });
+  }
+  const readers = copies.map(({ ordinal, uid }) => {
+    const name = claimName(clusterName, ordinal);
+    const task = { type: 'inspect', claim: name } as const;
+    return {
+      ...desiredJob(observed, { task, claimUid: uid, doing: `inspecting ${name}` }),
+      claim: name,
+    };
+  });
+  const unfinished = readers.filter(({ view }) => view?.reading === undefined);
+  const reading = planOtherJobs(observed, readers) ?? planJobs(observed, unfinished);
+  if (reading !== undefined) return reading;
+  if (readers.length === 0) {
+    const missing = `there are no claims data-${clusterName}-N in namespace ${observed.namespace}`;
+    return failure('NotFound', `${missing}: copy them here, and the restore continues`);
+  }
+  const selection = selectCopy(
+    readers.flatMap(({ claim: name, view }) =>
+      view?.reading === undefined ? [] : [{ claim: name, reading: view.reading }],
+    ),
+    allowStale,
+  );
+  if ('failure' in selection) {
+    const again = `to inspect the same claims again, delete the Jobs ${observed.name}-inspect-*`;
+    return failure(selection.failure, `${selection.message}; ${again}`);
+  }
+  const selected = { sourceClaim: selection.claim, warnings: [...selection.warnings] };
+  const message = `${selection.claim} is the most up-to-date copy`;
+  return step({ type: 'recordRestore', restore: selected }, message);
+}

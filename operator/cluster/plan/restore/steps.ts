@@ -1,0 +1,120 @@
+// The plans that all kinds of restores share, and the life cycle of their Jobs.
+import { createHash } from 'node:crypto';
+import { conditionOf } from '../../../api/condition.ts';
+import type { Observed, RestoreView } from '../../../observation/observed.ts';
+import type { RestoreJobView } from '../../../observation/restore-jobs.ts';
+import type { RestoreTask } from '../../../resources/restore-job.ts';
+import type { Action, Plan, RestoreFailure } from '../action.ts';
+import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from '../waiting.ts';
+
+/** A failed Job is replaced at this age. One that cannot start stalls the cluster at this age. */
+const RETRY_MS = 30_000;
+const NAME_HASH_LENGTH = 8;
+const RETRIES = 'the operator keeps retrying';
+
+/** The failures that a Job reports, which stay in the status while it is retried. */
+const JOB_FAILURES: readonly RestoreFailure[] = [
+  'AccessDenied',
+  'NotFound',
+  'StorageUnavailable',
+  'Corrupt',
+  'TargetNotEmpty',
+  'Failed',
+];
+
+/** The remedy for everything that needs another `restoreFrom`. */
+export const RECREATE = 'delete the AtomicCluster and create it again';
+
+/** A cluster with a pending restore. `uid` is its cluster ID and restore ID. */
+export type Restoring = Observed & { readonly uid: string; readonly restore: RestoreView };
+
+/** A Job that the restore needs. `doing` completes the sentence "the Job is ...". */
+export type DesiredJob = {
+  readonly name: string;
+  readonly task: RestoreTask;
+  readonly doing: string;
+  /** Undefined if the Job does not exist. */
+  readonly view: RestoreJobView | undefined;
+};
+
+export function step(action: Action, message: string): Plan {
+  return { action, operation: { type: 'Restore', message }, requeueAfterMs: REQUEUE_SOON_MS };
+}
+
+export function failure(restoreFailure: RestoreFailure, message: string): Plan {
+  const stalled = { reason: 'RestoreFailed', message } as const;
+  return { stalled, restoreFailure, requeueAfterMs: REQUEUE_IDLE_MS };
+}
+
+/**
+ * Returns the Job for a task on the claim with `claimUid`. Its name changes with the spec, which may
+ * correct the pod, and with the claim, so that a result never describes a replaced volume.
+ */
+export function desiredJob(
+  { name: cluster, uid, generation, restore }: Restoring,
+  { task, claimUid, doing }: { task: RestoreTask; claimUid: string; doing: string },
+): DesiredJob {
+  const hash = createHash('sha256').update(`${uid} ${generation} ${claimUid}`).digest('hex');
+  const name = `${cluster}-${task.type}-${hash.slice(0, NAME_HASH_LENGTH)}`;
+  return { name, task, doing, view: restore.jobs.find((job) => job.name === name) };
+}
+
+/** Deletes the other Jobs. Even a finished pod would keep its claim from being deleted. */
+export function planOtherJobs(
+  { restore }: Restoring,
+  kept: readonly DesiredJob[],
+): Plan | undefined {
+  const other = restore.jobs.find((job) => !kept.some(({ name }) => name === job.name));
+  return other && step(deletion(other), `deleting the Job ${other.name}`);
+}
+
+/** Starts all of these unfinished Jobs, and then follows the first. Undefined if there are none. */
+export function planJobs(observed: Restoring, jobs: readonly DesiredJob[]): Plan | undefined {
+  const job = jobs.find(({ view }) => view === undefined) ?? jobs[0];
+  if (job === undefined) return undefined;
+  const { name, task, doing, view } = job;
+  const progress = `the Job ${name} is ${doing}`;
+  if (view === undefined) {
+    return withLastFailure(observed, step({ type: 'startRestoreJob', job: name, task }, progress));
+  }
+  const { outcome } = view;
+  const isDue = Date.parse(observed.now) - Date.parse(view.createdAt) >= RETRY_MS;
+  switch (outcome.type) {
+    case 'running':
+      return withLastFailure(observed, gate('Restore', progress));
+    case 'cannotStart': {
+      const message = `the Job ${name} cannot start: ${outcome.message}`;
+      if (!isDue) return withLastFailure(observed, gate('Restore', message));
+      return failure('CannotStart', `${message}; it starts as soon as the cause is fixed`);
+    }
+    case 'killed':
+    case 'finished': {
+      const { reason, message } = failureOf(outcome);
+      const plan = failure(reason, `the Job ${name} failed: ${message}; ${RETRIES}`);
+      return isDue ? { ...plan, action: deletion(view), requeueAfterMs: REQUEUE_LATER_MS } : plan;
+    }
+  }
+}
+
+function failureOf(outcome: Extract<RestoreJobView['outcome'], { type: 'killed' | 'finished' }>): {
+  readonly reason: RestoreFailure;
+  readonly message: string;
+} {
+  if (outcome.type === 'killed') return { reason: 'Failed', message: outcome.message };
+  const { result } = outcome;
+  if (result.ok) return { reason: 'Failed', message: 'it reported an unexpected result' };
+  const { reason, message } = result;
+  return { reason: reason === 'ClusterUnavailable' ? 'Failed' : reason, message };
+}
+
+/** Keeps the cluster stalled during a retry, so that its conditions and alerts do not flap. */
+function withLastFailure({ status }: Observed, plan: Plan): Plan {
+  const { reason, message = '' } = conditionOf(status, 'Restored') ?? {};
+  const last = JOB_FAILURES.find((one) => one === reason);
+  if (last === undefined || !message.endsWith(RETRIES)) return plan;
+  return { ...failure(last, message), ...plan };
+}
+
+function deletion({ name, uid }: RestoreJobView): Action {
+  return { type: 'deleteRestoreJob', job: name, uid };
+}

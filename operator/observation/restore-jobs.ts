@@ -1,0 +1,83 @@
+import { z } from 'zod';
+import type { KubernetesApi } from '../controller/api-client.ts';
+import { CONTAINERS, LABELS, type ClusterName } from '../resources/names.ts';
+import { JOBS } from '../resources/resource-types.ts';
+import { RESTORE_COMPONENT } from '../resources/restore-job.ts';
+import { observeJob, type JobOutcome } from './job-outcome.ts';
+import { containerStatusOf } from './kubernetes-objects.ts';
+
+/** Matches the error of `atomic admin inspect`, as opposed to that of a process that was killed. */
+const INSPECT_ERROR = /Fail to inspect : (.*)/;
+
+/** The part of the output of `atomic admin inspect --json` that selects a copied volume. */
+const diskSchema = z.object({
+  peerId: z.string(),
+  clusterId: z.string(),
+  lineage: z.string(),
+  supersededBy: z.string(),
+  lastLog: z.object({ term: z.int(), index: z.int() }).default({ term: 0, index: 0 }),
+  peers: z.array(z.string()),
+  outgoingPeers: z.array(z.string()),
+  corruption: z.string(),
+  problems: z.array(z.object({ kind: z.string(), active: z.boolean() })).default([]),
+});
+
+export type CopiedDisk = z.output<typeof diskSchema>;
+
+/** What the Job that inspected a copied volume found. */
+export type CopyReading = { readonly disk: CopiedDisk } | { readonly error: string };
+
+export type RestoreJobView = {
+  readonly name: string;
+  readonly uid: string;
+  /** ISO 8601. */
+  readonly createdAt: string;
+  readonly outcome: JobOutcome;
+  /** True if the command exited with code 0. */
+  readonly succeeded: boolean;
+  /** Set once an inspection has ended by itself. */
+  readonly reading: CopyReading | undefined;
+};
+
+/** Reads the restore Jobs of a cluster, including those of a former cluster of the same name. */
+export async function observeRestoreJobs(
+  api: KubernetesApi,
+  { namespace, name: cluster }: ClusterName,
+): Promise<readonly RestoreJobView[]> {
+  const labelSelector = `${LABELS.cluster}=${cluster},app.kubernetes.io/component=${RESTORE_COMPONENT}`;
+  const { items } = await api.list(JOBS, { namespace, labelSelector });
+  const views: RestoreJobView[] = [];
+  for (const { name } of items.map(({ metadata }) => metadata)) {
+    const observed = await observeJob(api, { namespace, name });
+    if (observed === undefined) continue;
+    const { job, pods, outcome } = observed;
+    const { uid = '', creationTimestamp: createdAt = '' } = job.metadata;
+    const exits = pods.flatMap(
+      (pod) => containerStatusOf(pod, CONTAINERS.job)?.state?.terminated ?? [],
+    );
+    const succeeded = exits.some(({ exitCode }) => exitCode === 0);
+    const reading = exits.map(readingOf).find((one) => one !== undefined);
+    views.push({ name, uid, createdAt, outcome, succeeded, reading });
+  }
+  return views;
+}
+
+function readingOf({
+  exitCode,
+  message = '',
+}: {
+  readonly exitCode: number;
+  readonly message?: string;
+}): CopyReading | undefined {
+  if (exitCode !== 0) {
+    const error = INSPECT_ERROR.exec(message)?.[1];
+    return error === undefined ? undefined : { error };
+  }
+  try {
+    const [disk] = z.tuple([diskSchema]).parse(JSON.parse(message));
+    return { disk };
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    return { error: 'it does not hold the data of exactly one group' };
+  }
+}

@@ -1,0 +1,115 @@
+// The Jobs that prepare the volumes of a cluster with spec.bootstrap.restoreFrom.
+import type { BackupLocation } from '../api/backup-spec.ts';
+import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
+import { locationAccess } from './backup-location.ts';
+import {
+  jobPodSpec,
+  memberPlacement,
+  type JobSource,
+  type JobTask,
+  type PodAccess,
+} from './job-pod.ts';
+import { claimName, CONTAINERS, GROUP, jobLabels, peerAddress } from './names.ts';
+
+/** The value of the label app.kubernetes.io/component. */
+export const RESTORE_COMPONENT = 'restore';
+
+const DATA_PATH = '/data/atomic';
+const SOURCE_PATH = '/source/atomic';
+
+/** What a Job does. Every task can be repeated. */
+export type RestoreTask =
+  /** Reports the contents of a copied volume without changing it. */
+  | { readonly type: 'inspect'; readonly claim: string }
+  /** Renames the data directory on a copied volume that a member is going to use. */
+  | { readonly type: 'move'; readonly claim: string }
+  /** Stages the data on the volume of the member that becomes the first voter. */
+  | { readonly type: 'restore'; readonly ordinal: number; readonly from: StagingSource };
+
+export type StagingSource =
+  { readonly location: BackupLocation } | { readonly claim: string; readonly allowStale: boolean };
+
+type RestoreJobOptions = {
+  readonly job: string;
+  readonly task: RestoreTask;
+  /** The new cluster ID, which is also the restore ID. */
+  readonly id: string;
+  readonly image: string;
+  readonly owner: OwnerReference;
+};
+
+/** Returns the path to which the previous data on a copied volume is moved. */
+function previousDataPath(id: string): string {
+  return `${DATA_PATH}.before-${id}`;
+}
+
+/** Returns a Job with one attempt. The operator reports a failure, and then retries by itself. */
+export function restoreJob(
+  cluster: JobSource,
+  { job, task, id, image, owner }: RestoreJobOptions,
+): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
+  const labels = jobLabels(cluster.name, RESTORE_COMPONENT, job);
+  const container = { container: CONTAINERS.job, image, ...commandOf(cluster, task, id) };
+  // A new volume may be bound to the node of this pod, so the member must be able to run there.
+  const spec = { ...jobPodSpec(cluster, container), ...memberPlacement(cluster) };
+  return {
+    metadata: { namespace: cluster.namespace, name: job, labels, ownerReferences: [owner] },
+    spec: { backoffLimit: 0, template: { metadata: { labels }, spec } },
+  };
+}
+
+type Command = Pick<JobTask, 'command' | 'access'>;
+
+function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
+  switch (task.type) {
+    case 'inspect':
+      return { command: ['inspect', SOURCE_PATH, '--json'], access: [sourceVolume(task.claim)] };
+    case 'move':
+      return {
+        command: ['move_aside', `--data-path=${DATA_PATH}`, `--to=${previousDataPath(id)}`],
+        access: [dataVolume(task.claim)],
+      };
+    case 'restore': {
+      const claim = claimName(cluster.name, task.ordinal);
+      const { command, access } = sourceOf(task.from, claim, id);
+      const target = [
+        `--data-path=${DATA_PATH}`,
+        `--group=${GROUP}`,
+        `--restore-id=${id}`,
+        `--cluster-id=${id}`,
+        `--conf=${peerAddress(cluster, task.ordinal)}`,
+      ];
+      return {
+        command: ['restore', ...command, ...target],
+        access: [dataVolume(claim), ...access],
+      };
+    }
+  }
+}
+
+function sourceOf(from: StagingSource, targetClaim: string, id: string): Command {
+  if ('location' in from) {
+    const access = locationAccess(from.location, { readOnly: true });
+    return { command: [`--from=${access.argument}`], access: [access] };
+  }
+  const isInPlace = from.claim === targetClaim;
+  const path = isInPlace ? previousDataPath(id) : SOURCE_PATH;
+  return {
+    command: [`--from-data-path=${path}`, ...(from.allowStale ? ['--allow-stale'] : [])],
+    access: isInPlace ? [] : [sourceVolume(from.claim)],
+  };
+}
+
+function dataVolume(claim: string): PodAccess {
+  return {
+    volumes: [{ name: 'data', persistentVolumeClaim: { claimName: claim } }],
+    mounts: [{ name: 'data', mountPath: '/data' }],
+  };
+}
+
+function sourceVolume(claim: string): PodAccess {
+  return {
+    volumes: [{ name: 'source', persistentVolumeClaim: { claimName: claim, readOnly: true } }],
+    mounts: [{ name: 'source', mountPath: '/source', readOnly: true }],
+  };
+}

@@ -1,0 +1,105 @@
+import type { RestoreSource } from '../../../operator/api/backup-spec.ts';
+import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
+import { ApiError } from '../../../operator/controller/api-error.ts';
+import type { AtomicClusterObject } from '../../../operator/observation/kubernetes-objects.ts';
+import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
+import { ANNOTATIONS, claimName, commonLabels } from '../../../operator/resources/names.ts';
+import { CLAIMS } from '../../../operator/resources/resource-types.ts';
+import { FakeClock } from '../kubernetes/fake-clock.ts';
+import { FakeKubernetes } from './fake-kubernetes.ts';
+import { FakeRestoreJobs, RESTORED_CLUSTER } from './fake-restore-jobs.ts';
+import { RunningOperator } from './running-operator.ts';
+
+const STEP_MS = 1_000;
+/** Only guards against a hang. */
+const STEPS_MAX = 300;
+
+/** The real operator and a cluster `c0` that is restored, on an in-memory Kubernetes. */
+export class RestoreRun implements AsyncDisposable {
+  readonly clock = new FakeClock();
+  readonly kubernetes = new FakeKubernetes(this.clock);
+  readonly jobs = new FakeRestoreJobs(this.kubernetes);
+  /** The operator is killed after this request, counted from 1, and another one starts. */
+  killAfter = Infinity;
+  kills = 0;
+  #isKilled = false;
+  #operator = this.#start();
+
+  create(restoreFrom: RestoreSource, spec: AtomicClusterObject['spec'] = {}): void {
+    this.kubernetes.applyClusters(1, { ...spec, bootstrap: { restoreFrom } });
+  }
+
+  /** Creates the claims `data-NAME-N` as a backup tool copies them from another namespace. */
+  copyVolumes(name: string, disks: readonly (CopiedDisk | undefined)[]): void {
+    for (const [ordinal, disk] of disks.entries()) {
+      const key = { namespace: RESTORED_CLUSTER.namespace, name: claimName(name, ordinal) };
+      const annotations = {
+        [ANNOTATIONS.clusterId]: 'old-id',
+        [ANNOTATIONS.original]: `elsewhere/uid-of-${key.name}`,
+      };
+      const metadata = { ...key, labels: commonLabels(name), annotations };
+      this.kubernetes.api.put(CLAIMS, { metadata, status: { phase: 'Bound' } }, 'copier');
+      if (disk !== undefined) this.jobs.copies.set(key.name, disk);
+    }
+  }
+
+  /** Lets one second pass. */
+  async step(): Promise<void> {
+    await this.clock.advance(STEP_MS);
+    this.jobs.run();
+    if (!this.#isKilled) return;
+    await this.#operator.stop();
+    this.#isKilled = false;
+    this.#operator = this.#start();
+  }
+
+  /** @throws Error with the conditions if `holds` never becomes true. */
+  async until(holds: () => boolean): Promise<void> {
+    for (let step = 0; step < STEPS_MAX; step++) {
+      await this.step();
+      if (holds()) return;
+    }
+    throw new Error(`never reached: ${JSON.stringify(this.kubernetes.condition('Ready'))}`);
+  }
+
+  untilReady(): Promise<void> {
+    return this.until(() => this.kubernetes.settled() === 1);
+  }
+
+  untilStalled(): Promise<void> {
+    return this.until(() => this.kubernetes.condition('Stalled')?.status === 'True');
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#operator.stop();
+  }
+
+  #start(): RunningOperator {
+    const { api, members } = this.kubernetes;
+    const call = async <T>(request: () => Promise<T>): Promise<T> => {
+      if (this.#isKilled) throw killed();
+      const response = request();
+      if (api.requests.length < this.killAfter) return response;
+      this.killAfter = Infinity;
+      this.#isKilled = true;
+      this.kills++;
+      await response.catch(() => undefined);
+      throw killed();
+    };
+    const killable: KubernetesApi = {
+      get: (...args) => call(() => api.get(...args)),
+      list: (...args) => call(() => api.list(...args)),
+      create: (...args) => call(() => api.create(...args)),
+      apply: (...args) => call(() => api.apply(...args)),
+      patch: (...args) => call(() => api.patch(...args)),
+      delete: (...args) => call(() => api.delete(...args)),
+      evict: (...args) => call(() => api.evict(...args)),
+      watch: (...args) => api.watch(...args),
+    };
+    return new RunningOperator({ api: killable, clock: this.clock, connect: members.connect });
+  }
+}
+
+function killed(): ApiError {
+  return new ApiError('the operator was killed', { code: 0, reason: 'Killed' });
+}

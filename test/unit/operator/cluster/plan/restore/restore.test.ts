@@ -1,0 +1,242 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_BACKUP, type BackupStatus } from '../../../../../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../../../../../operator/api/atomic-cluster.ts';
+import { ANNOTATIONS } from '../../../../../../operator/resources/names.ts';
+import {
+  CLAIMS,
+  PODS,
+  STATEFUL_SETS,
+} from '../../../../../../operator/resources/resource-types.ts';
+import {
+  copiedDisk,
+  exitWith,
+  RESTORED_CLUSTER,
+} from '../../../../../support/operator/fake-restore-jobs.ts';
+import { RestoreRun } from '../../../../../support/operator/restore-run.ts';
+
+const location = { s3: { url: 's3://backups/counters', secretName: 's3' } };
+const NEWER = { lastLog: { term: 2, index: 11 } };
+
+let run: RestoreRun;
+
+beforeEach(() => {
+  run = new RestoreRun();
+});
+
+afterEach(() => run[Symbol.asyncDispose]());
+
+const restored = () => run.kubernetes.condition('Restored');
+const statefulSet = () => run.kubernetes.api.peek(STATEFUL_SETS, RESTORED_CLUSTER);
+const jobsCreated = (): number =>
+  run.kubernetes.api.writes.filter(({ verb, type }) => verb === 'create' && type.kind === 'Job')
+    .length;
+
+async function wait(seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) await run.step();
+}
+
+function loseStatus(): void {
+  const cluster = run.kubernetes.cluster(0);
+  if (cluster !== undefined) run.kubernetes.api.put(ATOMIC_CLUSTER, { ...cluster, status: {} });
+}
+
+/** Deletes the cluster and its pods, but not its claims. */
+function deleteCluster(): void {
+  const { api } = run.kubernetes;
+  api.remove(ATOMIC_CLUSTER, RESTORED_CLUSTER);
+  for (const { metadata } of api.peekAll(PODS)) api.remove(PODS, metadata);
+}
+
+describe('a restore from a location', () => {
+  it('starts the group with the newest backup, scales it up and deletes its Job', async () => {
+    run.create({ location }, { replicas: 5 });
+    await run.untilReady();
+    const { metadata, status } = run.kubernetes.cluster(0) ?? {};
+    expect(status).toMatchObject({
+      voters: 5,
+      clusterID: metadata?.uid,
+      lineage: { id: `restored-as-${metadata?.uid ?? ''}` },
+      restore: { source: 's3://backups/counters/newest', index: 42, counters: 7 },
+    });
+    expect(restored()).toMatchObject({
+      status: 'True',
+      message: 'restored 7 counters up to log index 42 from s3://backups/counters/newest',
+    });
+    expect(run.kubernetes.events('Restored')).toHaveLength(1);
+    expect(run.jobs.jobs()).toEqual([]);
+    expect(jobsCreated()).toBe(1);
+  });
+
+  it.each([
+    ['AccessDenied', exitWith({ ok: false, reason: 'AccessDenied', message: 'the cause' })],
+    ['NotFound', exitWith({ ok: false, reason: 'NotFound', message: 'the cause' })],
+    ['Corrupt', exitWith({ ok: false, reason: 'Corrupt', message: 'the cause' })],
+    ['Failed', { exitCode: 137, message: 'the cause' }],
+    ['CannotStart', { waiting: 'the cause' }],
+  ])('stays stalled with %s and without pods until the cause is fixed', async (reason, fault) => {
+    run.jobs.fault = fault;
+    run.create({ location });
+    await run.untilStalled();
+    for (let second = 0; second < 70; second++) {
+      expect(restored()).toMatchObject({ reason, message: expect.stringContaining('the cause') });
+      expect(run.kubernetes.condition('Stalled')?.reason).toBe('RestoreFailed');
+      await run.step();
+    }
+    expect(statefulSet()).toBeUndefined();
+    expect(run.kubernetes.events('RestoreFailed')).toHaveLength(1);
+    expect(jobsCreated()).toBeLessThanOrEqual(3);
+    run.jobs.fault = undefined;
+    await run.untilReady();
+    expect(restored()?.status).toBe('True');
+  });
+
+  it('replaces its Job when the spec is corrected', async () => {
+    run.jobs.fault = { waiting: 'ImagePullBackOff' };
+    run.create({ location }, { version: 'mistyped' });
+    await run.untilStalled();
+    run.create({ location }, { version: 'v2' });
+    await wait(5);
+    expect(run.jobs.jobs()).toHaveLength(1);
+    expect(JSON.stringify(run.jobs.jobs())).toContain('atomicraft:v2');
+  });
+
+  it('never overwrites a volume that holds other data', async () => {
+    run.kubernetes.api.put(CLAIMS, { metadata: { namespace: 'demo', name: 'data-c0-0' } });
+    run.jobs.copies.set('data-c0-0', copiedDisk(0));
+    run.create({ location });
+    await run.untilStalled();
+    expect(restored()?.reason).toBe('TargetNotEmpty');
+    expect(statefulSet()).toBeUndefined();
+  });
+});
+
+describe('a restore from an AtomicBackup', () => {
+  function putBackup(status: BackupStatus): void {
+    const metadata = { namespace: 'demo', name: 'nightly' };
+    run.kubernetes.api.put(ATOMIC_BACKUP, { metadata, spec: { clusterName: 'gone' }, status });
+  }
+
+  it('uses the location of a complete backup', async () => {
+    run.create({ backupName: 'nightly' });
+    await run.untilStalled();
+    expect(restored()?.message).toContain('nightly does not exist');
+    putBackup({ phase: 'Complete', location: { volume: { claimName: 'backups', path: 'a/b' } } });
+    await run.untilReady();
+    expect([...run.jobs.staged]).toEqual([['data-c0-0', '/backup/a/b/newest']]);
+    expect([...run.jobs.written]).toEqual(['data-c0-0']);
+  });
+
+  it.each(['Failed', 'Expired'] as const)('rejects a backup that is %s', async (phase) => {
+    putBackup({ phase, location });
+    run.create({ backupName: 'nightly' });
+    await run.untilStalled();
+    expect(restored()?.message).toContain(`nightly is ${phase}`);
+    expect(jobsCreated()).toBe(0);
+  });
+});
+
+describe('a restored cluster', () => {
+  beforeEach(async () => {
+    run.create({ location });
+    await run.untilReady();
+  });
+
+  it('is not restored again after it loses its status and its StatefulSet', async () => {
+    const { api } = run.kubernetes;
+    api.remove(STATEFUL_SETS, RESTORED_CLUSTER);
+    for (const { metadata } of api.peekAll(PODS)) api.remove(PODS, metadata);
+    loseStatus();
+    await run.untilReady();
+    expect(restored()?.status).toBe('True');
+    expect(jobsCreated()).toBe(1);
+  });
+
+  it('is neither restored again nor started empty after it loses its status and volumes', async () => {
+    run.kubernetes.loseNodes(0, 1, 2);
+    loseStatus();
+    await run.untilStalled();
+    await wait(20);
+    expect(restored()).toMatchObject({ status: 'False', reason: 'Failed' });
+    expect(run.kubernetes.members.disk(RESTORED_CLUSTER, 0).group).toBeUndefined();
+    expect(jobsCreated()).toBe(1);
+  });
+
+  it.each([{ location }, { volumes: {} }])(
+    'continues with its retained claims only on request when it is created again with %j',
+    async (source) => {
+      const clusterId = run.kubernetes.cluster(0)?.status?.clusterID ?? '';
+      deleteCluster();
+      run.create(source);
+      await run.untilStalled();
+      expect(run.kubernetes.condition('Stalled')?.reason).toBe('ForeignDisks');
+      const annotations = { [ANNOTATIONS.adoptClusterId]: clusterId };
+      const body = { metadata: { annotations } };
+      await run.kubernetes.api.patch(ATOMIC_CLUSTER, RESTORED_CLUSTER, { body });
+      await run.untilReady();
+      expect(restored()?.reason).toBe('Adopted');
+      expect(jobsCreated()).toBe(1);
+    },
+  );
+});
+
+describe('a restore from copied volumes', () => {
+  it('only reads the volumes of a cluster with another name', async () => {
+    run.copyVolumes('old', [copiedDisk(0), copiedDisk(1, NEWER), undefined]);
+    run.create({ volumes: { clusterName: 'old' } });
+    await run.untilReady();
+    expect([...run.jobs.staged]).toEqual([['data-c0-0', copiedDisk(1).peerId]]);
+    expect([...run.jobs.written]).toEqual(['data-c0-0']);
+    expect(run.kubernetes.api.writes.filter(({ key }) => key?.name.startsWith('data-old'))).toEqual(
+      [],
+    );
+    expect(restored()?.message).toMatch(
+      /index 11 from the volume data-old-1; warning: data-old-2 cannot be used/,
+    );
+  });
+
+  it.each([1, 3, 5])(
+    'moves the data aside under the same name, with %d members',
+    async (replicas) => {
+      const disks = [copiedDisk(0), copiedDisk(1), copiedDisk(2, NEWER)];
+      run.copyVolumes('c0', disks);
+      run.create({ volumes: {} }, { replicas });
+      await run.untilReady();
+      expect([...run.jobs.staged]).toEqual([['data-c0-2', copiedDisk(2).peerId]]);
+      expect(disks.map((_, at) => run.jobs.moved.get(`data-c0-${String(at)}`))).toEqual(disks);
+      const { clusterID } = run.kubernetes.cluster(0)?.status ?? {};
+      for (const { metadata } of run.kubernetes.api.peekAll(CLAIMS)) {
+        expect(metadata.annotations?.[ANNOTATIONS.clusterId]).toBe(clusterID);
+      }
+    },
+  );
+
+  it('changes nothing until enough volumes have been copied', async () => {
+    run.create({ volumes: {} });
+    await run.untilStalled();
+    expect(restored()?.message).toContain('there are no claims data-c0-N');
+    run.copyVolumes('c0', [copiedDisk(0)]);
+    await run.until(() => restored()?.reason === 'StaleVolumes');
+    expect([...run.jobs.written]).toEqual([]);
+    run.copyVolumes('c0', [copiedDisk(0), copiedDisk(1, NEWER)]);
+    await run.untilReady();
+    expect([...run.jobs.staged.keys()]).toEqual(['data-c0-1']);
+  });
+
+  it('is the remedy for copies that are found without it, even if they are adopted', async () => {
+    run.copyVolumes('c0', [copiedDisk(0), copiedDisk(1), copiedDisk(2)]);
+    const annotations = { [ANNOTATIONS.adoptClusterId]: 'old-id' };
+    run.kubernetes.api.put(ATOMIC_CLUSTER, {
+      metadata: { ...RESTORED_CLUSTER, annotations },
+      spec: {},
+    });
+    await run.untilStalled();
+    expect(run.kubernetes.condition('Stalled')).toMatchObject({
+      reason: 'CopiedVolumes',
+      message: expect.stringMatching(/namespace elsewhere.*restoreFrom\.volumes/),
+    });
+    expect(statefulSet()).toBeUndefined();
+    deleteCluster();
+    run.create({ volumes: {} });
+    await run.untilReady();
+  });
+});
