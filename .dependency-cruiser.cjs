@@ -149,6 +149,8 @@ module.exports = {
         SECURITY,
         GENERATED,
         NODE_INTERFACES,
+        // Pure functions of a node's status and lineage.
+        '^server/raft/node/(fault-tolerance|lineage)\\.ts$',
         STORAGE_INTERFACES,
         '^server/raft/transport/',
       ],
@@ -210,8 +212,9 @@ module.exports = {
       comment: 'The operator is a client of the servers.',
       from: '^operator/',
       allowed: [
+        BACKUP,
         GENERATED,
-        '^proto/backup/',
+        '^proto/model/problem\\.ts$',
         '^server/(version|log-output)\\.ts$',
         CLIENT,
         'node_modules/',

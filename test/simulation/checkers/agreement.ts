@@ -1,5 +1,6 @@
 import type { GroupObserver } from '../observers/group-observer.ts';
-import { missingTolerance, type ReportedTolerance } from './fault-tolerance.ts';
+import type { ReportedTolerance } from '../mutants/bug.ts';
+import { missingTolerance } from './fault-tolerance.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 

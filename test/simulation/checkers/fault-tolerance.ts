@@ -1,12 +1,10 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
+import type { ReportedTolerance } from '../mutants/bug.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Trace } from '../runtime/trace.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import { check } from './violation.ts';
-
-/** Returns the fault tolerance that a leader with this status reports. */
-export type ReportedTolerance = (status: NodeStatus) => number | undefined;
 
 /** How long a report must stay unchanged. Longer than a member needs to detect any fault. */
 const STABLE_TIMEOUTS = 12;

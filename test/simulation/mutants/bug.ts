@@ -11,7 +11,7 @@ import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
 import type { OpenStorage } from '../../../server/raft/storage/open-storage.ts';
 import type { AddressedMessage, Transport } from '../../../server/raft/transport/transport.ts';
-import type { ReportedTolerance } from '../checkers/fault-tolerance.ts';
+import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
 import type { flipSomeBit } from '../faults/corruption.ts';
 
 /** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
@@ -61,3 +61,6 @@ export function tamperedTransport(
       ),
   });
 }
+
+/** Returns the fault tolerance that a leader with this status reports. */
+export type ReportedTolerance = (status: NodeStatus) => number | undefined;
