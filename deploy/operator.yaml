@@ -2639,6 +2639,55 @@ spec:
                   description: ID of the cluster.
                   type: string
                   maxLength: 64
+                destination:
+                  type: object
+                  properties:
+                    s3:
+                      type: object
+                      properties:
+                        url:
+                          type: string
+                          maxLength: 512
+                          pattern: ^s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[A-Za-z0-9_.=+-]+)*\/?$
+                          description: "Bucket and optional prefix: s3://BUCKET/PREFIX."
+                        endpoint:
+                          description: "URL of an S3-compatible service. Default: Amazon S3."
+                          type: string
+                          maxLength: 255
+                          pattern: ^https?:\/\/[^\s@$]+$
+                        region:
+                          description: "Region of the bucket. Default: that of the environment, or us-east-1."
+                          type: string
+                          maxLength: 64
+                          pattern: ^[A-Za-z0-9_-]+$
+                        secretName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                      required:
+                        - url
+                      description: A location in S3-compatible storage.
+                    volume:
+                      type: object
+                      properties:
+                        claimName:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: PersistentVolumeClaim in this namespace.
+                        path:
+                          description: "Relative path of a directory on the volume. Default: its root."
+                          type: string
+                          maxLength: 512
+                          pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]*(\/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$
+                      required:
+                        - claimName
+                      description: A directory on a volume. The claim is deleted with its namespace.
+                  description: The destination when the backup started.
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.volume)
+                      message: set exactly one of s3 and volume
                 jobName:
                   description: The Job that takes the backup. It is kept for an hour after it ends.
                   type: string

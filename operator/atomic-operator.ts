@@ -1,15 +1,18 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { randomUUID } from 'node:crypto';
 import { Counter } from 'prom-client';
+import { ATOMIC_BACKUP } from './api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from './api/atomic-cluster-recovery.ts';
+import { clusterKeyOfBackup } from './backup/backup-object.ts';
+import { BackupReconciler } from './backup/backup-reconciler.ts';
 import { ClusterMetrics } from './reconciler/cluster-metrics.ts';
 import { ClusterStores, clusterKeyOf, clusterKeyOfRecovery } from './reconciler/cluster-stores.ts';
 import { ClusterReconciler } from './reconciler/reconcile.ts';
 import { connectReplica, type ConnectReplica } from './observation/replicas.ts';
 import { ApiClient, type KubernetesApi } from './controller/api-client.ts';
 import { systemClock, type Clock } from './controller/clock.ts';
-import { Controller } from './controller/controller.ts';
+import { Controller, type Reconcile } from './controller/controller.ts';
 import { EventRecorder } from './controller/event-recorder.ts';
 import { HealthServer } from './controller/health-server.ts';
 import type { KubernetesObject, ResourceType } from './controller/kubernetes-object.ts';
@@ -25,7 +28,8 @@ import { GuardCheck } from './recovery/guard-check.ts';
 import { LABELS, OPERATOR } from './resources/names.ts';
 import { PODS } from './resources/resource-types.ts';
 
-const CONTROLLER = 'atomiccluster';
+const CLUSTER_CONTROLLER = 'atomiccluster';
+const BACKUP_CONTROLLER = 'atomicbackup';
 /** Maximum backoff for a cluster whose reconciliation keeps failing. */
 const RETRY_MAX_MS = 30_000;
 const MANAGED = `${LABELS.managedBy}=${OPERATOR}`;
@@ -94,11 +98,9 @@ export function assembleOperator(
   readonly recorder: EventRecorder;
 } {
   const { api, clock, metrics, logger } = deps;
-  const queue = new WorkQueue({
-    clock,
-    maxDelayMs: RETRY_MAX_MS,
-    metrics: metrics.queue(CONTROLLER),
-  });
+  const queueOf = (controller: string): WorkQueue =>
+    new WorkQueue({ clock, maxDelayMs: RETRY_MAX_MS, metrics: metrics.queue(controller) });
+  const queues = { queue: queueOf(CLUSTER_CONTROLLER), backupQueue: queueOf(BACKUP_CONTROLLER) };
   const stores = new ClusterStores({ clusterWide: options.namespace === '' });
   const recorder = new EventRecorder({
     api,
@@ -115,12 +117,12 @@ export function assembleOperator(
     clock,
     guardedElsewhere: options.approvalsGuardedElsewhere,
   });
-  const components = { ...deps, options, stores, queue, recorder, guard, instance };
+  const components = { ...deps, ...queues, options, stores, recorder, guard, instance };
   const reflectors = reflectorsOf(components);
   const manager = new Manager({
     sources: reflectors,
     workers: [
-      controllerOf(components),
+      ...controllersOf(components),
       new ClusterMetrics({ registry: metrics.registry, stores, guard }),
     ],
     ...(options.leaderElect && { election: electionOf(components) }),
@@ -129,10 +131,14 @@ export function assembleOperator(
   return { manager, reflectors, recorder };
 }
 
+type Reconciler = { readonly reconcile: Reconcile };
+
 type Components = OperatorDependencies & {
   readonly options: OperatorOptions;
   readonly stores: ClusterStores;
+  /** Both queues hold the keys of clusters. Backups and clusters never wait for each other. */
   readonly queue: WorkQueue;
+  readonly backupQueue: WorkQueue;
   readonly recorder: EventRecorder;
   readonly guard: GuardCheck;
   /** Unique ID of this operator process; never reused. */
@@ -148,7 +154,7 @@ function connect(metrics: ControllerMetrics): ApiClient {
 }
 
 function reflectorsOf(components: Components): readonly Reflector<KubernetesObject>[] {
-  const { api, clock, stores, queue, options, metrics, logger } = components;
+  const { api, clock, stores, queue, backupQueue, options, metrics, logger } = components;
   const { namespace } = options;
   const reflect = (
     type: ResourceType,
@@ -182,6 +188,7 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
     const { old, current } = change;
     if (old !== undefined && old.metadata.uid !== current?.metadata.uid) stores.podDeleted(old);
     enqueueOwner(key, change);
+    enqueueBackupsOfPod(components, change);
   };
   return [
     reflect(ATOMIC_CLUSTER, stores.clusters, {
@@ -189,6 +196,8 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
       onChange: (key, change) => {
         if (change.current === undefined) stores.clusterDeleted(key);
         if (needsReconcile(change)) queue.add(key);
+        // Backups also depend on the status, which gives the cluster ID and the leader.
+        if (hasBackups(stores, key)) backupQueue.add(key);
       },
     }),
     reflect(ATOMIC_CLUSTER_RECOVERY, stores.recoveries, {
@@ -197,6 +206,12 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
         const recovery = change.current ?? change.old;
         const key = recovery === undefined ? undefined : clusterKeyOfRecovery(recovery);
         if (key !== undefined && needsReconcile(change)) queue.add(key);
+      },
+    }),
+    reflect(ATOMIC_BACKUP, stores.backups, {
+      ...inNamespace,
+      onChange: (_, change) => {
+        enqueueBackup(components, change);
       },
     }),
     ...stores.owned().map(({ type, store }) =>
@@ -210,6 +225,30 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
   ];
 }
 
+function hasBackups(stores: ClusterStores, key: string): boolean {
+  return stores.clusters.get(key)?.spec?.backup !== undefined || stores.backupsOf(key).length > 0;
+}
+
+function enqueueBackup(
+  { queue, backupQueue }: Components,
+  { old, current = old }: Change<KubernetesObject>,
+): void {
+  const key = current && clusterKeyOfBackup(current);
+  if (key === undefined) return;
+  backupQueue.add(key);
+  // The cluster's status summarizes its backups.
+  queue.add(key);
+}
+
+function enqueueBackupsOfPod(
+  { backupQueue }: Components,
+  { old, current = old }: Change<KubernetesObject>,
+): void {
+  const key =
+    current?.metadata.labels?.[LABELS.job] === undefined ? undefined : clusterKeyOf(current);
+  if (key !== undefined) backupQueue.add(key);
+}
+
 /** Returns whether a change needs reconciling. The operator's own status updates do not. */
 function needsReconcile({ old, current }: Change<KubernetesObject>): boolean {
   if (old === undefined || current === undefined) return true;
@@ -218,24 +257,29 @@ function needsReconcile({ old, current }: Change<KubernetesObject>): boolean {
   return inputsOf(old) !== inputsOf(current);
 }
 
-function controllerOf(components: Components): Controller {
-  const { queue, options, clock, metrics, logger } = components;
-  const reconciler = new ClusterReconciler({
+function controllersOf(components: Components): readonly Controller[] {
+  const { options, clock, metrics, logger } = components;
+  const controller = (name: string, queue: WorkQueue, reconciler: Reconciler): Controller =>
+    new Controller({
+      name,
+      queue,
+      workers: options.workers,
+      clock,
+      logger,
+      reconcile: (key, context) => reconciler.reconcile(key, context),
+      newReconcileId: () => randomUUID().slice(0, 8),
+      metrics: metrics.controller(name),
+    });
+  const clusters = new ClusterReconciler({
     ...components,
     operatorNamespace: options.podNamespace ?? options.leaseNamespace,
     image: options.image,
     maxConcurrentRolls: options.maxConcurrentRolls,
   });
-  return new Controller({
-    name: CONTROLLER,
-    queue,
-    workers: options.workers,
-    clock,
-    logger,
-    reconcile: (key, context) => reconciler.reconcile(key, context),
-    newReconcileId: () => randomUUID().slice(0, 8),
-    metrics: metrics.controller(CONTROLLER),
-  });
+  return [
+    controller(CLUSTER_CONTROLLER, components.queue, clusters),
+    controller(BACKUP_CONTROLLER, components.backupQueue, new BackupReconciler(components)),
+  ];
 }
 
 function electionOf({

@@ -314,6 +314,15 @@ groups:
         annotations:
           summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
           runbook_url: docs/operations.md#atomicclusternotmonitored
+      # It omits the reason, whose changes would restart the timer.
+      - alert: AtomicBackupFailing
+        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
+          runbook_url: docs/operations.md#atomicbackupfailing
   - name: atomicraft-operator
     rules:
       - alert: AtomicOperatorDown
@@ -325,7 +334,7 @@ groups:
           summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
           runbook_url: docs/operations.md#atomicoperatordown
       - alert: AtomicOperatorReconcileErrors
-        expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller="atomiccluster"}[10m])) > 10
+        expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller=~"atomiccluster|atomicbackup"}[10m])) > 10
         for: 10m
         labels:
           severity: warning

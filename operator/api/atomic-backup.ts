@@ -46,13 +46,10 @@ export const backupStatusSchema = z
         'Complete: the backup was read back and verified. Expired: retention has deleted it.',
     }),
     clusterID: z.string().max(64).optional().meta({ description: 'ID of the cluster.' }),
-    jobName: z
-      .string()
-      .max(63)
-      .optional()
-      .meta({
-        description: 'The Job that takes the backup. It is kept for an hour after it ends.',
-      }),
+    destination: backupLocationSchema('The destination when the backup started.').optional(),
+    jobName: z.string().max(63).optional().meta({
+      description: 'The Job that takes the backup. It is kept for an hour after it ends.',
+    }),
     location: backupLocationSchema(
       'The complete backup, in the form of spec.bootstrap.restoreFrom.location.',
     ).optional(),

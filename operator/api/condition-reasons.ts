@@ -257,6 +257,22 @@ export const CONDITIONS = {
       Unknown: 'The operator could not observe the cluster.',
     },
   },
+  BackedUp: {
+    meaning:
+      'A backup is complete, no later one has failed, and the schedule is being met. This ' +
+      'condition does not affect Ready.',
+    reasons: {
+      Complete: 'status.backup.lastComplete describes the newest backup.',
+      Disabled: 'spec.backup is not set.',
+      NoBackup: 'No backup is complete yet, and none is overdue.',
+      Suspended: 'spec.backup.suspend or spec.hibernate suspends the schedule.',
+      ScheduleInvalid: 'The schedule or its time zone cannot be used; the message gives the cause.',
+      DestinationInvalid: 'The destination cannot be used; the message gives the cause.',
+      Failed: 'The last backup to spec.backup.destination failed; the message gives the cause.',
+      Overdue: 'No backup has completed within an hour of a scheduled time.',
+      Unknown: 'The operator could not observe the cluster.',
+    },
+  },
   Paused: {
     meaning: 'spec.paused keeps the operator from making changes.',
     reasons: {
@@ -336,7 +352,7 @@ export const BACKUP_CONDITIONS = {
       CannotStart:
         'Kubernetes rejects the Job or cannot start its pod, for example without its Secret, ' +
         'claim, image or quota. The backup fails if the pod does not start within ten minutes.',
-      InvalidDestination: 'There is no destination, or it cannot be used.',
+      DestinationInvalid: 'There is no destination, or it cannot be used.',
       Superseded: 'A later scheduled backup was created before this one started.',
       AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
       NotFound: 'The bucket does not exist.',

@@ -2,6 +2,8 @@ import type { Problem } from '../../proto/model/problem.ts';
 import type { BackupStatus } from '../api/atomic-backup.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';
+import type { BackupSummary } from '../api/backup-spec.ts';
+import type { ReasonOf } from '../api/condition-reasons.ts';
 import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pod-tls.ts';
 import type { RestoreJobView } from './restore-jobs.ts';
@@ -47,6 +49,8 @@ export type Observed = {
   readonly monitored: Monitored | undefined;
   /** Result of the last certificate check, if TLS is enabled and has been checked. */
   readonly certificate?: CertificateView | undefined;
+  /** State of the backups. It affects only the status, never the plan. */
+  readonly backup?: BackupReport | undefined;
   /** The current or most recent recovery; undefined if there is none. */
   readonly recovery?: RecoveryView | undefined;
   /** The objects of a pending restore. Only the operator reads them. */
@@ -86,6 +90,13 @@ export type PodRejection = {
   readonly message: string;
   /** True if the spec now has other claim settings than the StatefulSet's claim template. */
   readonly isClaimTemplateOutdated?: boolean;
+};
+
+/** The reason and message of the BackedUp condition, and `status.backup`. */
+export type BackupReport = {
+  readonly reason: Exclude<ReasonOf<'BackedUp'>, 'Unknown'>;
+  readonly message: string;
+  readonly summary: BackupSummary | undefined;
 };
 
 export type Monitored = {

@@ -61,6 +61,14 @@ const STATUS_GAUGES: readonly ClusterGauge[] = [
       return [{ value: observedAt === undefined ? undefined : Date.parse(observedAt) / SECONDS }];
     },
   },
+  {
+    name: 'atomic_cluster_backup_timestamp_seconds',
+    help: 'Start time of the newest complete backup. Subtract it from time() for its age.',
+    samples: ({ status }) => {
+      const { startedAt } = status?.backup?.lastComplete ?? {};
+      return [{ value: startedAt === undefined ? undefined : Date.parse(startedAt) / SECONDS }];
+    },
+  },
 ];
 
 export type ClusterMetricsOptions = {

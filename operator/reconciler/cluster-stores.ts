@@ -1,4 +1,6 @@
+import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
+import { clusterKeyOfBackup } from '../backup/backup-object.ts';
 import {
   keyText,
   type KubernetesObject,
@@ -74,6 +76,7 @@ export function clusterKeyOfRecovery({ metadata, spec }: RecoveryObject): string
 export class ClusterStores {
   readonly clusters = new ObjectStore<AtomicClusterObject>();
   readonly recoveries = byCluster(clusterKeyOfRecovery);
+  readonly backups = byCluster(clusterKeyOfBackup);
   readonly statefulSets = byCluster<StatefulSetObject>();
   readonly pods = byCluster<PodObject>();
   readonly #terminatedPods = byCluster<PodObject>();
@@ -156,6 +159,11 @@ export class ClusterStores {
     return this.recoveries
       .byIndex(BY_CLUSTER, keyText(metadata))
       .filter((one) => one.metadata.ownerReferences?.every(isOwn) ?? true);
+  }
+
+  /** Returns the backups that refer to the cluster `namespace/name`, which may not exist. */
+  backupsOf(clusterKey: string): readonly AtomicBackupObject[] {
+    return this.backups.byIndex(BY_CLUSTER, clusterKey);
   }
 
   /** Returns the cluster's objects that are derived from its spec alone. */

@@ -6,6 +6,7 @@ import {
 import { ATOMIC_CLUSTER_RECOVERY } from '../api/atomic-cluster-recovery.ts';
 import { invalidSpecText } from '../api/invalid-spec.ts';
 import { limiterFor } from '../api/limits.ts';
+import { backupReport } from '../backup/backup-report.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
@@ -403,7 +404,13 @@ export class ClusterReconciler {
   async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {
     // Replace both fields, because a digest without a tag has no version.
     const { version, imageDigest } = versionOf(observed, this.#options.image);
-    const status = { ...statusOf(observed, next), version, imageDigest };
+    const { metadata } = cluster;
+    const backup = backupReport({
+      cluster: { metadata, spec: observed.spec, status: observed.status },
+      backups: this.#options.stores.backupsOf(keyText(metadata)),
+      nowMs: Date.parse(observed.now),
+    });
+    const status = { ...statusOf({ ...observed, backup }, next), version, imageDigest };
     await this.#write(cluster, status, observed.generation);
   }
 

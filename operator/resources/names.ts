@@ -60,6 +60,8 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
+  /** On the AtomicBackups that a schedule created: the scheduled time. */
+  scheduledAt: 'atomicraft.dev/scheduled-at',
 } as const;
 
 /** Namespace and name of a cluster, from which the names of its objects are derived. */

@@ -15,6 +15,7 @@ import {
   type ClusterName,
 } from './names.ts';
 import { claimMetadata } from './custom-metadata.ts';
+import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
 import { RESTRICTED_CONTAINER, restrictedPod } from './pod-security.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
 import { serverLimitsOf, withOverride } from './template-override.ts';
@@ -87,10 +88,7 @@ function baseTemplate(source: PodSource): PodTemplate {
       ...(pod.priorityClassName !== undefined && { priorityClassName: pod.priorityClassName }),
       topologySpreadConstraints: spreadConstraints(name, spec),
       containers: [serverContainer(source)],
-      volumes: [
-        secretVolume('auth', authSecretName(name)),
-        ...(tls === undefined ? [] : [secretVolume(TLS_VOLUME, tls.secretName)]),
-      ],
+      volumes: clientAccess(source, tls).volumes,
     },
   };
 }
@@ -170,6 +168,7 @@ function secretVolume(name: string, secretName: string): object {
 
 function serverContainer({ namespace, name, spec, image, tls }: PodSource): object {
   const names = memberCertificateName({ namespace, name });
+  const access = clientAccess({ namespace, name }, tls);
   return {
     name: CONTAINERS.server,
     image,
@@ -182,9 +181,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
     env: [
       { name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
       // For administrators who run the client inside a pod.
-      { name: 'ATOMIC_CONF', value: clientAddress({ namespace, name }) },
-      { name: 'ATOMIC_AUTH_SECRET_FILE', value: '/etc/atomicraft/auth/secret' },
-      ...(tls ? tlsEnvironment(tls, names) : []),
+      ...access.env,
     ],
     ports: [
       { name: 'grpc', containerPort: PORTS.grpc },
@@ -203,8 +200,23 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
     readinessProbe: { ...probeOf('readiness'), periodSeconds: 2, failureThreshold: 2 },
     lifecycle: { preStop: { sleep: { seconds: ENDPOINT_DRAIN_SECONDS } } },
     securityContext: RESTRICTED_CONTAINER,
-    volumeMounts: [
-      { name: 'data', mountPath: '/data' },
+    volumeMounts: [{ name: 'data', mountPath: '/data' }, ...access.mounts],
+  };
+}
+
+/** Returns what `atomic` needs in a pod to administer the cluster, with a member's identity. */
+export function clientAccess(cluster: ClusterName, tls: PodTls | undefined): Required<PodAccess> {
+  return {
+    env: [
+      { name: 'ATOMIC_CONF', value: clientAddress(cluster) },
+      { name: 'ATOMIC_AUTH_SECRET_FILE', value: '/etc/atomicraft/auth/secret' },
+      ...(tls ? tlsEnvironment(tls, memberCertificateName(cluster)) : []),
+    ],
+    volumes: [
+      secretVolume('auth', authSecretName(cluster.name)),
+      ...(tls ? [secretVolume(TLS_VOLUME, tls.secretName)] : []),
+    ],
+    mounts: [
       { name: 'auth', mountPath: '/etc/atomicraft/auth', readOnly: true },
       ...(tls ? [{ name: TLS_VOLUME, mountPath: TLS_FOLDER, readOnly: true }] : []),
     ],
@@ -243,7 +255,7 @@ function tlsFlags(
 }
 
 /** Returns the TLS environment variables for running the client inside a pod. */
-function tlsEnvironment({ mode }: PodTls, names: string): readonly object[] {
+function tlsEnvironment({ mode }: PodTls, names: string): readonly EnvironmentVariable[] {
   return [
     { name: 'ATOMIC_TLS_PATH', value: TLS_FOLDER },
     { name: 'ATOMIC_TLS_MODE', value: mode },

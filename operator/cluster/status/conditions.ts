@@ -36,6 +36,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     tlsReady(observed),
     monitored(observed),
     restored(observed, plan),
+    backedUp(observed),
     paused(observed),
     hibernated(observed),
   ];
@@ -381,6 +382,15 @@ function tlsReady({ spec, certificate }: Observed): ConditionState {
   }
   const { reason, message } = certificate;
   return { type, status: reason === 'CertificateActive' ? 'True' : 'False', reason, message };
+}
+
+function backedUp({ backup }: Observed): ConditionState {
+  const type = 'BackedUp';
+  if (backup === undefined) {
+    return { type, status: 'Unknown', reason: 'Unknown', message: 'the backups were not observed' };
+  }
+  const { reason, message } = backup;
+  return { type, status: reason === 'Complete' ? 'True' : 'False', reason, message };
 }
 
 function monitored({ spec, monitored: known }: Observed): ConditionState {

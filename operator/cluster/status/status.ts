@@ -37,6 +37,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
   const plan = reportedPlan(observed, next);
   const { name, namespace, status, group, pods } = observed;
   const clusterID = clusterIdOf(observed);
+  const backup = observed.backup === undefined ? status.backup : observed.backup.summary;
   return {
     observedGeneration: observed.generation,
     ...(clusterID !== undefined && { clusterID }),
@@ -52,6 +53,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     endpoint: `${name}.${namespace}.svc:${PORTS.grpc}`,
     ...historyOf(observed),
     ...(status.restore !== undefined && { restore: status.restore }),
+    ...(backup !== undefined && { backup }),
     ...revisionsOf(observed),
     members: membersOf(observed),
     ...operationOf(observed, plan),

@@ -2067,13 +2067,57 @@ data:
           ]
         },
         {
+          "id": 18,
+          "title": "Age of the newest backup",
+          "description": "A restore from the newest complete backup loses the writes of this period. Clusters without a backup are not shown.",
+          "type": "timeseries",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 12,
+            "w": 24,
+            "h": 6
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0,
+              "custom": {
+                "showPoints": "never"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "displayMode": "list",
+              "placement": "bottom",
+              "showLegend": true
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "time() - max by (namespace, atomicraft_dev_cluster) (atomic_cluster_backup_timestamp_seconds)",
+              "legendFormat": "{{namespace}}/{{atomicraft_dev_cluster}}"
+            }
+          ]
+        },
+        {
           "id": 11,
           "title": "Reconciliation",
           "type": "row",
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 12,
+            "y": 18,
             "w": 24,
             "h": 1
           },
@@ -2090,7 +2134,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 13,
+            "y": 19,
             "w": 8,
             "h": 8
           },
@@ -2134,7 +2178,7 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 13,
+            "y": 19,
             "w": 8,
             "h": 8
           },
@@ -2183,7 +2227,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 13,
+            "y": 19,
             "w": 8,
             "h": 8
           },
@@ -2223,7 +2267,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 21,
+            "y": 27,
             "w": 24,
             "h": 1
           },
@@ -2240,7 +2284,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 22,
+            "y": 28,
             "w": 12,
             "h": 8
           },
@@ -2284,7 +2328,7 @@ data:
           },
           "gridPos": {
             "x": 12,
-            "y": 22,
+            "y": 28,
             "w": 12,
             "h": 8
           },
@@ -3067,6 +3111,15 @@ spec:
           annotations:
             summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
             runbook_url: docs/operations.md#atomicclusternotmonitored
+        # It omits the reason, whose changes would restart the timer.
+        - alert: AtomicBackupFailing
+          expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
+            runbook_url: docs/operations.md#atomicbackupfailing
     - name: atomicraft-operator
       rules:
         - alert: AtomicOperatorDown
@@ -3078,7 +3131,7 @@ spec:
             summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
             runbook_url: docs/operations.md#atomicoperatordown
         - alert: AtomicOperatorReconcileErrors
-          expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller="atomiccluster"}[10m])) > 10
+          expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller=~"atomiccluster|atomicbackup"}[10m])) > 10
           for: 10m
           labels:
             severity: warning

@@ -484,7 +484,23 @@ tests:
         values: 1x70
       - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="Monitored",status="False",reason="Disabled"}'
         values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="BackedUp",status="False",reason="Failed"}'
+        values: 1x10 stale
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="BackedUp",status="False",reason="Overdue"}'
+        values: _x11 1x59
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="BackedUp",status="False",reason="Disabled"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="asleep",type="BackedUp",status="False",reason="Suspended"}'
+        values: 1x70
     alert_rule_test:
+      - { alertname: AtomicBackupFailing, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicBackupFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: The backups of demo/counters are failing or overdue.
+              runbook_url: docs/operations.md#atomicbackupfailing
       - alertname: AtomicClusterRejectsWrites
         eval_time: 20m
         exp_alerts:

@@ -76,6 +76,9 @@ async function operatorText(): Promise<string> {
     status: {
       readyReplicas: 3,
       watermark: { term: 1, commitIndex: 1, observedAt },
+      backup: {
+        lastComplete: { name: 'first', location: {}, index: 1, counters: 1, startedAt: observedAt },
+      },
       conditions: [{ ...condition, type: 'Ready', reason: 'Running' }],
     },
   });

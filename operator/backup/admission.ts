@@ -1,0 +1,95 @@
+// Decides when a pending backup starts.
+import { isDeepStrictEqual } from 'node:util';
+import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import { conditionOf } from '../api/condition.ts';
+import { locationRejection, locationText } from '../resources/backup-location.ts';
+import { byAge, isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
+import { failed, type BackupReason, type Transition } from './backup-status.ts';
+import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
+
+const NO_DESTINATION =
+  'there is no destination: set spec.backup.destination of the cluster, or create a backup ' +
+  'with spec.destination';
+
+/** Returns the next state of a pending backup. At most one backup of a view becomes Running. */
+export function admit(backup: AtomicBackupObject, view: BackupView): Transition {
+  const { cluster } = view;
+  if (isSuperseded(backup, view)) {
+    return failed('Superseded', 'skipped, because a later scheduled backup exists');
+  }
+  if (cluster === 'missing') {
+    const cause = `this namespace has no AtomicCluster ${backup.spec?.clusterName ?? ''}`;
+    return pending('ClusterNotFound', `${cause}: create it, or delete this backup`);
+  }
+  if (cluster === 'invalid') return notReady('has an invalid spec: see its Stalled condition');
+  return admitTo(backup, { ...view, cluster });
+}
+
+function admitTo(backup: AtomicBackupObject, { cluster, backups }: ClusterBackups): Transition {
+  const destination = backup.spec?.destination ?? cluster.spec.backup?.destination;
+  if (destination === undefined) return failed('DestinationInvalid', NO_DESTINATION);
+  const rejection = locationRejection(destination);
+  if (rejection !== undefined) return failed('DestinationInvalid', rejection);
+  const obstacle = obstacleOf(cluster) ?? leaderObstacleOf(cluster);
+  if (obstacle !== undefined) return notReady(obstacle);
+  const first = firstInLine(backups, backup);
+  if (first !== backup) return pending('Queued', `waiting for the backup ${first.metadata.name}`);
+  return {
+    phase: 'Running',
+    reason: 'Running',
+    message: `backing up to ${locationText(destination)}`,
+    fields: { clusterID: cluster.status.clusterID, destination },
+  };
+}
+
+/** Returns why a cluster is not backed up until something other than an election happens. */
+export function obstacleOf({ metadata, spec, status }: ValidCluster): string | undefined {
+  if (metadata.deletionTimestamp !== undefined) return 'is being deleted';
+  if (spec.paused) return 'is paused: set spec.paused to false';
+  if (spec.hibernate) return 'is hibernated: set spec.hibernate to false';
+  return status.clusterID === undefined ? 'has not been created yet' : undefined;
+}
+
+/**
+ * Returns how many backups the Job of a running backup keeps, or undefined if it deletes none.
+ * While the cluster may have lost data, an old backup can be the only intact copy.
+ */
+export function keepOf(
+  { spec, status }: AtomicBackupObject,
+  cluster: ValidCluster,
+): number | undefined {
+  const policy = cluster.spec.backup;
+  const followsPolicy =
+    spec?.destination === undefined && isDeepStrictEqual(status?.destination, policy?.destination);
+  const isSuspect = conditionOf(cluster.status, 'DataIntact')?.status === 'False';
+  return followsPolicy && !isSuspect ? policy?.retention.count : undefined;
+}
+
+function leaderObstacleOf({ status }: ValidCluster): string | undefined {
+  return status.leader === undefined ? 'has no leader: see its Ready condition' : undefined;
+}
+
+function firstInLine(
+  backups: readonly AtomicBackupObject[],
+  fallback: AtomicBackupObject,
+): AtomicBackupObject {
+  return backups.find(isRunning) ?? backups.filter(isPending).toSorted(byAge)[0] ?? fallback;
+}
+
+/**
+ * Tools such as Velero recreate old scheduled backups without their status. If all of them ran,
+ * retention would replace the history with copies of the present.
+ */
+function isSuperseded(backup: AtomicBackupObject, { backups, nowMs }: BackupView): boolean {
+  const timeMs = scheduledTimeOf(backup);
+  const others = backups.flatMap((one) => scheduledTimeOf(one) ?? []);
+  return timeMs !== undefined && others.some((otherMs) => otherMs > timeMs && otherMs <= nowMs);
+}
+
+function pending(reason: BackupReason, message: string): Transition {
+  return { phase: 'Pending', reason, message };
+}
+
+function notReady(obstacle: string): Transition {
+  return pending('ClusterNotReady', `the cluster ${obstacle}`);
+}

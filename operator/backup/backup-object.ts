@@ -1,0 +1,76 @@
+import { createHash } from 'node:crypto';
+import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import { keyText, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import { timestamp } from '../controller/kubernetes-time.ts';
+import type { Condition } from '../controller/status-writer.ts';
+import { ANNOTATIONS, LABELS, OPERATOR } from '../resources/names.ts';
+
+const NAME_HASH_LENGTH = 10;
+
+/** Returns `namespace/name` of the cluster that a backup refers to. */
+export function clusterKeyOfBackup({ metadata, spec }: AtomicBackupObject): string | undefined {
+  return spec === undefined ? undefined : keyText({ ...metadata, name: spec.clusterName });
+}
+
+/** Returns whether a backup has not started. A new backup has no phase yet. */
+export function isPending({ status }: AtomicBackupObject): boolean {
+  return (status?.phase ?? 'Pending') === 'Pending';
+}
+
+export function isRunning({ status }: AtomicBackupObject): boolean {
+  return status?.phase === 'Running';
+}
+
+export function isUnfinished(backup: AtomicBackupObject): boolean {
+  return isPending(backup) || isRunning(backup);
+}
+
+/** Returns false for a backup of a former cluster of the same name. */
+export function belongsTo({ status }: AtomicBackupObject, clusterId: string | undefined): boolean {
+  return status?.clusterID === undefined || status.clusterID === clusterId;
+}
+
+/** Orders backups by creation, which is also the order in which they run. */
+export function byAge(a: KubernetesObject, b: KubernetesObject): number {
+  const createdAt = ({ metadata }: KubernetesObject): string => metadata.creationTimestamp ?? '';
+  return createdAt(a).localeCompare(createdAt(b)) || a.metadata.name.localeCompare(b.metadata.name);
+}
+
+/** Returns the Complete condition of a backup, or undefined if it has no status yet. */
+export function completionOf({ status }: AtomicBackupObject): Condition | undefined {
+  return status?.conditions?.find(({ type }) => type === 'Complete');
+}
+
+/** Returns the name of a backup's Job. It is the same for every operator process. */
+export function jobNameOf({ metadata, spec }: AtomicBackupObject): string {
+  const hash = createHash('sha256').update(metadata.uid ?? '');
+  return `${spec?.clusterName ?? ''}-backup-${hash.digest('hex').slice(0, NAME_HASH_LENGTH)}`;
+}
+
+/** Returns the scheduled time in milliseconds since the epoch; undefined for a backup on demand. */
+export function scheduledTimeOf({ metadata }: AtomicBackupObject): number | undefined {
+  const timeMs = Date.parse(metadata.annotations?.[ANNOTATIONS.scheduledAt] ?? '');
+  return Number.isNaN(timeMs) ? undefined : timeMs;
+}
+
+/**
+ * Returns the backup for a scheduled time, named CLUSTER-YYYYMMDD-HHMM in UTC, so that it cannot be
+ * created twice. It has no owner, because a new cluster may restore from it after this one is gone.
+ */
+export function scheduledBackup(
+  { metadata }: KubernetesObject,
+  timeMs: number,
+): AtomicBackupObject {
+  const { namespace = '', name } = metadata;
+  const time = timestamp(new Date(timeMs));
+  const minute = time.slice(0, -':00Z'.length).replaceAll(/[-:]/g, '').replace('T', '-');
+  return {
+    metadata: {
+      namespace,
+      name: `${name}-${minute}`,
+      labels: { [LABELS.managedBy]: OPERATOR, [LABELS.cluster]: name },
+      annotations: { [ANNOTATIONS.scheduledAt]: time },
+    },
+    spec: { clusterName: name },
+  };
+}

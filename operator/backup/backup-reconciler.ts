@@ -1,0 +1,274 @@
+import {
+  ATOMIC_BACKUP,
+  backupStatusSchema,
+  type AtomicBackupObject,
+} from '../api/atomic-backup.ts';
+import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
+import { limiterFor } from '../api/limits.ts';
+import type { KubernetesApi } from '../controller/api-client.ts';
+import { ApiError } from '../controller/api-error.ts';
+import type { Clock } from '../controller/clock.ts';
+import type { ReconcileContext, ReconcileResult } from '../controller/controller.ts';
+import type { EventRecorder } from '../controller/event-recorder.ts';
+import { apiVersionOf } from '../controller/kubernetes-object.ts';
+import type { ObjectStore } from '../controller/object-store.ts';
+import { writeStatus } from '../controller/status-writer.ts';
+import { observeJob } from '../observation/job-outcome.ts';
+import {
+  serverContainerOf,
+  type AtomicClusterObject,
+  type StatefulSetObject,
+} from '../observation/kubernetes-objects.ts';
+import { currentTls } from '../observation/pod-tls.ts';
+import { StaleObservation } from '../observation/stale-observation.ts';
+import { backupJob } from '../resources/backup-job.ts';
+import { OPERATOR } from '../resources/names.ts';
+import { JOBS } from '../resources/resource-types.ts';
+import { admit, keepOf } from './admission.ts';
+import { backupEvent } from './backup-event.ts';
+import { byAge, isPending, isRunning, jobNameOf } from './backup-object.ts';
+import { failed, statusAfter, type Transition } from './backup-status.ts';
+import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
+import { dueBackup } from './due-backup.ts';
+import { mustAbandon, progressOf, withoutJob } from './progress.ts';
+import { expiredBackups, obsoleteBackups } from './retention.ts';
+
+const STALE_REQUEUE_MS = 200;
+/** Pods are watched, but Jobs and events are not, so a running backup is polled. */
+const POLL_MS = 5_000;
+/** Limits a wait for a scheduled time, because the wall clock can jump. */
+const WAIT_MAX_MS = 60_000;
+/** HTTP statuses of validation, admission and quota failures. */
+const REJECTION_CODES = [400, 403, 422];
+
+const withinLimits = limiterFor(backupStatusSchema);
+
+export type BackupReconcilerOptions = {
+  readonly api: KubernetesApi;
+  readonly stores: {
+    readonly clusters: Pick<ObjectStore<AtomicClusterObject>, 'get'>;
+    readonly statefulSets: Pick<ObjectStore<StatefulSetObject>, 'get'>;
+    backupsOf(clusterKey: string): readonly AtomicBackupObject[];
+  };
+  readonly recorder: Pick<EventRecorder, 'event'>;
+  readonly clock: Clock;
+};
+
+/**
+ * Reconciles all AtomicBackups that refer to one cluster name, and the cluster's schedule. It keeps
+ * no state, and each status update causes the reconciliation that takes the next step.
+ */
+export class BackupReconciler {
+  readonly #options: BackupReconcilerOptions;
+
+  constructor(options: BackupReconcilerOptions) {
+    this.#options = options;
+  }
+
+  /** Reconciles the backups of the cluster with the key `namespace/name` once. */
+  async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
+    const { stores, clock } = this.#options;
+    const view = {
+      cluster: validated(stores.clusters.get(key)),
+      backups: stores.backupsOf(key).toSorted(byAge),
+      nowMs: clock.wallTime().getTime(),
+    };
+    try {
+      return await this.#reconciliation(key, view, context);
+    } catch (error) {
+      if (error instanceof StaleObservation || (error instanceof ApiError && error.isConflict)) {
+        context.logger.debug('observation is stale, reconciling again', { reason: error.message });
+        return { requeueAfterMs: STALE_REQUEUE_MS };
+      }
+      throw error;
+    }
+  }
+
+  async #reconciliation(
+    key: string,
+    view: BackupView,
+    context: ReconcileContext,
+  ): Promise<ReconcileResult> {
+    const { cluster, backups, nowMs } = view;
+    for (const backup of backups.filter(isRunning)) {
+      const transition = await this.#follow(backup, { key, view }, context);
+      if (transition !== undefined) await this.#write(backup, transition, context);
+    }
+    for (const backup of backups.filter(isPending)) {
+      const transition = admit(backup, view);
+      if (transition.phase === 'Running') await this.#confirmNoneRuns(backup);
+      await this.#write(backup, transition, context);
+    }
+    for (const { backup, transition } of expiredBackups(backups)) {
+      await this.#write(backup, transition, context);
+    }
+    const nextMs =
+      typeof cluster === 'string' ? undefined : await this.#schedule({ ...view, cluster }, context);
+    const waitsMs = [
+      ...(backups.some(isRunning) ? [POLL_MS] : []),
+      ...(nextMs === undefined ? [] : [nextMs - nowMs, WAIT_MAX_MS]),
+    ];
+    return waitsMs.length === 0 ? {} : { requeueAfterMs: Math.min(...waitsMs) };
+  }
+
+  /** Returns the next state of a running backup, or undefined if it has not changed. */
+  async #follow(
+    backup: AtomicBackupObject,
+    { key, view }: { readonly key: string; readonly view: BackupView },
+    { signal }: ReconcileContext,
+  ): Promise<Transition | undefined> {
+    const { api } = this.#options;
+    const jobKey = { namespace: backup.metadata.namespace ?? '', name: jobNameOf(backup) };
+    const observed = await observeJob(api, jobKey);
+    signal.throwIfAborted();
+    if (observed === undefined) {
+      const wasCreated = backup.status?.jobName !== undefined;
+      return wasCreated ? withoutJob(backup) : this.#createJob(backup, key, view);
+    }
+    if (!mustAbandon(backup, observed, view.nowMs)) return progressOf(backup, observed, view.nowMs);
+    // Delete the Job first, so that it cannot start after the backup has failed.
+    await api.delete(JOBS, jobKey, { propagationPolicy: 'Background' });
+    return withoutJob(backup);
+  }
+
+  async #createJob(
+    backup: AtomicBackupObject,
+    key: string,
+    { cluster, nowMs }: BackupView,
+  ): Promise<Transition | undefined> {
+    const { api, stores } = this.#options;
+    if (cluster === 'invalid') return undefined;
+    if (cluster === 'missing' || cluster.status.clusterID !== backup.status?.clusterID) {
+      return failed('ClusterUnavailable', 'the cluster was deleted before the backup started');
+    }
+    // The StatefulSet is absent for a moment while the operator recreates it.
+    const desired = jobFor(backup, cluster, stores.statefulSets.get(key));
+    if (desired === undefined) return undefined;
+    // A cache could still show a backup as starting after it has failed and its Job is gone.
+    const live = await api.get(ATOMIC_BACKUP, backup.metadata);
+    if (live?.metadata.resourceVersion !== backup.metadata.resourceVersion) {
+      throw new StaleObservation(`the backup ${backup.metadata.name} has changed`);
+    }
+    try {
+      const job = await api.create(JOBS, desired);
+      return progressOf(backup, { job, outcome: { type: 'running' } }, nowMs);
+    } catch (error) {
+      if (!(error instanceof ApiError) || !REJECTION_CODES.includes(error.code)) throw error;
+      const remedy = 'remove the cause, then create another backup';
+      return failed('CannotStart', `Kubernetes rejected the Job (${error.message}): ${remedy}`);
+    }
+  }
+
+  /** The cache may not show yet that the previous reconciliation has started another backup. */
+  async #confirmNoneRuns({ metadata: { namespace }, spec }: AtomicBackupObject): Promise<void> {
+    const { api } = this.#options;
+    const { items } = await api.list<AtomicBackupObject>(ATOMIC_BACKUP, { namespace });
+    const other = items.find(
+      (one) => one.spec?.clusterName === spec?.clusterName && isRunning(one),
+    );
+    if (other !== undefined) throw new StaleObservation(`${other.metadata.name} is running`);
+  }
+
+  /** Creates the due backup and deletes obsolete ones. Returns the next scheduled time, if any. */
+  async #schedule(view: ClusterBackups, context: ReconcileContext): Promise<number | undefined> {
+    if (view.cluster.spec.paused) return undefined;
+    const { backup, nextMs } = dueBackup(view);
+    if (backup !== undefined) await this.#create(backup, view.cluster, context);
+    for (const { metadata } of obsoleteBackups(view)) {
+      context.signal.throwIfAborted();
+      const preconditions = { uid: metadata.uid ?? '' };
+      const options = { preconditions, propagationPolicy: 'Background' } as const;
+      await this.#options.api.delete(ATOMIC_BACKUP, metadata, options);
+    }
+    return nextMs;
+  }
+
+  async #create(
+    backup: AtomicBackupObject,
+    { metadata }: ValidCluster,
+    { signal }: ReconcileContext,
+  ): Promise<void> {
+    signal.throwIfAborted();
+    try {
+      await this.#options.api.create(ATOMIC_BACKUP, backup);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      // The backup exists, but the cache does not show it yet.
+      if (error.isConflict) return;
+      this.#options.recorder.event({
+        regarding: {
+          apiVersion: apiVersionOf(ATOMIC_CLUSTER),
+          kind: ATOMIC_CLUSTER.kind,
+          metadata,
+        },
+        type: 'Warning',
+        reason: 'BackupNotCreated',
+        action: 'Schedule',
+        note: `cannot create the AtomicBackup ${backup.metadata.name}: ${error.message}`,
+      });
+      throw error;
+    }
+  }
+
+  async #write(
+    backup: AtomicBackupObject,
+    transition: Transition,
+    { signal, logger }: ReconcileContext,
+  ): Promise<void> {
+    const { api, clock, recorder } = this.#options;
+    signal.throwIfAborted();
+    await writeStatus(api, {
+      type: ATOMIC_BACKUP,
+      object: backup,
+      status: withinLimits(statusAfter(backup, transition, clock.wallTime().getTime())),
+      fieldManager: `${OPERATOR}-status`,
+    });
+    const event = backupEvent(backup, transition);
+    if (event === undefined) return;
+    const { phase, reason, message } = transition;
+    logger.info('backup', { backup: backup.metadata.name, phase, reason, message });
+    recorder.event(event);
+  }
+}
+
+function validated(cluster: AtomicClusterObject | undefined): BackupView['cluster'] {
+  if (cluster === undefined) return 'missing';
+  const { metadata, status = {} } = cluster;
+  const { data: spec } = atomicClusterSpecSchema.safeParse(cluster.spec ?? {});
+  return spec === undefined ? 'invalid' : { metadata, spec, status };
+}
+
+/**
+ * Returns the Job of a running backup. Its image and TLS settings are those that the members have,
+ * which can differ from the spec during a migration or after a rollback.
+ */
+function jobFor(
+  backup: AtomicBackupObject,
+  cluster: ValidCluster,
+  statefulSet: StatefulSetObject | undefined,
+): ReturnType<typeof backupJob> | undefined {
+  const members = statefulSet?.spec?.template?.spec;
+  const image = serverContainerOf(members)?.image;
+  const { clusterID: clusterId = '', destination = {} } = backup.status ?? {};
+  if (members === undefined || image === undefined) return undefined;
+  const { namespace = '', name } = cluster.metadata;
+  const owner = {
+    apiVersion: apiVersionOf(ATOMIC_BACKUP),
+    kind: ATOMIC_BACKUP.kind,
+    name: backup.metadata.name,
+    uid: backup.metadata.uid ?? '',
+    controller: true,
+  };
+  return backupJob(
+    { namespace, name, spec: cluster.spec, template: { spec: members } },
+    {
+      job: jobNameOf(backup),
+      owner,
+      image,
+      tls: currentTls(members),
+      clusterId,
+      destination,
+      keep: keepOf(backup, cluster),
+    },
+  );
+}

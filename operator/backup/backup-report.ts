@@ -1,0 +1,126 @@
+// Computes `status.backup` and the BackedUp condition of a cluster.
+import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import type { BackupSummary } from '../api/backup-spec.ts';
+import { timestamp } from '../controller/kubernetes-time.ts';
+import type { BackupReport } from '../observation/observed.ts';
+import { locationRejection } from '../resources/backup-location.ts';
+import { obstacleOf } from './admission.ts';
+import { belongsTo, byAge, completionOf, isUnfinished } from './backup-object.ts';
+import type { ClusterBackups } from './backup-view.ts';
+import { lastScheduleTime, scheduleOf } from './due-backup.ts';
+import type { ParsedSchedule, Schedule } from './schedule.ts';
+
+/** Time after a scheduled time by which a backup should be complete. */
+const OVERDUE_MS = 60 * 60_000;
+/** A Job's clock may be behind, so that its backup seems to precede the time that it is for. */
+const CLOCK_SKEW_MS = 60_000;
+
+type LastComplete = BackupSummary['lastComplete'];
+type Verdict = Pick<BackupReport, 'reason' | 'message'>;
+
+export function backupReport(all: ClusterBackups): BackupReport {
+  const { spec, status } = all.cluster;
+  const backups = all.backups.filter((one) => belongsTo(one, status.clusterID)).toSorted(byAge);
+  const view = { ...all, backups };
+  const schedule = scheduleOf(spec.backup);
+  const lastComplete = lastCompleteOf(view);
+  const lastMs = lastScheduleTime(view);
+  const isActive = schedule?.ok === true && !isSuspended(view) && !spec.paused;
+  const summary = {
+    ...(lastComplete !== undefined && { lastComplete }),
+    ...(lastMs !== undefined && { lastScheduleTime: timestamp(new Date(lastMs)) }),
+    ...(isActive && { nextScheduleTime: timestamp(new Date(schedule.next(view.nowMs))) }),
+  };
+  return {
+    ...verdictOf(view, schedule, lastComplete),
+    summary: Object.keys(summary).length === 0 ? undefined : summary,
+  };
+}
+
+function lastCompleteOf({ cluster, backups }: ClusterBackups): LastComplete {
+  const recorded = cluster.status.backup?.lastComplete;
+  const complete = backups.flatMap(({ metadata: { name }, status = {} }) => {
+    const { phase, location, index = 0, counters = 0, startedAt } = status;
+    const isComplete = phase === 'Complete' && location !== undefined && startedAt !== undefined;
+    return isComplete ? [{ name, location, index, counters, startedAt }] : [];
+  });
+  return [...(recorded === undefined ? [] : [recorded]), ...complete]
+    .toSorted((a, b) => a.startedAt.localeCompare(b.startedAt))
+    .at(-1);
+}
+
+function verdictOf(
+  view: ClusterBackups,
+  schedule: ParsedSchedule | undefined,
+  last: LastComplete,
+): Verdict {
+  const policy = view.cluster.spec.backup;
+  if (policy === undefined) return { reason: 'Disabled', message: 'spec.backup is not set' };
+  if (schedule?.ok === false) return { reason: 'ScheduleInvalid', message: schedule.message };
+  const rejection = locationRejection(policy.destination);
+  if (rejection !== undefined) {
+    return { reason: 'DestinationInvalid', message: `spec.backup.destination: ${rejection}` };
+  }
+  const newest =
+    last === undefined
+      ? 'no backup is complete'
+      : `the newest complete backup is ${last.name}, from ${last.startedAt}`;
+  const problem = problemOf(view, schedule, last);
+  if (problem !== undefined) return { ...problem, message: `${problem.message}; ${newest}` };
+  if (last !== undefined) return { reason: 'Complete', message: newest };
+  return { reason: 'NoBackup', message: `${newest}: ${delayOf(view)}` };
+}
+
+function problemOf(
+  view: ClusterBackups,
+  schedule: Schedule | undefined,
+  last: LastComplete,
+): Verdict | undefined {
+  if (schedule !== undefined && isSuspended(view)) {
+    const field = view.cluster.spec.hibernate ? 'spec.hibernate' : 'spec.backup.suspend';
+    return { reason: 'Suspended', message: `${field} suspends the schedule` };
+  }
+  const failure = failureOf(view, last);
+  if (failure !== undefined) {
+    const message = `the backup ${failure.metadata.name} failed: ${completionOf(failure)?.message ?? ''}`;
+    return { reason: 'Failed', message };
+  }
+  const dueMs = schedule?.next(coveredUntilMs(view, last)) ?? Infinity;
+  if (view.nowMs < dueMs + OVERDUE_MS) return undefined;
+  const due = timestamp(new Date(dueMs));
+  return { reason: 'Overdue', message: `a backup was due at ${due}: ${delayOf(view)}` };
+}
+
+function isSuspended({ cluster: { spec } }: ClusterBackups): boolean {
+  return spec.hibernate || spec.backup?.suspend === true;
+}
+
+/** Returns the last backup to the cluster's destination that has ended, if it failed. */
+function failureOf(view: ClusterBackups, last: LastComplete): AtomicBackupObject | undefined {
+  const ended = view.backups
+    .filter((backup) => !isUnfinished(backup) && backup.spec?.destination === undefined)
+    .at(-1);
+  if (ended?.status?.phase !== 'Failed') return undefined;
+  // A later backup may have succeeded whose AtomicBackup was deleted.
+  const failedAt = ended.status.conditions?.find(({ type }) => type === 'Stalled');
+  const isLatest = (failedAt?.lastTransitionTime ?? '') >= (last?.startedAt ?? '');
+  return isLatest ? ended : undefined;
+}
+
+function coveredUntilMs({ cluster }: ClusterBackups, last: LastComplete): number {
+  return last === undefined
+    ? Date.parse(cluster.metadata.creationTimestamp ?? '')
+    : Date.parse(last.startedAt) + CLOCK_SKEW_MS;
+}
+
+/** Says what the next backup is waiting for. */
+function delayOf({ cluster, backups }: ClusterBackups): string {
+  const unfinished = backups.find(isUnfinished);
+  if (unfinished !== undefined) {
+    const { message = 'just created' } = completionOf(unfinished) ?? {};
+    return `${unfinished.metadata.name} is not finished (${message})`;
+  }
+  const obstacle = obstacleOf(cluster);
+  if (obstacle !== undefined) return `the cluster ${obstacle}`;
+  return `to take one now, run kubectl atomic backup ${cluster.metadata.name}`;
+}

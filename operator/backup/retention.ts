@@ -1,0 +1,68 @@
+// Keeps the AtomicBackups in line with the storage. Only Jobs delete stored backups.
+import { posix } from 'node:path';
+import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import { belongsTo, byAge, scheduledTimeOf } from './backup-object.ts';
+import type { Transition } from './backup-status.ts';
+import type { ClusterBackups } from './backup-view.ts';
+
+/** Number of failed scheduled backups that are kept for diagnosis. */
+const FAILED_KEPT = 3;
+
+/** A complete backup, with its folder and its name in the storage. Names sort by time. */
+type Stored = {
+  readonly backup: AtomicBackupObject;
+  readonly folder: string;
+  readonly name: string;
+};
+
+/** Returns the complete backups that the Job of a later backup has deleted from the storage. */
+export function expiredBackups(
+  backups: readonly AtomicBackupObject[],
+): readonly { readonly backup: AtomicBackupObject; readonly transition: Transition }[] {
+  const stored = backups.flatMap((backup) => storedOf(backup) ?? []);
+  // The last Job that applied retention to each folder.
+  const lastByFolder = new Map(
+    stored
+      .filter(({ backup }) => backup.status?.oldestKept !== undefined)
+      .toSorted((a, b) => byCompletion(a.backup, b.backup))
+      .map(({ folder, backup }) => [folder, backup]),
+  );
+  return stored.flatMap(({ backup, folder, name }) => {
+    const last = lastByFolder.get(folder);
+    if (last === undefined || byCompletion(backup, last) >= 0) return [];
+    if (name >= (last.status?.oldestKept ?? '')) return [];
+    const message = `retention deleted it after the backup ${last.metadata.name} was complete`;
+    return [{ backup, transition: { phase: 'Expired', reason: 'Expired', message } }];
+  });
+}
+
+/** Returns the scheduled AtomicBackups to delete: the expired ones and all but the last failures. */
+export function obsoleteBackups({
+  cluster: { status },
+  backups,
+}: ClusterBackups): readonly AtomicBackupObject[] {
+  // A time that the cluster's status has not recorded would be scheduled again.
+  const recordedMs = Date.parse(status.backup?.lastScheduleTime ?? '');
+  const scheduled = backups
+    .filter((backup) => (scheduledTimeOf(backup) ?? Infinity) <= recordedMs)
+    .filter((backup) => belongsTo(backup, status.clusterID))
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    .toSorted(byAge);
+  const inPhase = (phase: string) => scheduled.filter((one) => one.status?.phase === phase);
+  return [...inPhase('Expired'), ...inPhase('Failed').slice(0, -FAILED_KEPT)];
+}
+
+function storedOf(backup: AtomicBackupObject): Stored | undefined {
+  const { phase, location } = backup.status ?? {};
+  if (phase !== 'Complete' || location === undefined) return undefined;
+  const { s3, volume } = location;
+  const [storage, path] =
+    s3 === undefined
+      ? [`claim ${volume?.claimName ?? ''}`, volume?.path ?? '']
+      : [`endpoint ${s3.endpoint ?? ''}`, s3.url];
+  return { backup, folder: `${storage} ${posix.dirname(path)}`, name: posix.basename(path) };
+}
+
+function byCompletion(a: AtomicBackupObject, b: AtomicBackupObject): number {
+  return (a.status?.completedAt ?? '').localeCompare(b.status?.completedAt ?? '') || byAge(a, b);
+}

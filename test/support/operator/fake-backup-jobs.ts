@@ -1,0 +1,105 @@
+import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
+import type { JobObject } from '../../../operator/observation/job-outcome.ts';
+import type {
+  ContainerExit,
+  ContainerStatus,
+  PodObject,
+} from '../../../operator/observation/kubernetes-objects.ts';
+import { CONTAINERS } from '../../../operator/resources/names.ts';
+import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
+import type { JobResult } from '../../../proto/backup/job-result.ts';
+import type { FakeApiServer } from '../kubernetes/fake-api-server.ts';
+import type { FakeClock } from '../kubernetes/fake-clock.ts';
+
+export type BackupJob = JobObject & {
+  readonly spec: {
+    readonly template: {
+      readonly metadata: Pick<KubernetesObject['metadata'], 'labels'>;
+      readonly spec: { readonly containers: readonly { readonly args: readonly string[] }[] };
+    };
+  };
+};
+
+/** Returns the value of a flag in the command of a Job. */
+export function flagOf({ spec }: BackupJob, flag: string): string | undefined {
+  const found = spec.template.spec.containers[0]?.args.find((one) => one.startsWith(`${flag}=`));
+  return found?.slice(flag.length + 1);
+}
+
+/** Plays the Job controller, the kubelet and `atomic admin backup`, one step per call. */
+export class FakeBackupJobs {
+  readonly #api: FakeApiServer;
+  readonly #clock: FakeClock;
+  #pods = 0;
+  /** Locations of the stored backups, oldest first. */
+  stored: readonly string[] = [];
+
+  constructor(api: FakeApiServer, clock: FakeClock) {
+    this.#api = api;
+    this.#clock = clock;
+  }
+
+  /** The Jobs that have not ended. */
+  get active(): readonly BackupJob[] {
+    return this.#api.peekAll<BackupJob>(JOBS).filter(({ status }) => status === undefined);
+  }
+
+  /** @throws Error unless exactly one Job has not ended. */
+  get only(): BackupJob {
+    const [job, ...others] = this.active;
+    if (job !== undefined && others.length === 0) return job;
+    throw new Error(`${this.active.length} Jobs are active instead of one`);
+  }
+
+  /** Stores a backup, applies retention and completes the Job. `changes` alters the result. */
+  succeed(changes: Partial<JobResult & { readonly ok: true }> = {}): void {
+    const job = this.only;
+    const folder = `${flagOf(job, '--into') ?? ''}/${flagOf(job, '--cluster-id') ?? ''}/`;
+    const startedAt = this.#clock.wallTime().toISOString();
+    const location = `${folder}${startedAt.replaceAll(/[-:]|\.\d+/g, '')}-abcd`;
+    const keep = flagOf(job, '--keep');
+    const inFolder = [...this.stored.filter((one) => one.startsWith(folder)), location];
+    const deleted = keep === undefined ? [] : inFolder.slice(0, -Number(keep));
+    this.stored = [...this.stored, location].filter((one) => !deleted.includes(one));
+    const oldestKept = inFolder[deleted.length]?.slice(folder.length);
+    const result = { ok: true, location, sizeBytes: 900, index: 42, counters: 7, startedAt };
+    const all = { ...result, warnings: [], ...(keep !== undefined && { oldestKept }), ...changes };
+    this.addPod({ terminated: { exitCode: 0, message: JSON.stringify(all) } });
+    this.end('Complete');
+  }
+
+  /** Ends an attempt with a result, or with an exit that has none. The Job remains active. */
+  failAttempt(failure: Omit<JobResult & { readonly ok: false }, 'ok'> | ContainerExit): void {
+    const message = JSON.stringify({ ok: false, ...failure });
+    this.addPod({ terminated: 'exitCode' in failure ? failure : { exitCode: 1, message } });
+  }
+
+  /** Ends the last attempt and the Job. */
+  fail(failure: Parameters<FakeBackupJobs['failAttempt']>[0]): void {
+    this.failAttempt(failure);
+    this.end('Failed', 'BackoffLimitExceeded');
+  }
+
+  end(type: 'Complete' | 'Failed', reason = ''): void {
+    const conditions = [{ type, status: 'True', reason }];
+    this.#api.put(JOBS, { ...this.only, status: { conditions } });
+  }
+
+  addPod(
+    state: NonNullable<ContainerStatus['state']>,
+    status: PodObject['status'] = {},
+  ): PodObject {
+    const { metadata, spec } = this.only;
+    const { namespace = '', name, uid = '' } = metadata;
+    return this.#api.put(PODS, {
+      metadata: {
+        namespace,
+        name: `${name}-${String(++this.#pods).padStart(3, '0')}`,
+        labels: spec.template.metadata.labels ?? {},
+        ownerReferences: [{ apiVersion: 'batch/v1', kind: 'Job', name, uid, controller: true }],
+      },
+      spec: spec.template.spec,
+      status: { containerStatuses: [{ name: CONTAINERS.job, state }], ...status },
+    });
+  }
+}

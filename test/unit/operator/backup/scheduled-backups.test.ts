@@ -1,0 +1,196 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_BACKUP } from '../../../../operator/api/atomic-backup.ts';
+import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
+import { keepOf } from '../../../../operator/backup/admission.ts';
+import { scheduledBackup } from '../../../../operator/backup/backup-object.ts';
+import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
+
+const C0 = { namespace: 'demo', name: 'c0' };
+const schedule = '*/2 * * * *';
+const at = (time: string): string => `c0-20260101-${time}`;
+
+let rig: BackupRig;
+
+beforeEach(() => {
+  rig = new BackupRig();
+  rig.start();
+});
+
+afterEach(() => rig.stop());
+
+/** Ends the backup that is running at each of these times. */
+async function endAt(times: readonly string[], how: 'succeed' | 'fail' = 'succeed'): Promise<void> {
+  for (const time of times) {
+    await rig.until(time);
+    if (how === 'succeed') rig.jobs.succeed();
+    else rig.jobs.fail({ reason: 'AccessDenied', message: 'wrong key' });
+    await rig.poll();
+  }
+}
+
+/** Lets time pass without an operator. */
+async function downUntil(time: string): Promise<void> {
+  await rig.stop();
+  await rig.until(time);
+  rig.start();
+  await rig.poll();
+}
+
+describe('a schedule', () => {
+  it('creates one backup at each time, even if the previous one was deleted', async () => {
+    await rig.create({ schedule });
+    await rig.until('00:01:59');
+    expect(rig.phases()).toEqual({});
+    await endAt(['00:02']);
+    expect(rig.phases()).toEqual({ [at('0002')]: 'Complete' });
+    expect(rig.kubernetes.cluster(0)?.status?.backup).toMatchObject({
+      lastScheduleTime: '2026-01-01T00:02:00Z',
+      nextScheduleTime: '2026-01-01T00:04:00Z',
+    });
+    rig.api.remove(ATOMIC_BACKUP, { ...C0, name: at('0002') });
+    await downUntil('00:03');
+    expect(rig.phases()).toEqual({});
+    await rig.until('00:04');
+    expect(rig.phases()).toEqual({ [at('0004')]: 'Running' });
+  });
+
+  it('follows its time zone', async () => {
+    await rig.create({ schedule: '2 1 * * *', timeZone: 'Europe/Berlin' });
+    await rig.until('00:02');
+    expect(rig.phases()).toEqual({ [at('0002')]: 'Running' });
+  });
+
+  it('runs only the latest time that a stopped operator missed', async () => {
+    await rig.create({ schedule });
+    await downUntil('20:01');
+    await endAt(['20:01:10']);
+    expect(rig.phases()).toEqual({ [at('2000')]: 'Complete' });
+  });
+
+  it('runs only the latest time that passed during a slow backup', async () => {
+    await rig.create({ schedule });
+    await rig.until('00:09');
+    expect(rig.phases()).toEqual({ [at('0002')]: 'Running' });
+    await endAt(['00:09']);
+    expect(rig.phases()).toEqual({ [at('0002')]: 'Complete', [at('0008')]: 'Running' });
+  });
+
+  it('skips old scheduled backups that were recreated without their status', async () => {
+    await rig.create({ schedule });
+    await rig.stop();
+    await rig.until('00:07');
+    for (const minute of [2, 4, 6]) {
+      rig.api.put(
+        ATOMIC_BACKUP,
+        scheduledBackup({ metadata: C0 }, Date.UTC(2026, 0, 1, 0, minute)),
+      );
+    }
+    await downUntil('00:07');
+    expect(Object.values(rig.phases())).toEqual(['Failed', 'Failed', 'Running']);
+    expect(rig.state(at('0002'))).toMatch(/^Failed\/Superseded/);
+  });
+
+  it('is not stopped by a backup that claims a future time', async () => {
+    await rig.create({ schedule });
+    rig.api.put(ATOMIC_BACKUP, scheduledBackup({ metadata: C0 }, Date.UTC(2040, 0)));
+    await endAt(['00:01', '00:02']);
+    expect(rig.phases()).toMatchObject({ [at('0002')]: 'Complete' });
+  });
+
+  it.each([
+    ['spec.backup.suspend', { suspend: true }, {}],
+    ['spec.hibernate', {}, { hibernate: true }],
+  ])('is suspended by %s', async (field, policy, spec) => {
+    await rig.create({ schedule });
+    rig.configure({ schedule, ...policy }, spec);
+    await downUntil('05:00');
+    expect(rig.phases()).toEqual({});
+    expect(rig.backedUp()).toContain(`False/Suspended: ${field}`);
+    expect(rig.kubernetes.cluster(0)?.status?.backup?.nextScheduleTime).toBeUndefined();
+  });
+
+  it.each([{ schedule: '61 * * * *' }, { schedule, timeZone: 'Mars/Olympus' }])(
+    '%j is reported, while the cluster is ready and can be backed up on demand',
+    async (policy) => {
+      await rig.create(policy);
+      await rig.request('manual');
+      await endAt(['00:03']);
+      expect(rig.phases()).toEqual({ manual: 'Complete' });
+      expect(rig.backedUp()).toMatch(/^False\/ScheduleInvalid: the schedule .* cannot be used/);
+    },
+  );
+
+  it('is overdue an hour after the first time that was not met', async () => {
+    await rig.create({ schedule });
+    await endAt(['00:02']);
+    rig.configure({ schedule }, { paused: true });
+    await downUntil('01:03');
+    expect(rig.backedUp()).toMatch(/^True\/Complete/);
+    await rig.until('01:05');
+    expect(rig.backedUp()).toMatch(/^False\/Overdue: .* at 2026-01-01T00:04:00Z: .*is paused/);
+  });
+});
+
+describe('retention', () => {
+  beforeEach(() => rig.create({ schedule, retention: { count: 2 } }));
+
+  it('deletes expired scheduled backups, and marks those on demand', async () => {
+    await rig.request('manual');
+    await endAt(['00:01', '00:02']);
+    expect(rig.phases()).toEqual({ manual: 'Complete', [at('0002')]: 'Complete' });
+    await endAt(['00:04', '00:06']);
+    const kept = { [at('0004')]: 'Complete', [at('0006')]: 'Complete' };
+    expect(rig.phases()).toEqual({ manual: 'Expired', ...kept });
+    expect(rig.backup('manual')?.status?.conditions).toMatchObject([{ status: 'False' }]);
+    const urls = Object.keys(kept).map((name) => rig.backup(name)?.status?.location?.s3?.url);
+    expect(urls).toEqual(rig.jobs.stored);
+  });
+
+  it('keeps the last complete backup and the last three failures', async () => {
+    await endAt(['00:02']);
+    await endAt(['00:04', '00:06', '00:08', '00:10'], 'fail');
+    expect(Object.keys(rig.phases())).toEqual(['0002', '0006', '0008', '0010'].map(at));
+    expect(rig.backedUp()).toMatch(/^False\/Failed: .*0010 failed: wrong key; .*0002/);
+  });
+
+  it.each([
+    ['another prefix', { s3: { url: 's3://bucket/other' } }],
+    ['another endpoint', { s3: { url: 's3://bucket/daily', endpoint: 'https://other.example' } }],
+  ])('does not mark the backups in %s', async (_, destination) => {
+    await rig.request('elsewhere', { destination });
+    await endAt(['00:01', '00:02', '00:04', '00:06']);
+    expect(rig.phases()).toMatchObject({ elsewhere: 'Complete' });
+  });
+
+  it('neither marks nor counts the backups of a former cluster of the same name', async () => {
+    await endAt(['00:02']);
+    const { spec, status } = rig.backup(at('0002')) ?? {};
+    const location = { s3: { url: 's3://bucket/daily/former-id/20250101T000000Z-abcd' } };
+    const former = {
+      ...status,
+      clusterID: 'former-id',
+      location,
+      startedAt: '2027-01-01T00:00:00Z',
+    };
+    rig.api.put(ATOMIC_BACKUP, { metadata: { ...C0, name: 'former' }, spec, status: former });
+    await endAt(['00:04', '00:06']);
+    expect(rig.phases()).toMatchObject({ former: 'Complete' });
+    expect(rig.kubernetes.cluster(0)?.status?.backup?.lastComplete?.name).toBe(at('0006'));
+  });
+
+  it('deletes nothing while the cluster may have lost data', () => {
+    const backup = { metadata: C0, status: { destination: BUCKET } };
+    const spec = atomicClusterSpecSchema.parse({ backup: { destination: BUCKET } });
+    const keep = (status: 'True' | 'False') => {
+      const intact = {
+        type: 'DataIntact',
+        status,
+        reason: '',
+        message: '',
+        lastTransitionTime: '',
+      };
+      return keepOf(backup, { metadata: C0, spec, status: { conditions: [intact] } });
+    };
+    expect([keep('True'), keep('False')]).toEqual([7, undefined]);
+  });
+});

@@ -1,0 +1,110 @@
+import { describe, expect, it } from '@jest/globals';
+import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
+import { backupJob, type BackupTask } from '../../../../operator/resources/backup-job.ts';
+import { reportedLocation } from '../../../../operator/resources/backup-location.ts';
+import { selectorLabels } from '../../../../operator/resources/names.ts';
+import {
+  RESTRICTED_CONTAINER,
+  restrictedPod,
+} from '../../../../operator/resources/pod-security.ts';
+import { podTemplate } from '../../../../operator/resources/stateful-set.ts';
+
+type Named = { readonly name: string; readonly value?: string };
+type Template = {
+  readonly metadata: { readonly labels: object };
+  readonly spec: {
+    readonly volumes: readonly Named[];
+    readonly containers: readonly [
+      { readonly args: readonly string[]; readonly env: readonly Named[] },
+    ];
+  };
+};
+
+const S3 = { url: 's3://bucket/daily/', endpoint: 'https://s3.example', secretName: 'keys' };
+
+function templateOf(task: Partial<BackupTask> = {}, clusterSpec: object = {}): Template {
+  const spec = atomicClusterSpecSchema.parse(clusterSpec);
+  const cluster = { namespace: 'demo', name: 'c', spec };
+  const template = podTemplate({ ...cluster, image: 'servers:1' });
+  const owner = { apiVersion: 'v1', kind: 'AtomicBackup', name: 'b', uid: '1' };
+  const defaults = {
+    job: 'job',
+    owner,
+    image: 'servers:1',
+    tls: undefined,
+    clusterId: 'id',
+    keep: 3,
+  };
+  const job = backupJob(
+    { ...cluster, template },
+    { ...defaults, destination: { s3: S3 }, ...task },
+  );
+  return job.spec['template'] as Template;
+}
+
+describe('the pod of a backup Job', () => {
+  it('runs the backup command as restricted as a member, but is not selected as one', () => {
+    const { metadata, spec } = templateOf();
+    expect(spec.containers[0].args.join(' ')).toBe(
+      'client admin backup --into=s3://bucket/daily --cluster-id=id --keep=3 ' +
+        '--termination-log=/dev/termination-log',
+    );
+    expect(spec).toMatchObject({
+      serviceAccountName: 'c',
+      automountServiceAccountToken: false,
+      securityContext: restrictedPod(false),
+      containers: [{ securityContext: RESTRICTED_CONTAINER }],
+    });
+    expect(metadata.labels).not.toMatchObject(selectorLabels('c'));
+  });
+
+  it('takes only the documented keys from the Secret', () => {
+    const [container] = templateOf().spec.containers;
+    const fromSecret = container.env.filter((one) => 'valueFrom' in one).map(({ name }) => name);
+    expect(fromSecret).toEqual(['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN']);
+    expect(container).not.toHaveProperty('envFrom');
+  });
+
+  it('escapes references to variables', () => {
+    const destination = { s3: { ...S3, region: '$(A)' } };
+    const [{ args, env }] = templateOf({ clusterId: '$(B)', destination }).spec.containers;
+    expect(args).toContain('--cluster-id=$$(B)');
+    expect(env).toContainEqual({ name: 'AWS_REGION', value: '$$(A)' });
+  });
+
+  it("presents the members' certificate", () => {
+    const { spec } = templateOf({ tls: { secretName: 'members', mode: 'require' } });
+    expect(spec.volumes).toMatchObject([{}, { secret: { secretName: 'members' } }, {}]);
+    expect(spec.containers[0].env).toContainEqual({ name: 'ATOMIC_TLS_MODE', value: 'require' });
+  });
+
+  it("runs on the members' nodes, even where each node may have only one member", () => {
+    const placement = {
+      nodeSelector: { pool: 'storage' },
+      tolerations: [{ key: 'storage', operator: 'Exists' }],
+      affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [] } },
+    };
+    const disruption = { spread: { hosts: 'Required' } };
+    const { spec } = templateOf({}, { pod: placement, disruption });
+    expect(spec).toMatchObject(placement);
+    expect(spec).not.toHaveProperty('affinity.podAntiAffinity');
+  });
+});
+
+describe('the location that a Job reports', () => {
+  const volume = { claimName: 'archive' };
+
+  it.each([
+    [{ s3: S3 }, 's3://bucket/daily/id/1', { s3: { ...S3, url: 's3://bucket/daily/id/1' } }],
+    [{ volume }, '/backup/id/1', { volume: { ...volume, path: 'id/1' } }],
+    [{ volume }, '/backup', { volume }],
+    [{ s3: S3 }, 's3://bucket/daily2/id/1', undefined],
+    [{ s3: S3 }, `s3://bucket/daily/${'a'.repeat(512)}`, undefined],
+    [{ volume }, '/backup/../data', undefined],
+  ])(
+    'is converted only if it is valid and within the destination: %#',
+    (parent, text, expected) => {
+      expect(reportedLocation(parent, text)).toEqual(expected);
+    },
+  );
+});
