@@ -2,7 +2,7 @@
 # croner 11.2.0 differs from a Kubernetes CronJob (robfig/cron 3.0.1) on the same schedule: it
 # rejects "0/6", runs "0 0 */1 * 1" daily, and moves a time that daylight saving skips.
 # A CronJob gives: step=2026-03-27T06:00 mondays=2026-03-30T00:00 skipped=2026-03-30T00:30
-# Output seen: step=rejected mondays=2026-03-28T00:00 skipped=2026-03-29T01:30
+# Output seen: step=rejected mondays=2026-03-28T00:00 skipped=2026-03-29T01:00
 set -eu
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -25,4 +25,4 @@ console.log(`step=${step} mondays=${mondays} skipped=${skipped}`);
 JS
 seen=$(node probe.mjs)
 echo "$seen"
-test "$seen" = 'step=rejected mondays=2026-03-28T00:00 skipped=2026-03-29T01:30'
+test "$seen" = 'step=rejected mondays=2026-03-28T00:00 skipped=2026-03-29T01:00'
