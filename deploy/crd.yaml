@@ -2392,6 +2392,10 @@ spec:
                     - loss
                     - kept
                   description: The plan that the operator executes after approval.
+                backupAlternative:
+                  description: "Until a plan is approved: the newest backup, and what restoring it would lose."
+                  type: string
+                  maxLength: 2048
                 conditions:
                   description: Standard Kubernetes conditions.
                   x-kubernetes-list-type: map

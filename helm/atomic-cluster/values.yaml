@@ -5,6 +5,22 @@
 # replicas: 3
 # storage:
 #   size: 10Gi
+#
+# Scheduled backups; see docs/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+#
+# backup:
+#   schedule: '0 */6 * * *'
+#   retention: { count: 28 }
+#   destination:
+#     s3: { url: 's3://backups/counters', secretName: s3-credentials }
+#
+# Start from a backup instead of empty. This applies only to `helm install`. Keep the value in later
+# upgrades: it cannot be changed or removed, and the restore does not run again.
+#
+# bootstrap:
+#   restoreFrom:
+#     location:
+#       s3: { url: 's3://backups/counters', secretName: s3-credentials }
 
 # Name of the AtomicCluster; default: the name of the release.
 nameOverride: ''

@@ -237,6 +237,9 @@ export const recoveryStatusSchema = z
         'x-kubernetes-list-map-keys': ['name'],
       }),
     plan: planSchema.optional(),
+    backupAlternative: z.string().max(2048).optional().meta({
+      description: 'Until a plan is approved: the newest backup, and what restoring it would lose.',
+    }),
     conditions: z
       .array(conditionSchema)
       .max(16)

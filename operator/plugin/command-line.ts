@@ -1,5 +1,5 @@
-import { Command, CommanderError, InvalidArgumentError } from 'commander';
-import { REPLICAS_MAX } from '../api/atomic-cluster.ts';
+import { Command, CommanderError } from 'commander';
+import { backupCommand, restoreCommand } from './backup/backup-commands.ts';
 import type { ConnectionFlags } from './kube/connection.ts';
 import { explain, type ExplainFlags } from './commands/explain.ts';
 import { describeFailure, UsageError } from './io/failure.ts';
@@ -10,7 +10,7 @@ import { showStatus, type StatusFlags } from './commands/status.ts';
 import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
 import type { Terminal } from './io/terminal.ts';
 import { transferLeader } from './commands/transfer.ts';
-import { outputOption, timeoutOption } from './options.ts';
+import { outputOption, parseReplicas, parseVersion, timeoutOption } from './options.ts';
 
 /** Dependencies of the whole program, supplied by `run` or by a test. */
 export type ProgramDependencies = {
@@ -66,7 +66,9 @@ function createProgram(programDeps: ProgramDependencies): Command {
   for (const name of Object.keys(SWITCHES) as SwitchName[]) {
     program.addCommand(switchCommand(name, programDeps));
   }
-  program.addCommand(recoverCommand((command) => commandContext(command, programDeps)));
+  for (const commandOf of [backupCommand, restoreCommand, recoverCommand]) {
+    program.addCommand(commandOf((command) => commandContext(command, programDeps)));
+  }
   program.addCommand(
     new Command('version').description('Print the plugin version.').action(() => {
       terminal.print(version);
@@ -145,15 +147,4 @@ function switchCommand(which: SwitchName, programDeps: ProgramDependencies): Com
   return command.action((name: string) =>
     setSwitch(which, name, commandContext(command, programDeps)),
   );
-}
-
-function parseReplicas(text: string): number {
-  const value = /^\d$/.test(text) ? Number(text) : 0;
-  if (value >= 1 && value <= REPLICAS_MAX) return value;
-  throw new InvalidArgumentError(`expected 1 to ${REPLICAS_MAX}.`);
-}
-
-function parseVersion(text: string): string {
-  if (/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text)) return text;
-  throw new InvalidArgumentError('expected an image tag.');
 }

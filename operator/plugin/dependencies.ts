@@ -2,6 +2,7 @@ import type { ReplicaTls } from '../../client/index.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import type { Clock } from '../controller/clock.ts';
 import type { Replica } from '../observation/replicas.ts';
+import type { Terminal } from './io/terminal.ts';
 
 export type PodKey = { readonly namespace: string; readonly name: string };
 
@@ -21,3 +22,5 @@ export type PluginDependencies = {
   /** Flags that make a suggested command use the same cluster and namespace, such as `-n demo`. */
   readonly targetFlags: string;
 };
+
+export type CommandContext = { readonly deps: PluginDependencies; readonly terminal: Terminal };

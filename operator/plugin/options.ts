@@ -1,4 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
+import { REPLICAS_MAX } from '../api/atomic-cluster.ts';
 import { durationMs } from '../api/duration.ts';
 
 export function outputOption(): Option {
@@ -19,4 +20,15 @@ function parseTimeout(text: string): number {
   } catch {
     throw new InvalidArgumentError('expected a duration such as 30s.');
   }
+}
+
+export function parseReplicas(text: string): number {
+  const value = /^\d$/.test(text) ? Number(text) : 0;
+  if (value >= 1 && value <= REPLICAS_MAX) return value;
+  throw new InvalidArgumentError(`expected 1 to ${REPLICAS_MAX}.`);
+}
+
+export function parseVersion(text: string): string {
+  if (/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text)) return text;
+  throw new InvalidArgumentError('expected an image tag.');
 }

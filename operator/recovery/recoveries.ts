@@ -20,6 +20,7 @@ import type { Replicas } from '../observation/replicas.ts';
 import { OPERATOR } from '../resources/names.ts';
 import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';
+import { backupAlternative } from './plan/backup-alternative.ts';
 import { collectInventory } from './inventory/collect-inventory.ts';
 import { DiskReader } from './inventory/disk-reader.ts';
 import type { DiskReport, Inventory } from './inventory/inventory.ts';
@@ -249,6 +250,8 @@ async function recordStep(
 ): Promise<RecoveryObject> {
   const before = recovery.status ?? {};
   const now = timestamp(new Date(observation.now));
+  const isUndecided = !hasStarted(step.state) && !step.finished;
+  const alternative = isUndecided ? backupAlternative(observation.status, step.plan) : undefined;
   const status: RecoveryStatus = {
     observedGeneration: recovery.metadata.generation ?? 0,
     state: step.state,
@@ -256,6 +259,7 @@ async function recordStep(
     since: before.state === step.state && before.since !== undefined ? before.since : now,
     replicas: [...step.replicas],
     ...(step.plan !== undefined && { plan: step.plan }),
+    ...(alternative !== undefined && { backupAlternative: alternative }),
     conditions: [...recoveryConditions(recovery, step, now)],
   };
   return writeStatus(api, {

@@ -2,7 +2,11 @@ import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
 import { eventMessageOf } from '../../cluster/execute/action-event.ts';
 import { adviceFor, OPERATOR_PODS } from '../render/advice.ts';
-import { unhealthyConditions, recoveryAdvice } from '../observe/unhealthy-conditions.ts';
+import {
+  backupAdvice,
+  unhealthyConditions,
+  recoveryAdvice,
+} from '../observe/unhealthy-conditions.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { eventsOf, type ClusterEvent } from '../kube/events.ts';
 import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';
@@ -70,7 +74,11 @@ function explanationOf(
     status: ready?.reason ?? 'Unknown',
     blockers: blockersOf(observation),
   };
-  const advice = [...operatorAdvice(observation), ...recoveryAdvice(cluster)];
+  const advice = [
+    ...operatorAdvice(observation),
+    ...recoveryAdvice(cluster),
+    ...backupAdvice(cluster),
+  ];
   // A plan computed from incomplete objects would be misleading.
   if (!isComplete)
     return { ...reported, next: undefined, missing: [], advice, events, missingPermissions };

@@ -31,6 +31,39 @@ export async function findCluster(
   );
 }
 
+/** Gets an AtomicCluster. @throws PluginError if it is paused or hibernating. */
+export async function findActive(
+  name: string,
+  deps: Pick<PluginDependencies, 'api' | 'namespace' | 'targetFlags'>,
+): Promise<AtomicClusterObject> {
+  const cluster = await findCluster(name, deps);
+  const { paused = false, hibernate = false } = cluster.spec ?? {};
+  if (!paused && !hibernate) return cluster;
+  const [why, remedy] = paused ? ['is paused', 'resume'] : ['is hibernating', 'wake'];
+  throw new PluginError(
+    `${name} ${why}, so the operator would not act; nothing was changed; first run kubectl ` +
+      `atomic ${remedy} ${name} ${deps.targetFlags}`,
+  );
+}
+
+/** Creates an AtomicCluster. @throws PluginError if the namespace or the CRD is missing. */
+export async function createCluster(
+  cluster: AtomicClusterObject,
+  { api, namespace }: Pick<PluginDependencies, 'api' | 'namespace'>,
+): Promise<AtomicClusterObject> {
+  try {
+    return await withPermission(clusterPermission('create', namespace), () =>
+      api.create(ATOMIC_CLUSTER, cluster),
+    );
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== 404) throw error;
+    throw new PluginError(
+      `cannot create the AtomicCluster: ${error.message}; check that namespace ${namespace} ` +
+        'exists and that the atomic-operator chart is installed',
+    );
+  }
+}
+
 /**
  * Lists the AtomicClusters in a namespace, or in all namespaces if it is undefined.
  * @throws PluginError if the CRD is not installed.

@@ -6,6 +6,7 @@ import { pathOf } from '../../controller/kubernetes-object.ts';
 import { GROUP, PORTS } from '../../resources/names.ts';
 import { PODS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
+import { flagsText } from '../render/flags-text.ts';
 import { forwardPort } from './port-forward.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 
@@ -54,15 +55,7 @@ export function connectTo(flags: ConnectionFlags): PluginDependencies {
 
 /** Formats the connection flags so that they can be pasted into a shell. */
 export function targetFlagsText({ namespace, context, kubeconfig }: ConnectionFlags): string {
-  const flags = { '-n': namespace, '--context': context, '--kubeconfig': kubeconfig };
-  return Object.entries(flags)
-    .flatMap(([flag, value]) => (value === undefined ? [] : [flag, quoted(value)]))
-    .join(' ');
-}
-
-/** Quotes `text` as one shell word, if necessary. */
-function quoted(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+  return flagsText({ '-n': namespace, '--context': context, '--kubeconfig': kubeconfig });
 }
 
 function configOf({ kubeconfig, context }: ConnectionFlags): KubeConfig {

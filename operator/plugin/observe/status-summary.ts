@@ -43,6 +43,10 @@ export type StatusSummary = {
   readonly committedIndex?: number;
   readonly version?: string;
   readonly operation?: NonNullable<AtomicClusterStatus['operation']>;
+  /** The newest complete backup and the times of the schedule. */
+  readonly backup?: NonNullable<AtomicClusterStatus['backup']>;
+  /** What the cluster was restored from. */
+  readonly restored?: string;
   readonly members: readonly MemberSummary[];
   /** Unhealthy conditions and other problems that need attention, one line each. */
   readonly unhealthy: readonly string[];
@@ -54,6 +58,7 @@ export function statusSummary(observation: ClusterObservation): StatusSummary {
   const { cluster, observed, status: group } = observation;
   const recorded = cluster.status ?? {};
   const ready = conditionOf(recorded, 'Ready');
+  const restored = conditionOf(recorded, 'Restored');
   const committedIndex = committedOf(observation, group.leader);
   const { leader, term, voters, quorum, faultTolerance } = group;
   return {
@@ -65,6 +70,10 @@ export function statusSummary(observation: ClusterObservation): StatusSummary {
       'the operator has not reconciled this cluster yet; check that it is running',
     ...omitUndefined({ leader, term, voters, quorum, faultTolerance, committedIndex }),
     ...omitUndefined({ version: recorded.version, operation: recorded.operation }),
+    ...omitUndefined({
+      backup: recorded.backup,
+      restored: restored?.status === 'True' ? restored.message : undefined,
+    }),
     members: (group.members ?? []).map((member) =>
       memberSummary(observation, member, committedIndex),
     ),

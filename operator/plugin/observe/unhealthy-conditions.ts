@@ -27,11 +27,35 @@ const NOTABLE_REASONS: readonly string[] = [
   'Repaired',
 ] satisfies ReasonOf<'DataIntact'>[];
 
+/** The suggested action for each reason of the BackedUp condition that needs attention. */
+const BACKUP_ADVICE: Readonly<
+  Partial<Record<ReasonOf<'BackedUp'>, (name: string, namespace: string) => string>>
+> = {
+  ScheduleInvalid: editBackupSpec,
+  DestinationInvalid: editBackupSpec,
+  Failed: (name, namespace) =>
+    `fix the cause of the failed backup, then take one: kubectl atomic backup ${name} -n ${namespace}`,
+  Overdue: (_, namespace) =>
+    `see what delays the backup: kubectl get atomicbackups -n ${namespace} -o wide`,
+};
+
+function editBackupSpec(name: string, namespace: string): string {
+  return `correct spec.backup: kubectl edit ac/${name} -n ${namespace}`;
+}
+
+/** Returns the suggested command if backups are failing. */
+export function backupAdvice({ metadata, status }: AtomicClusterObject): readonly string[] {
+  const reason = conditionOf(status, 'BackedUp')?.reason as ReasonOf<'BackedUp'> | undefined;
+  const advice = reason && BACKUP_ADVICE[reason];
+  return advice === undefined ? [] : [advice(metadata.name, metadata.namespace ?? '')];
+}
+
 /** Returns the unhealthy conditions, leaving out those that repeat an earlier message. */
 export function unhealthyConditions({ status }: AtomicClusterObject): readonly Condition[] {
   const unhealthy = (status?.conditions ?? []).filter(
     ({ type, status: is, reason }) =>
       (UNHEALTHY_STATUS[type as ConditionType] === is && reason !== 'Disabled') ||
+      (type === 'BackedUp' && reason in BACKUP_ADVICE) ||
       NOTABLE_REASONS.includes(reason),
   );
   return unhealthy

@@ -1,8 +1,10 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PluginError } from '../io/failure.ts';
-import { findActive, requireRecoveryInProgress, stateOf } from './find-recovery.ts';
-import { follow, printOutcome, type CommandContext } from './follow.ts';
+import { findActive } from '../kube/clusters.ts';
+import { requireRecoveryInProgress, stateOf } from './find-recovery.ts';
+import type { CommandContext } from '../dependencies.ts';
+import { follow, printOutcome } from './follow.ts';
 import { checkApproval } from './check-approval.ts';
 import { lossText, survivorsText } from './plan-text.ts';
 import { untilReachable } from './reachable.ts';

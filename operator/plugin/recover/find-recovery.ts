@@ -1,9 +1,7 @@
 import { ATOMIC_CLUSTER_RECOVERY, type RecoveryStatus } from '../../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { byAge, isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { ClusterName } from '../../resources/names.ts';
-import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 import { withPermission, type Permission } from '../kube/permissions.ts';
@@ -64,21 +62,6 @@ export async function requireRecoveryInProgress(
   throw new PluginError(
     `no recovery of ${cluster} is in progress${ended}; nothing was changed; if ${cluster} ` +
       `has lost its majority, run ${commandText('plan', cluster, deps)}`,
-  );
-}
-
-/** Gets an AtomicCluster. @throws PluginError if it is paused or hibernating. */
-export async function findActive(
-  name: string,
-  deps: LookupDependencies,
-): Promise<AtomicClusterObject> {
-  const cluster = await findCluster(name, deps);
-  const { paused = false, hibernate = false } = cluster.spec ?? {};
-  if (!paused && !hibernate) return cluster;
-  const [why, remedy] = paused ? ['is paused', 'resume'] : ['is hibernating', 'wake'];
-  throw new PluginError(
-    `${name} ${why}, so the operator would not act; nothing was changed; first run kubectl ` +
-      `atomic ${remedy} ${name} ${deps.targetFlags}`,
   );
 }
 

@@ -6,18 +6,18 @@ import { hasStarted } from '../../recovery/phases/step-of.ts';
 import { ordinalOf } from '../../resources/names.ts';
 import { PluginError } from '../io/failure.ts';
 import { readPages } from '../kube/status-page.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../dependencies.ts';
 import { PermissionTracker, withPermission } from '../kube/permissions.ts';
+import { findActive } from '../kube/clusters.ts';
 import {
   commandText,
-  findActive,
   isApproved,
   recoveriesOf,
   recoveryPermission,
   stateOf,
   inProgress,
 } from './find-recovery.ts';
-import { follow, type CommandContext } from './follow.ts';
+import { follow } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
 import { rejection } from './rejection.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';

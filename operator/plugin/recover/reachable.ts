@@ -4,7 +4,7 @@ import { delay } from '../../controller/clock.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PODS } from '../../resources/resource-types.ts';
 import type { PluginDependencies } from '../dependencies.ts';
-import type { CommandContext } from './follow.ts';
+import type { CommandContext } from '../dependencies.ts';
 
 const POLL_INTERVAL_MS = 250;
 /** Long enough for several readiness probes, which run every two seconds. */

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
-import type { CommandContext } from './follow.ts';
+import type { CommandContext } from '../dependencies.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';
 import { showRecovery } from './recovery-status.ts';
 import { RESOLUTIONS, resolveRecovery, type ResolutionName } from './resolve-recovery.ts';

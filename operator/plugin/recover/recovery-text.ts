@@ -4,6 +4,7 @@ import type { AtomicClusterObject } from '../../observation/kubernetes-objects.t
 import { findLosslessAlternatives } from '../../recovery/plan/lossless-alternatives.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { hasStarted, isFinal } from '../../recovery/phases/step-of.ts';
+import { restoreCommandText } from '../backup/location-flags.ts';
 import { durationText, pairsText, tableText, wrapped, type Column } from '../render/text.ts';
 import { isApproved, messageOf, stateOf } from './find-recovery.ts';
 import { nextSteps, type RenderContext } from './next-steps.ts';
@@ -20,7 +21,8 @@ const COLUMNS: readonly Column<RecoveryReplica>[] = [
 
 /**
  * Formats a recovery for a reader who is new to recoveries: lossless alternatives first, then the
- * plan and its risks, then the next steps. With `disks`, the disk inventory is included.
+ * plan and its risks, the newest backup, and the next steps. With `disks`, the disk inventory is
+ * included.
  */
 export function recoveryText(
   recovery: RecoveryObject,
@@ -35,6 +37,10 @@ export function recoveryText(
       isUndecided(recovery) ? alternativeLines(recovery, cluster) : [],
     ],
     planSection(recovery, renderContext),
+    [
+      'Alternatively, restore a backup as a new cluster:',
+      backupLines(recovery, cluster, renderContext),
+    ],
     [
       'Next steps:',
       suspendedLines(cluster, renderContext) ?? endLines(recovery, cluster, renderContext),
@@ -128,6 +134,17 @@ function alternativeLines(
   return [...alternatives, end].flatMap((alternative) =>
     wrapped(alternative).map((line, at) => `${at === 0 ? '-' : ' '} ${line}`),
   );
+}
+
+function backupLines(
+  recovery: RecoveryObject,
+  { status }: AtomicClusterObject,
+  { targetFlags }: RenderContext,
+): readonly string[] {
+  const alternative = recovery.status?.backupAlternative;
+  const location = status?.backup?.lastComplete?.location;
+  if (!isUndecided(recovery) || alternative === undefined || location === undefined) return [];
+  return [...wrapped(alternative), `  ${restoreCommandText(location, targetFlags)}`];
 }
 
 function planSection(

@@ -1,14 +1,14 @@
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import { findActive } from '../kube/clusters.ts';
 import {
   commandText,
-  findActive,
   requireRecoveryInProgress,
   stateOf,
   type RecoveryState,
 } from './find-recovery.ts';
-import { follow, printOutcome, type CommandContext } from './follow.ts';
+import { follow, printOutcome } from './follow.ts';
 import { rejection } from './rejection.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
 

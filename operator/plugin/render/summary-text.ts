@@ -1,3 +1,5 @@
+import type { BackupSummary } from '../../api/backup-spec.ts';
+import { locationText } from '../../resources/backup-location.ts';
 import type { MemberSummary, StatusSummary } from '../observe/status-summary.ts';
 import { durationText, tableText, type Column } from './text.ts';
 
@@ -21,6 +23,7 @@ export function summaryText(summary: StatusSummary, now: Date): string {
     groupText(summary, { withCommitIndex: true }),
     ...section(members.length === 0 ? [] : [`  ${head}`, ...rows.map(marked)]),
     ...(operation === undefined ? [] : ['', operationText(operation, now)]),
+    ...section(backupLines(summary, now)),
     ...section(errorLines(summary)),
     ...section(unhealthy),
     ...section(missingPermissions),
@@ -29,6 +32,22 @@ export function summaryText(summary: StatusSummary, now: Date): string {
 
 function section(lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : ['', ...lines];
+}
+
+function backupLines({ backup, restored }: StatusSummary, now: Date): readonly string[] {
+  const { lastComplete, nextScheduleTime } = backup ?? {};
+  return [
+    restored === undefined ? undefined : `Restored: ${restored}`,
+    backup === undefined ? undefined : `Last backup: ${lastBackupText(lastComplete, now)}`,
+    nextScheduleTime === undefined ? undefined : `Next backup: ${nextScheduleTime}`,
+  ].filter((line) => line !== undefined);
+}
+
+function lastBackupText(last: BackupSummary['lastComplete'], now: Date): string {
+  if (last === undefined) return 'none is complete';
+  const { name, startedAt, counters, location } = last;
+  const age = durationText(now.getTime() - Date.parse(startedAt));
+  return `${name}, ${age} old, ${counters} counters, in ${locationText(location)}`;
 }
 
 function errorLines({ members }: StatusSummary): readonly string[] {
@@ -78,6 +97,7 @@ export function operationText(
 export function eventLines(summary: StatusSummary): readonly string[] {
   const { namespace, name, members, operation } = summary;
   const group = `${namespace}/${name}`;
+  const lastBackup = summary.backup?.lastComplete?.name;
   const operationSuffix =
     operation === undefined ? '' : `; ${operation.type}: ${operation.message}`;
   return [
@@ -96,6 +116,7 @@ export function eventLines(summary: StatusSummary): readonly string[] {
         .filter((part) => part !== undefined)
         .join(', ');
     }),
+    ...(lastBackup === undefined ? [] : [`${group}: backup ${lastBackup} is complete`]),
     ...[...summary.unhealthy, ...summary.missingPermissions].map((line) => `${group}: ${line}`),
   ];
 }

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
+import { backupSpecSchema } from '../../../operator/api/atomic-backup.ts';
 import { recoverySpecSchema } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
 
@@ -69,6 +70,7 @@ describe('the permissions of the operator', () => {
 
 describe('the examples', () => {
   const KINDS = {
+    AtomicBackup: backupSpecSchema.strict(),
     AtomicCluster: atomicClusterSpecSchema.strict(),
     AtomicClusterRecovery: recoverySpecSchema.strict(),
   };
@@ -76,6 +78,9 @@ describe('the examples', () => {
   it.each([
     ['minimal', 'AtomicCluster'],
     ['production', 'AtomicCluster'],
+    ['scheduled-backups', 'AtomicCluster'],
+    ['restore', 'AtomicCluster'],
+    ['backup', 'AtomicBackup'],
     ['recovery', 'AtomicClusterRecovery'],
   ] as const)('%s is a valid %s', (name, expected) => {
     const [document] = parseAllDocuments(read(`deploy/examples/${name}.yaml`));

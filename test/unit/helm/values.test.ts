@@ -87,13 +87,16 @@ describe('the values of a cluster', () => {
     ['a duration with several units', { memberLossGracePeriod: '1m30s' }],
     ['an invalid enum value', { storage: { onMemberDiskLoss: 'Ignore' } }],
     ['a version that is not a valid image tag', { version: 'a b' }],
+    ['backups without a destination', { backup: { schedule: '@daily' } }],
+    ['a bucket without s3://', { backup: { destination: { s3: { url: 'backups' } } } }],
+    ['a misspelled restore source', { bootstrap: { restoreFrom: { backup: 'nightly' } } }],
     ['an unknown test setting', { test: { images: 'a/b:1' } }],
   ])('may not have %s', (_name, values) => {
     expect(valuesSchema('atomic-cluster').safeParse(values).success).toBe(false);
   });
 
   it('may be the spec of an example', () => {
-    for (const name of ['minimal', 'production']) {
+    for (const name of ['minimal', 'production', 'scheduled-backups', 'restore']) {
       const file = join(CHARTS, `../deploy/examples/${name}.yaml`);
       const { spec } = parse(readFileSync(file, 'utf8')) as { readonly spec: unknown };
       expect(valuesSchema('atomic-cluster').safeParse(spec).error).toBeUndefined();

@@ -1,0 +1,16 @@
+import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
+import type { Permission } from '../kube/permissions.ts';
+
+/** Returns the RBAC permission for `verb` on AtomicBackups. */
+export function backupPermission(verb: string, namespace: string): Permission {
+  return { verb, resource: `${ATOMIC_BACKUP.plural}.${ATOMIC_BACKUP.group}`, namespace };
+}
+
+/** Formats the phase of a backup, with the reason and message of its condition, as one line. */
+export function phaseLine({ status }: AtomicBackupObject): string {
+  const { phase = 'Pending', conditions = [] } = status ?? {};
+  const complete = conditions.find(({ type }) => type === 'Complete');
+  if (complete === undefined) return `${phase}: the operator has not reconciled this backup yet`;
+  const { reason, message } = complete;
+  return reason === phase ? `${phase}: ${message}` : `${phase} (${reason}): ${message}`;
+}

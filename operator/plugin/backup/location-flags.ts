@@ -1,0 +1,78 @@
+import { Option } from 'commander';
+import { backupLocationSchema, type BackupLocation } from '../../api/backup-spec.ts';
+import { locationRejection } from '../../resources/backup-location.ts';
+import { UsageError } from '../io/failure.ts';
+import { omitUndefined } from '../omit-undefined.ts';
+import { flagsText } from '../render/flags-text.ts';
+
+/** The flags that complete a location. The URL is given by `--to` or `--from`. */
+export type LocationFlags = {
+  readonly s3Endpoint?: string;
+  readonly s3Region?: string;
+  readonly s3Secret?: string;
+  readonly claim?: string;
+  readonly path?: string;
+};
+
+/** The flag and the expected value for each field of a location. */
+const EXPECTED: Readonly<Record<string, string>> = {
+  url: 'the location must be s3://BUCKET[/PREFIX]; for a volume, use --claim',
+  endpoint: '--s3-endpoint must be an http:// or https:// URL without credentials',
+  region: '--s3-region must be the name of a region, such as eu-central-1',
+  secretName: '--s3-secret must be the name of a Secret in the same namespace',
+  claimName: '--claim must be the name of a PersistentVolumeClaim in the same namespace',
+  path: '--path must be a relative path, such as daily/counters',
+};
+
+export function locationOptions(): readonly Option[] {
+  return [
+    new Option('--s3-endpoint <url>', 'URL of an S3-compatible service (default: Amazon S3)'),
+    new Option('--s3-region <name>', 'region of the bucket'),
+    new Option('--s3-secret <name>', 'Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'),
+    new Option('--claim <name>', 'PersistentVolumeClaim to use instead of a bucket'),
+    new Option('--path <directory>', 'directory on that claim (default: its root)'),
+  ];
+}
+
+/**
+ * Returns the location that the flags describe, or undefined if none of them is set.
+ * @throws UsageError
+ */
+export function locationOf(
+  [urlFlag, url]: readonly [flag: '--to' | '--from', url: string | undefined],
+  { s3Endpoint, s3Region, s3Secret, claim, path }: LocationFlags,
+): BackupLocation | undefined {
+  const settings = omitUndefined({ endpoint: s3Endpoint, region: s3Region, secretName: s3Secret });
+  if (url === undefined && Object.keys(settings).length > 0) {
+    throw new UsageError(`--s3-endpoint, --s3-region and --s3-secret require ${urlFlag}`);
+  }
+  if (claim === undefined && path !== undefined) throw new UsageError('--path requires --claim');
+  if (claim === undefined) {
+    return url === undefined ? undefined : validated({ s3: { url, ...settings } });
+  }
+  if (url !== undefined) throw new UsageError(`cannot use ${urlFlag} together with --claim`);
+  return validated({ volume: { claimName: claim, ...omitUndefined({ path }) } });
+}
+
+function validated(location: BackupLocation): BackupLocation {
+  const [issue] = backupLocationSchema('').safeParse(location).error?.issues ?? [];
+  const problem =
+    issue === undefined
+      ? locationRejection(location)
+      : (EXPECTED[String(issue.path.at(-1))] ?? issue.message);
+  if (problem !== undefined) throw new UsageError(problem);
+  return location;
+}
+
+/** Formats the command that restores a location. It needs no AtomicBackup, which may be deleted. */
+export function restoreCommandText({ s3, volume }: BackupLocation, targetFlags: string): string {
+  const source = flagsText({
+    '--from': s3?.url,
+    '--s3-endpoint': s3?.endpoint,
+    '--s3-region': s3?.region,
+    '--s3-secret': s3?.secretName,
+    '--claim': volume?.claimName,
+    '--path': volume?.path,
+  });
+  return `kubectl atomic restore NEW-NAME ${targetFlags} ${source}`;
+}

@@ -1,0 +1,127 @@
+import { isDeepStrictEqual } from 'node:util';
+import { dumpYaml } from '@kubernetes/client-node';
+import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
+import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
+import type { RestoreSource } from '../../api/backup-spec.ts';
+import { conditionOf } from '../../api/condition.ts';
+import { apiVersionOf } from '../../controller/kubernetes-object.ts';
+import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
+import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import { PluginError } from '../io/failure.ts';
+import { clusterPermission, createCluster } from '../kube/clusters.ts';
+import { followObject } from '../kube/follow-object.ts';
+import { withPermission } from '../kube/permissions.ts';
+import { backupPermission, phaseLine } from './backup-object.ts';
+import { isRestored, restoreLine } from './restore-progress.ts';
+
+export type RestoreRequest = {
+  readonly restoreFrom: RestoreSource;
+  /** The other fields of the new cluster's spec. */
+  readonly settings: NonNullable<AtomicClusterObject['spec']>;
+  readonly dryRun: boolean;
+  readonly wait: boolean;
+  readonly timeoutMs: number;
+};
+
+/**
+ * `kubectl atomic restore`: creates an AtomicCluster from a backup or from copied volumes, and
+ * follows it until it is ready. It never changes an existing cluster.
+ */
+export async function restoreCluster(
+  name: string,
+  { restoreFrom, settings, dryRun, wait, timeoutMs }: RestoreRequest,
+  context: CommandContext,
+): Promise<void> {
+  const { deps, terminal } = context;
+  const desired: AtomicClusterObject = {
+    apiVersion: apiVersionOf(ATOMIC_CLUSTER),
+    kind: ATOMIC_CLUSTER.kind,
+    metadata: { namespace: deps.namespace, name },
+    spec: { ...settings, bootstrap: { restoreFrom } },
+  };
+  if (dryRun) {
+    terminal.print(dumpYaml(desired).trimEnd());
+    return;
+  }
+  const cluster = await createOrResume(desired, context);
+  const statusCommand = `kubectl atomic status ${name} ${deps.targetFlags}`;
+  if (!wait) {
+    terminal.print(`it is not restored yet; check it with ${statusCommand}`);
+    return;
+  }
+  const followed = {
+    type: ATOMIC_CLUSTER,
+    noun: 'restore',
+    isDone: (one: AtomicClusterObject) => isRestored(one, deps.targetFlags),
+    lineOf: restoreLine,
+    statusCommand,
+    timeoutMs,
+  };
+  terminal.print(resultText(await followObject(cluster, followed, context)));
+}
+
+async function createOrResume(
+  desired: AtomicClusterObject,
+  { deps, terminal }: CommandContext,
+): Promise<AtomicClusterObject> {
+  const { api, namespace } = deps;
+  const { name } = desired.metadata;
+  const object = `atomiccluster.${ATOMIC_CLUSTER.group}/${name}`;
+  const existing = await withPermission(clusterPermission('get', namespace), () =>
+    api.get<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace, name }),
+  );
+  if (existing !== undefined) {
+    requireSameRestore(existing, desired);
+    terminal.print(`${object} unchanged (already being restored from this source)`);
+    return existing;
+  }
+  const { backupName } = desired.spec?.bootstrap?.restoreFrom ?? {};
+  if (backupName !== undefined) await requireComplete(backupName, deps);
+  const created = await createCluster(desired, deps);
+  terminal.print(`${object} created`);
+  return created;
+}
+
+/**
+ * Allows a repeated command to follow its restore. A cluster that has been restored may have
+ * changed since, so reporting success for it would claim that it holds the data of the backup.
+ */
+function requireSameRestore(existing: AtomicClusterObject, desired: AtomicClusterObject): void {
+  const isSameSource = isDeepStrictEqual(existing.spec?.bootstrap, desired.spec?.bootstrap);
+  const wasRestored = conditionOf(existing.status, 'Restored')?.status === 'True';
+  if (isSameSource && !wasRestored) return;
+  const state = isSameSource ? 'has already been restored from this source' : 'already exists';
+  throw new PluginError(
+    `AtomicCluster ${existing.metadata.name} ${state}; nothing was changed; a restore always ` +
+      'creates a new cluster, so choose another name',
+  );
+}
+
+/** The source of a cluster is immutable, so a wrong one is rejected before the cluster exists. */
+async function requireComplete(name: string, deps: PluginDependencies): Promise<void> {
+  const { api, namespace, targetFlags } = deps;
+  const backup = await withPermission(backupPermission('get', namespace), () =>
+    api.get<AtomicBackupObject>(ATOMIC_BACKUP, { namespace, name }),
+  );
+  if (backup?.status?.phase === 'Complete') return;
+  const cause =
+    backup === undefined ? `not found in namespace ${namespace}` : `is ${phaseLine(backup)}`;
+  throw new PluginError(
+    `AtomicBackup ${name} ${cause}; nothing was changed; choose a complete one from kubectl get ` +
+      `atomicbackups ${targetFlags}, or restore from a bucket with --from`,
+  );
+}
+
+function resultText({ metadata: { name }, spec, status }: AtomicClusterObject): string {
+  const unset = [
+    ...(spec?.tls === undefined ? ['spec.tls'] : []),
+    ...(spec?.backup === undefined ? ['spec.backup'] : []),
+  ];
+  return [
+    `Restored: ${conditionOf(status, 'Restored')?.message ?? ''}`,
+    `Ready: ${conditionOf(status, 'Ready')?.message ?? ''}`,
+    ...(unset.length === 0
+      ? []
+      : [`a restore copies no settings: ${name} has no ${unset.join(' and no ')}`]),
+  ].join('\n');
+}

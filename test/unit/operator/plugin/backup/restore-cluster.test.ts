@@ -1,0 +1,164 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { parse } from 'yaml';
+import { ATOMIC_BACKUP } from '../../../../../operator/api/atomic-backup.ts';
+import type { ConditionType } from '../../../../../operator/api/condition-reasons.ts';
+import { FakeRestoreJobs } from '../../../../support/operator/fake-restore-jobs.ts';
+import { PluginRun } from '../../../../support/operator/plugin-run.ts';
+
+const SECOND_MS = 1_000;
+const RESTORE = ['restore', 'c0', '--from', 's3://backups/shop'];
+
+type Condition = readonly [ConditionType, 'True' | 'False', reason: string, message: string];
+
+const RESTORED: Condition = ['Restored', 'True', 'Restored', 'restored 5 counters'];
+const READY: Condition = ['Ready', 'True', 'Running', '3 members are participating'];
+
+// A test that starts no operator writes the status that it needs.
+let run: PluginRun;
+beforeEach(() => {
+  run = new PluginRun();
+});
+afterEach(() => run.stop());
+
+/** Gives the cluster these conditions, and lets the command observe them. */
+async function report(...reported: readonly Condition[]): Promise<void> {
+  await run.clock.advance(SECOND_MS);
+  const lastTransitionTime = run.clock.wallTime().toISOString();
+  const conditions = reported.map(([type, status, reason, message]) => {
+    return { type, status, reason, message, lastTransitionTime };
+  });
+  run.changeCluster({ status: { observedGeneration: 1, conditions } });
+  await run.clock.advance(SECOND_MS);
+}
+
+function putBackup(name: string, phase: string): void {
+  const backup = { metadata: { namespace: 'demo', name }, status: { phase } };
+  run.kubernetes.api.put(ATOMIC_BACKUP, backup);
+}
+
+describe('restore', () => {
+  it('follows the operator until the cluster is ready, as status and explain do', async () => {
+    run.startOperator();
+    const jobs = new FakeRestoreJobs(run.kubernetes);
+    const { ended } = run.start(RESTORE);
+    await run.clock.advance(5 * SECOND_MS);
+    for (const command of ['status', 'explain']) {
+      expect((await run.run(command, 'c0')).out).toContain('is verifying s3://backups/shop');
+    }
+    jobs.run();
+    await run.clock.advance(30 * SECOND_MS);
+    const { out, code } = await ended;
+    expect(out).toMatch(/Restoring: .*\nRestored: restored 7 counters .*\nReady: 3 members/s);
+    expect(code).toBe(0);
+    expect((await run.run('status', 'c0')).out).toContain('Restored: restored 7 counters');
+  });
+
+  it('prints each step, and succeeds only when the cluster is restored and ready', async () => {
+    const { ended } = run.start(RESTORE);
+    await report(['Restored', 'False', 'Restoring', 'verifying the backup'], READY);
+    await report(RESTORED, ['Ready', 'False', 'Scaling', 'adding c0-1']);
+    await report(RESTORED, READY);
+    const { out, err, code } = await ended;
+    expect({ err, code }).toEqual({ err: '', code: 0 });
+    expect(out.replaceAll(/^2026\S+Z /gm, '').split('\n')).toEqual([
+      'atomiccluster.atomicraft.dev/c0 created',
+      'Restoring: verifying the backup',
+      'Scaling: adding c0-1',
+      'Restored: restored 5 counters',
+      'Ready: 3 members are participating',
+      'a restore copies no settings: c0 has no spec.tls and no spec.backup',
+    ]);
+  });
+
+  it('fails with the cause when the restore stalls', async () => {
+    const { ended } = run.start(RESTORE);
+    const cause = 'counters.bin is truncated';
+    await report(
+      ['Restored', 'False', 'Corrupt', cause],
+      ['Stalled', 'True', 'RestoreFailed', cause],
+    );
+    const { err, code } = await ended;
+    expect(err).toContain(`c0 is not restored (Corrupt): ${cause}`);
+    expect(err).toContain('kubectl delete atomiccluster c0 -n demo');
+    expect(code).toBe(1);
+  });
+
+  it('does not suggest deleting a cluster that stalls after it was restored', async () => {
+    const { ended } = run.start(RESTORE);
+    await report(RESTORED, ['Stalled', 'True', 'PodFailing', 'c0-1 cannot start']);
+    const { err, code } = await ended;
+    expect(err).toContain('c0 was restored, but is not ready (PodFailing): c0-1 cannot start');
+    expect(err).not.toContain('delete');
+    expect(code).toBe(1);
+  });
+
+  it('fails if the cluster is ready with the data of existing volumes', async () => {
+    const { ended } = run.start(RESTORE);
+    await report(['Restored', 'False', 'Adopted', 'the volumes already held data'], READY);
+    const { err, code } = await ended;
+    expect(err).toContain('nothing was restored into c0: the volumes already held data');
+    expect(code).toBe(1);
+  });
+
+  it('follows its own unfinished restore when repeated, but rejects a finished one', async () => {
+    await run.run(...RESTORE, '--no-wait');
+    const { ended } = run.start(RESTORE);
+    await report(RESTORED, READY);
+    expect(await ended).toMatchObject({ out: expect.stringContaining('unchanged'), code: 0 });
+    const { err, code } = await run.run(...RESTORE);
+    expect(err).toContain('has already been restored from this source');
+    expect({ code, writes: run.writes }).toEqual({ code: 1, writes: 1 });
+  });
+
+  it('never changes an existing cluster', async () => {
+    run.kubernetes.applyClusters(1);
+    const { err, code } = await run.run(...RESTORE);
+    expect(err).toContain('AtomicCluster c0 already exists; nothing was changed');
+    expect({ code, writes: run.writes }).toEqual({ code: 1, writes: 0 });
+  });
+
+  it.each([
+    ['--backup nightly', { backupName: 'nightly' }],
+    ['--volumes old', { volumes: { clusterName: 'old' } }],
+    ['--claim archive', { location: { volume: { claimName: 'archive' } } }],
+    [
+      '--from s3://old --s3-secret key',
+      { location: { s3: { url: 's3://old', secretName: 'key' } } },
+    ],
+  ])('creates a cluster with the source %s', async (flags, restoreFrom) => {
+    putBackup('nightly', 'Complete');
+    const { code } = await run.run('restore', 'c0', '--no-wait', ...flags.split(' '));
+    expect(code).toBe(0);
+    expect(run.kubernetes.cluster(0)?.spec).toEqual({ bootstrap: { restoreFrom } });
+  });
+
+  it('prints the manifest with its settings, and creates nothing, with --dry-run', async () => {
+    const settings = '--replicas 5 --version 1.10 --storage-size 20Gi --storage-class fast';
+    const { out } = await run.run(...RESTORE, '--dry-run', ...settings.split(' '));
+    expect(parse(out)).toEqual({
+      apiVersion: 'atomicraft.dev/v1alpha1',
+      kind: 'AtomicCluster',
+      metadata: { namespace: 'demo', name: 'c0' },
+      spec: {
+        replicas: 5,
+        version: '1.10',
+        storage: { size: '20Gi', storageClassName: 'fast' },
+        bootstrap: { restoreFrom: { location: { s3: { url: 's3://backups/shop' } } } },
+      },
+    });
+    expect(run.writes).toBe(0);
+  });
+
+  it.each([
+    ['', 2, 'pass exactly one of'],
+    ['--backup nightly --volumes old', 2, 'pass exactly one of'],
+    ['--volumes old --storage-size large', 2, 'invalid value for spec.storage.size'],
+    ['--backup missing', 1, 'AtomicBackup missing not found in namespace demo'],
+    ['--backup nightly', 1, 'AtomicBackup nightly is Expired'],
+  ])('creates nothing with the flags "%s"', async (flags, code, message) => {
+    putBackup('nightly', 'Expired');
+    const result = await run.run('restore', 'c0', ...(flags === '' ? [] : flags.split(' ')));
+    expect(result).toMatchObject({ code, err: expect.stringContaining(message) });
+    expect(run.writes).toBe(0);
+  });
+});
