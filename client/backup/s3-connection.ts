@@ -11,6 +11,8 @@ export type S3Options = {
   readonly region?: string | undefined;
   /** Fails an attempt of a request after this many milliseconds without traffic. */
   readonly idleTimeoutMs?: number;
+  /** Maximum keys in one page of a listing. Default: 1,000. */
+  readonly pageKeys?: number;
   /** Interrupts reads and writes, but not the cleanup that follows. */
   readonly signal?: AbortSignal | undefined;
 };
@@ -21,6 +23,7 @@ export type S3Connection = {
   readonly bucket: string;
   /** Identifies the service in messages. */
   readonly service: string;
+  readonly pageKeys: number | undefined;
   readonly signal: AbortSignal | undefined;
 };
 
@@ -55,7 +58,7 @@ const DIAGNOSES: Readonly<Record<string, Diagnosis>> = {
  * @throws Error if the endpoint is not an HTTP URL.
  */
 export async function connectToS3(bucket: string, options: S3Options): Promise<S3Connection> {
-  const { idleTimeoutMs = IDLE_TIMEOUT_MS, signal } = options;
+  const { idleTimeoutMs = IDLE_TIMEOUT_MS, pageKeys, signal } = options;
   const endpoint = firstSet(options.endpoint, env['AWS_ENDPOINT_URL_S3'], env['AWS_ENDPOINT_URL']);
   const region = firstSet(options.region, env['AWS_REGION'], env['AWS_DEFAULT_REGION']);
   if (endpoint !== undefined) checkEndpoint(endpoint);
@@ -73,7 +76,7 @@ export async function connectToS3(bucket: string, options: S3Options): Promise<S
       requestChecksumCalculation: 'WHEN_REQUIRED',
     }),
   });
-  return { s3, bucket, service: endpoint ?? 'Amazon S3', signal };
+  return { s3, bucket, service: endpoint ?? 'Amazon S3', pageKeys, signal };
 }
 
 /** Explains the failure of a request. `action` completes "cannot ...". */

@@ -89,13 +89,13 @@ class S3Folder implements BackupFolder {
 
   /** Pages by continuation token and sorts, because not every service lists keys in order. */
   async list(): Promise<FolderListing> {
-    const { s3, bucket: Bucket } = this.#connection;
+    const { s3, bucket: Bucket, pageKeys: MaxKeys } = this.#connection;
     const Prefix = this.#prefix;
     const files = new Set<string>();
     const folders = new Set<string>();
     let ContinuationToken: string | undefined;
     do {
-      const input = { Bucket, Prefix, Delimiter: '/', ContinuationToken };
+      const input = { Bucket, Prefix, Delimiter: '/', MaxKeys, ContinuationToken };
       const page = await this.#request(`list ${this.location}`, (options) =>
         s3.listObjectsV2(input, options),
       );

@@ -238,6 +238,8 @@ function startProgram(
 ): Program {
   const child = spawn(process.execPath, [...nodeFlags, programFile(program), ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
+    // Under Jest, the default would lack the variables that a test has set.
+    env: process.env,
   });
   let stdout = '';
   let stderr = '';

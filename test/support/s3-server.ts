@@ -26,6 +26,8 @@ export type S3Credentials = {
   readonly AWS_SECRET_ACCESS_KEY: string;
 };
 
+/** Each takes two ports, for HTTP and gRPC. */
+const SERVICES = ['s3', 'master', 'volume', 'filer'];
 const REGION = 'us-east-1';
 const START_TIMEOUT_MS = 120_000;
 const POLL_MS = 100;
@@ -41,9 +43,11 @@ export class S3Server implements AsyncDisposable {
   /** A client with `credentials`. */
   readonly client: S3Client;
   readonly #folder = mkdtempSync(join(tmpdir(), 'atomicraft-s3-'));
+  readonly #port: number;
   #child: ChildProcess | undefined;
 
   private constructor({ host = '127.0.0.1', port }: S3ServerOptions) {
+    this.#port = port;
     this.endpoint = `http://${host}:${port}`;
     this.client = new S3Client({
       endpoint: this.endpoint,
@@ -56,7 +60,10 @@ export class S3Server implements AsyncDisposable {
     });
   }
 
-  /** Starts a server and waits until its bucket accepts objects. */
+  /**
+   * Starts a server and waits until its bucket has accepted an object. SeaweedFS delays further
+   * uploads until it has run for 15 seconds, so start it early if a test measures them.
+   */
   static async start(options: S3ServerOptions): Promise<S3Server> {
     const server = new S3Server(options);
     try {
@@ -81,6 +88,10 @@ export class S3Server implements AsyncDisposable {
       const exited = once(this.#child, 'exit');
       this.#child.kill('SIGKILL');
       await exited;
+      for (const [number, service] of SERVICES.entries()) {
+        // SeaweedFS has no flag for the location of these sockets.
+        rmSync(`/tmp/seaweedfs-${service}-grpc-${this.#port + 2 * number + 1}.sock`, { force: true });
+      }
     }
     rmSync(this.#folder, { recursive: true, force: true });
   }
@@ -105,7 +116,7 @@ export class S3Server implements AsyncDisposable {
       ...['-volume.max=100', '-volume.minFreeSpace=0', '-filer.localSocket=filer.sock'],
       ...['-s3', '-s3.config=s3.json', `-s3.ip.bind=${host}`, '-s3.localSocket=s3.sock'],
       ...['-s3.iam=false', '-s3.port.iceberg=0'],
-      ...['s3', 'master', 'volume', 'filer'].flatMap((service, number) => [
+      ...SERVICES.flatMap((service, number) => [
         `-${service}.port=${port + 2 * number}`,
         `-${service}.port.grpc=${port + 2 * number + 1}`,
       ]),
@@ -113,7 +124,12 @@ export class S3Server implements AsyncDisposable {
     const log = openSync(join(folder, 'output'), 'w');
     try {
       // SeaweedFS would add the AWS variables of this process to its identities.
-      const env = { PATH: process.env['PATH'], GOMAXPROCS: '2' };
+      const env = {
+        PATH: process.env['PATH'],
+        GOMAXPROCS: '2',
+        // One volume instead of seven.
+        WEED_MASTER_VOLUME_GROWTH_COPY_1: '1',
+      };
       const args = ['-logtostderr', 'server', ...flags];
       const child = spawn(program, args, { cwd: folder, env, stdio: ['ignore', log, log] });
       await once(child, 'spawn');

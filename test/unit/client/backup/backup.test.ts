@@ -98,6 +98,19 @@ describe('verifying a backup', () => {
     await expect(verify(folder)).rejects.toThrow(message);
   });
 
+  it('fails if only the SHA-256 digest differs', async () => {
+    const manifest = await save(folder);
+    const files = manifest.files.map((file) => ({ ...file, sha256: '0'.repeat(64) }));
+    await writeFile(join(folder, 'manifest.json'), sealedJson({ ...manifest, files }));
+    await expect(verify(folder)).rejects.toThrow(/SHA-256/);
+  });
+
+  it('reports the checksum of an altered file, although its content is invalid too', async () => {
+    await save(folder);
+    await writeFile(join(folder, 'data'), '1 x\n');
+    await expect(verify(folder)).rejects.toThrow(/the checksum does not match/);
+  });
+
   it('accepts the backup of an earlier build with a warning', async () => {
     await writeEarlierBackup('1 2\n');
     expect(warningsOf(await verify(folder))).toEqual([expect.stringContaining('earlier build')]);

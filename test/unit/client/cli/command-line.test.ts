@@ -545,6 +545,20 @@ describe('backup and restore', () => {
     expect(await readdir(to)).toEqual([]);
   });
 
+  it('report a transfer that breaks off as a failure of the cluster', async () => {
+    server.backup = [{ ...first, clusterId: 'a' }];
+    const log = join(folder, 'termination-log');
+    await atomic('admin', 'backup', CONF, `--into=${folder}/broken`, `--termination-log=${log}`);
+    expect(JSON.parse(await readFile(log, 'utf8'))).toMatchObject({ reason: 'ClusterUnavailable' });
+    expect(await readdir(join(folder, 'broken'), { recursive: true })).toHaveLength(2);
+  });
+
+  it('reject a cluster ID that would leave the destination', async () => {
+    server.backup = [{ ...first, clusterId: '../a' }, second];
+    const exit = await atomic('admin', 'backup', CONF, `--into=${folder}/inner`);
+    expect(exit.stderr).toContain('no cluster ID that can name a folder');
+  });
+
   it('accept the backup of an earlier build only if its status confirms it', async () => {
     server.backup = [{ ...first, linearizable: false }, second];
     const backUp = () => atomic('admin', 'backup', CONF, `--to=${folder}/earlier`, '--json');
@@ -568,6 +582,7 @@ describe('backup and restore', () => {
     ['a file as the target', ['backup', CONF, '--to=package.json/x'], 'is not a directory'],
     ['an unreachable group', ['backup', UNREACHABLE_CONF], 'no member knows a leader'],
     ['an unreachable member', ['backup', CONF, '--peer=127.0.0.1:23990'], '127.0.0.1:23990'],
+    ['no target', ['backup', CONF, '--to='], 'give a directory or s3://BUCKET/PREFIX'],
     ['no restore ID', ['restore', '--from=x', '--data-path=y'], 'use --restore-id=20'],
   ])('print one line for %s', async (_name, [command = '', ...flags], message) => {
     const defaults = command === 'backup' ? [`--to=${folder}/unused`, '--max-retry=0'] : [];

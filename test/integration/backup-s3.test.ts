@@ -1,0 +1,325 @@
+import { S3 } from '@aws-sdk/client-s3';
+import { afterAll, afterEach, describe, expect } from '@jest/globals';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { createServer, request, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { join } from 'node:path';
+import { env } from 'node:process';
+import { saveBackup, verifyBackup } from '../../client/backup/backup.ts';
+import { findBackup, listEntries } from '../../client/backup/catalog.ts';
+import { openLocation } from '../../client/backup/location.ts';
+import { applyRetention } from '../../client/backup/retention.ts';
+import type { S3Options } from '../../client/backup/s3-connection.ts';
+import type { BackupFolder, ByteStream } from '../../client/backup/store.ts';
+import { connect } from '../../client/index.ts';
+import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
+import { validateSnapshotStreams as validate } from '../../server/atomic/snapshot/files.ts';
+import { bytesOf, sampleSource, saveLeftover, saveSample } from '../support/backup-samples.ts';
+import { ClusterProcess } from '../support/cluster-process.ts';
+import { requires } from '../support/requires.ts';
+import { S3Server } from '../support/s3-server.ts';
+
+const S3_PORT = 30_800;
+const PROXY_PORT = 30_810;
+const CLUSTER_PORT = 30_820;
+const RESTORED_PORT = 30_830;
+const MIB = 1 << 20;
+const Bucket = 'backups';
+
+let starting: Promise<S3Server> | undefined;
+let server: S3Server;
+let s3: S3;
+const cleanups: (() => unknown)[] = [];
+
+/** Declares a test that uses the shared S3 server, with its variables in the environment. */
+function it(name: string, test: () => Promise<void>): void {
+  requires('weed')(name, async () => {
+    server = await (starting ??= S3Server.start({ port: S3_PORT }));
+    for (const variable of Object.keys(env)) if (variable.startsWith('AWS_')) Reflect.deleteProperty(env, variable);
+    Object.assign(env, server.env);
+    s3 = new S3({ forcePathStyle: true });
+    cleanups.push(() => {
+      s3.destroy();
+    });
+    await test();
+  });
+}
+
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+});
+
+afterAll(async () => (await starting)?.stop());
+
+async function open(path: string, options: S3Options = {}): Promise<BackupFolder> {
+  const location = await openLocation(`s3://${Bucket}/${path}`, options);
+  cleanups.push(() => {
+    location[Symbol.dispose]();
+  });
+  return location.folder;
+}
+
+async function save(folder: BackupFolder, bytes?: ByteStream) {
+  return saveBackup(sampleSource(bytes), await folder.openWriter(), validate);
+}
+
+async function keysIn(path: string): Promise<string[]> {
+  const { Contents = [] } = await s3.listObjectsV2({ Bucket, Prefix: `${path}/` });
+  return Contents.map(({ Key = '' }) => Key.slice(path.length + 1)).sort();
+}
+
+async function uploadsIn(path: string): Promise<string[]> {
+  const { Uploads = [] } = await s3.listMultipartUploads({ Bucket });
+  return Uploads.map(({ Key = '' }) => Key).filter((key) => key.startsWith(`${path}/`));
+}
+
+/** Yields `count` chunks of 1 MiB, and calls `before` with the number of each. */
+async function* mebibytes(count: number, before?: (number: number) => unknown): ByteStream {
+  for (let number = 0; number < count; number++) {
+    await before?.(number);
+    yield Buffer.alloc(MIB, number);
+  }
+}
+
+/** Receives a response of the S3 server, and returns true if it has dealt with the client. */
+type Fault = (call: string, from: IncomingMessage, to: ServerResponse) => boolean;
+
+/** Starts a proxy to the S3 server and returns its endpoint. `call` is the method and the URL. */
+async function proxy(fault: Fault): Promise<string> {
+  const listener: Server = createServer((incoming, to) => {
+    const { method = '', url = '', headers } = incoming;
+    const upstream = request(`${server.endpoint}${url}`, { method, headers }, (from) => {
+      if (!fault(`${method} ${url}`, from, to)) from.pipe(to.writeHead(from.statusCode ?? 500, from.headers));
+    });
+    incoming.pipe(upstream).on('error', () => to.destroy());
+  });
+  await once(listener.listen(PROXY_PORT, '127.0.0.1'), 'listening');
+  cleanups.push(() => {
+    listener.close().closeAllConnections();
+    return once(listener, 'close');
+  });
+  return `http://127.0.0.1:${PROXY_PORT}`;
+}
+
+describe('a backup in S3', () => {
+  it('is uploaded in parts, without reading far ahead of the storage', async () => {
+    let storedParts = 0;
+    let aheadMax = 0;
+    const endpoint = await proxy((call) => {
+      if (call.includes('partNumber=')) storedParts++;
+      return false;
+    });
+    const folder = await open('large', { endpoint });
+    const bytes = mebibytes(33, (number) => (aheadMax = Math.max(aheadMax, number - 8 * storedParts)));
+    const manifest = await saveBackup(sampleSource(bytes), await folder.openWriter(), () => Promise.resolve(0));
+    expect(manifest.files).toMatchObject([{ size: 33 * MIB }]);
+    expect(aheadMax).toBeLessThan(24);
+    expect(await keysIn('large')).toEqual(['data', 'manifest.json']);
+  });
+
+  it('does not create a mistyped bucket', async () => {
+    await expect(openLocation('s3://mistyped/a', {})).rejects.toMatchObject({
+      reason: 'NotFound',
+      message: expect.stringContaining('create the bucket or correct its name'),
+    });
+    const { Buckets = [] } = await s3.listBuckets();
+    expect(Buckets.map(({ Name }) => Name)).toEqual([Bucket]);
+  });
+
+  it('fails with wrong or read-only credentials', async () => {
+    const denied = (text: string) => ({ reason: 'AccessDenied', message: expect.stringContaining(text) });
+    env['AWS_SECRET_ACCESS_KEY'] = 'wrong';
+    await expect(open('denied')).rejects.toMatchObject(denied('check AWS_ACCESS_KEY_ID'));
+    env['AWS_ACCESS_KEY_ID'] = 'unknown';
+    await expect(open('denied')).rejects.toMatchObject(denied('check AWS_ACCESS_KEY_ID'));
+    Object.assign(env, server.readOnlyCredentials);
+    await expect(save(await open('denied'))).rejects.toMatchObject(denied('permissions'));
+  });
+
+  it('fails if the service is unreachable or does not respond', async () => {
+    const unavailable = { reason: 'StorageUnavailable' };
+    await expect(open('a', { endpoint: `http://127.0.0.1:${PROXY_PORT}` })).rejects.toMatchObject(unavailable);
+    const endpoint = await proxy(() => true);
+    await expect(open('a', { endpoint, idleTimeoutMs: 100 })).rejects.toMatchObject(unavailable);
+  });
+
+  it('is not reported as corrupt if its download breaks off or stalls', async () => {
+    await save(await open('cut'));
+    let isStalled = false;
+    const endpoint = await proxy((call, from, to) => {
+      if (!call.startsWith('GET /backups/cut/data')) return false;
+      to.writeHead(200, from.headers).write('1 ', () => isStalled || to.destroy());
+      return true;
+    });
+    const folder = await open('cut', { endpoint, idleTimeoutMs: 1_000 });
+    for (isStalled of [false, true]) {
+      await expect(verifyBackup(folder, validate)).rejects.toMatchObject({ reason: 'StorageUnavailable' });
+    }
+  });
+
+  it('never overwrites another backup, even one that was saved meanwhile', async () => {
+    const folder = await open('taken');
+    const [small, large] = [await folder.openWriter(), await folder.openWriter()];
+    const manifest = await save(folder);
+    const taken = { reason: 'TargetNotEmpty' };
+    await expect(folder.openWriter()).rejects.toMatchObject(taken);
+    await expect(saveBackup(sampleSource(bytesOf('3 4\n')), small, validate)).rejects.toMatchObject(taken);
+    await expect(saveBackup(sampleSource(mebibytes(9)), large, validate)).rejects.toMatchObject(taken);
+    expect(await verifyBackup(folder, validate)).toEqual(manifest);
+  });
+
+  it('completes although the first response to each upload is lost', async () => {
+    const seen = new Set<string>();
+    const endpoint = await proxy((call, _from, to) => {
+      const isUpload = /^PUT |^POST .*uploadId=/.test(call);
+      if (!isUpload || seen.has(call)) return false;
+      seen.add(call);
+      to.destroy();
+      return true;
+    });
+    const writer = await (await open('lost', { endpoint })).openWriter();
+    await saveBackup(sampleSource(mebibytes(9)), writer, () => Promise.resolve(0));
+    expect(await keysIn('lost')).toEqual(['data', 'manifest.json']);
+  });
+
+  it('keeps its files if it is unknown whether the manifest was stored', async () => {
+    const endpoint = await proxy((call, _from, to) => call.includes('manifest.json') && to.destroy().destroyed);
+    await expect(save(await open('unknown', { endpoint }))).rejects.toMatchObject({ reason: 'StorageUnavailable' });
+    await verifyBackup(await open('unknown'), validate);
+  });
+
+  it('is discarded if the storage returns other bytes than it received', async () => {
+    const endpoint = await proxy((call, _from, to) => call.startsWith('GET /backups/altered/data') && to.end('1 3\n').writableEnded);
+    await expect(save(await open('altered', { endpoint }))).rejects.toMatchObject({ reason: 'Corrupt' });
+    expect(await keysIn('altered')).toEqual([]);
+  });
+
+  it('is reported as corrupt if an object is truncated, altered or missing', async () => {
+    const folder = await open('corrupt');
+    await save(folder);
+    const object = { Bucket, Key: 'corrupt/data' };
+    const faults = [
+      [() => s3.putObject({ ...object, Body: '1 ' }), 'it has 2 bytes, not 4'],
+      [() => s3.putObject({ ...object, Body: '1 3\n' }), 'the checksum does not match'],
+      [() => s3.deleteObject(object), 's3://backups/corrupt/data is missing'],
+    ] as const;
+    for (const [inject, text] of faults) {
+      await inject();
+      await expect(findBackup(folder, validate)).rejects.toMatchObject({ reason: 'Corrupt', message: expect.stringContaining(text) });
+    }
+  });
+
+  it('has removed its parts by the time that an interruption is reported', async () => {
+    const stop = new AbortController();
+    let hasStoredPart = false;
+    const endpoint = await proxy((call) => {
+      hasStoredPart ||= call.includes('partNumber=');
+      if (hasStoredPart) stop.abort();
+      return false;
+    });
+    const folder = await open('stopped', { endpoint, signal: stop.signal });
+    await expect(save(folder, mebibytes(100))).rejects.toThrow(/^the command was interrupted/);
+    expect([...(await uploadsIn('stopped')), ...(await keysIn('stopped'))]).toEqual([]);
+  });
+});
+
+describe('a destination in S3', () => {
+  it('is listed completely and in order across pages', async () => {
+    const files = ['1-a', '1.json', '2.json', '3.json'];
+    for (const key of [...files, '1/data', '1/more', '2/data']) {
+      await s3.putObject({ Bucket, Key: `paged/${key}`, Body: 'x' });
+    }
+    for (const pageKeys of [1, 2, 3]) {
+      expect(await (await open('paged', { pageKeys })).list()).toEqual({ files, folders: ['1', '2'] });
+    }
+  });
+
+  it("loses only this cluster's old backups, leftovers and unfinished uploads to retention", async () => {
+    const destination = await open('retained');
+    const cluster = destination.child('a');
+    const foreign = await saveSample(destination.child('ab'), '2026-03-01', { clusterId: 'ab' });
+    await saveSample(cluster, '2026-03-02');
+    const killed = await saveLeftover(cluster, '2026-03-03');
+    const name = await saveSample(cluster, '2026-03-09');
+    const kept = ['retained/a/20260308T120000Z-running/data', `retained/ab/${killed}/data`];
+    for (const Key of [...kept, `retained/a/${killed}/more`]) await s3.createMultipartUpload({ Bucket, Key });
+
+    Object.assign(env, server.readOnlyCredentials);
+    const denied = await applyRetention(await open('retained/a'), { name, keep: 1 });
+    expect(denied.warnings).toEqual([expect.stringContaining('cannot delete')]);
+
+    expect(await applyRetention(cluster, { name, keep: 1 })).toEqual({ oldestKept: name, warnings: [] });
+    const folders = [`a/${name}`, `ab/${foreign}`];
+    expect(await keysIn('retained')).toEqual(folders.flatMap((folder) => [`${folder}/data`, `${folder}/manifest.json`]));
+    expect((await uploadsIn('retained')).sort()).toEqual(kept);
+    expect((await listEntries(destination)).filter(({ state }) => state === 'complete')).toHaveLength(2);
+  });
+});
+
+describe('the commands', () => {
+  function newCluster(firstPort: number, clusterId: string): ClusterProcess {
+    const flags = [`--cluster_id=${clusterId}`];
+    const cluster = new ClusterProcess({ size: 1, firstPort, electionTimeoutMs: 500, flags });
+    cleanups.push(() => cluster.stop());
+    return cluster;
+  }
+
+  /** Starts an admin command as a Job does. */
+  function startJob(cluster: ClusterProcess, ...args: string[]) {
+    const log = join(cluster.folder, 'termination-log');
+    const { child, ended } = cluster.inBackground('admin', ...args, `--termination-log=${log}`);
+    const result = ended.then(({ code }): JobResult => {
+      const parsed = jobResultSchema.parse(JSON.parse(readFileSync(log, 'utf8')));
+      expect(code).toBe(parsed.ok ? 0 : 255);
+      return parsed;
+    });
+    return { child, result };
+  }
+
+  it('back up into a bucket, apply retention and restore the newest backup from it alone', async () => {
+    const cluster = newCluster(CLUSTER_PORT, 'first');
+    await cluster.start();
+    const into = ['backup', `--conf=${cluster.conf}`, '--into=s3://backups/jobs', '--keep=1'];
+    const older = await saveSample(await open('jobs/first'), '2020-01-01', { clusterId: 'first', group: 'Atomic' });
+    expect(await startJob(cluster, ...into, '--cluster-id=other').result).toMatchObject({
+      ok: false,
+      message: expect.stringContaining('belongs to cluster first, but other was expected'),
+    });
+    expect(await keysIn('jobs')).toEqual([`first/${older}/data`, `first/${older}/manifest.json`]);
+
+    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+    await client.exchange('seats', 21n);
+    await client.exchange(1n, 2n);
+    const saved = await startJob(cluster, ...into, '--cluster-id=first').result;
+    if (!saved.ok) throw new Error(saved.message);
+    const { oldestKept: name = '', ...backup } = saved;
+    expect(backup).toMatchObject({ location: `s3://backups/jobs/first/${name}`, counters: 2, warnings: [] });
+    expect(await keysIn('jobs')).toEqual([`first/${name}/counters.bin`, `first/${name}/manifest.json`]);
+    const { stdout } = await cluster.atomic('admin', 'list_backups', '--from=s3://backups/jobs');
+    expect(stdout).toBe(`${backup.location}: 2 counters, ${backup.sizeBytes} bytes, up to log index ${backup.index}, linearizable\n`);
+
+    await cluster.kill(cluster.server(0));
+    expect(await startJob(cluster, ...into, '--max-retry=0').result).toMatchObject({ reason: 'ClusterUnavailable' });
+
+    Object.assign(env, server.readOnlyCredentials, { AWS_ENDPOINT_URL: '' });
+    const restored = newCluster(RESTORED_PORT, 'second');
+    const dataPath = join(restored.folder, '0');
+    const restore = ['restore', `--s3-endpoint=${server.endpoint}`, `--data-path=${dataPath}`, '--restore-id=r'];
+    expect(await startJob(restored, ...restore, '--from=s3://backups/typo').result).toMatchObject({ reason: 'NotFound' });
+    expect(existsSync(join(dataPath, 'restore.json'))).toBe(false);
+    expect(await startJob(restored, ...restore, '--from=s3://backups/jobs').result).toEqual(backup);
+    await restored.start();
+    await using reader = connect({ servers: restored.conf, timeoutMs: 60_000 });
+    expect(await reader.get('seats')).toBe(21n);
+  });
+
+  it('remove what they have uploaded on SIGTERM', async () => {
+    const cluster = newCluster(CLUSTER_PORT, 'first');
+    await cluster.start();
+    const endpoint = await proxy((call) => call.startsWith('GET /backups/terminated/counters.bin') && job.child.kill('SIGTERM'));
+    const flags = [`--conf=${cluster.conf}`, `--s3-endpoint=${endpoint}`, '--to=s3://backups/terminated'];
+    const job = startJob(cluster, 'backup', ...flags);
+    expect(await job.result).toMatchObject({ ok: false, message: expect.stringContaining('interrupted') });
+    expect(await keysIn('terminated')).toEqual([]);
+  });
+});
