@@ -2,7 +2,13 @@ import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, describe, expect } from '@jest/globals';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { createServer, request, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  request,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { saveBackup, verifyBackup } from '../../client/backup/backup.ts';
@@ -35,7 +41,8 @@ const cleanups: (() => unknown)[] = [];
 function it(name: string, test: () => Promise<void>): void {
   requires('weed')(name, async () => {
     server = await (starting ??= S3Server.start({ port: S3_PORT }));
-    for (const variable of Object.keys(env)) if (variable.startsWith('AWS_')) Reflect.deleteProperty(env, variable);
+    for (const variable of Object.keys(env))
+      if (variable.startsWith('AWS_')) Reflect.deleteProperty(env, variable);
     Object.assign(env, server.env);
     s3 = new S3({ forcePathStyle: true });
     cleanups.push(() => {
@@ -89,7 +96,8 @@ async function proxy(fault: Fault): Promise<string> {
   const listener: Server = createServer((incoming, to) => {
     const { method = '', url = '', headers } = incoming;
     const upstream = request(`${server.endpoint}${url}`, { method, headers }, (from) => {
-      if (!fault(`${method} ${url}`, from, to)) from.pipe(to.writeHead(from.statusCode ?? 500, from.headers));
+      if (!fault(`${method} ${url}`, from, to))
+        from.pipe(to.writeHead(from.statusCode ?? 500, from.headers));
     });
     incoming.pipe(upstream).on('error', () => to.destroy());
   });
@@ -110,8 +118,13 @@ describe('a backup in S3', () => {
       return false;
     });
     const folder = await open('large', { endpoint });
-    const bytes = mebibytes(33, (number) => (aheadMax = Math.max(aheadMax, number - 8 * storedParts)));
-    const manifest = await saveBackup(sampleSource(bytes), await folder.openWriter(), () => Promise.resolve(0));
+    const bytes = mebibytes(
+      33,
+      (number) => (aheadMax = Math.max(aheadMax, number - 8 * storedParts)),
+    );
+    const manifest = await saveBackup(sampleSource(bytes), await folder.openWriter(), () =>
+      Promise.resolve(0),
+    );
     expect(manifest.files).toMatchObject([{ size: 33 * MIB }]);
     expect(aheadMax).toBeLessThan(24);
     expect(await keysIn('large')).toEqual(['data', 'manifest.json']);
@@ -127,7 +140,10 @@ describe('a backup in S3', () => {
   });
 
   it('fails with wrong or read-only credentials', async () => {
-    const denied = (text: string) => ({ reason: 'AccessDenied', message: expect.stringContaining(text) });
+    const denied = (text: string) => ({
+      reason: 'AccessDenied',
+      message: expect.stringContaining(text),
+    });
     env['AWS_SECRET_ACCESS_KEY'] = 'wrong';
     await expect(open('denied')).rejects.toMatchObject(denied('check AWS_ACCESS_KEY_ID'));
     env['AWS_ACCESS_KEY_ID'] = 'unknown';
@@ -138,7 +154,9 @@ describe('a backup in S3', () => {
 
   it('fails if the service is unreachable or does not respond', async () => {
     const unavailable = { reason: 'StorageUnavailable' };
-    await expect(open('a', { endpoint: `http://127.0.0.1:${PROXY_PORT}` })).rejects.toMatchObject(unavailable);
+    await expect(open('a', { endpoint: `http://127.0.0.1:${PROXY_PORT}` })).rejects.toMatchObject(
+      unavailable,
+    );
     const endpoint = await proxy(() => true);
     await expect(open('a', { endpoint, idleTimeoutMs: 100 })).rejects.toMatchObject(unavailable);
   });
@@ -153,7 +171,9 @@ describe('a backup in S3', () => {
     });
     const folder = await open('cut', { endpoint, idleTimeoutMs: 1_000 });
     for (isStalled of [false, true]) {
-      await expect(verifyBackup(folder, validate)).rejects.toMatchObject({ reason: 'StorageUnavailable' });
+      await expect(verifyBackup(folder, validate)).rejects.toMatchObject({
+        reason: 'StorageUnavailable',
+      });
     }
   });
 
@@ -163,8 +183,12 @@ describe('a backup in S3', () => {
     const manifest = await save(folder);
     const taken = { reason: 'TargetNotEmpty' };
     await expect(folder.openWriter()).rejects.toMatchObject(taken);
-    await expect(saveBackup(sampleSource(bytesOf('3 4\n')), small, validate)).rejects.toMatchObject(taken);
-    await expect(saveBackup(sampleSource(mebibytes(9)), large, validate)).rejects.toMatchObject(taken);
+    await expect(saveBackup(sampleSource(bytesOf('3 4\n')), small, validate)).rejects.toMatchObject(
+      taken,
+    );
+    await expect(saveBackup(sampleSource(mebibytes(9)), large, validate)).rejects.toMatchObject(
+      taken,
+    );
     expect(await verifyBackup(folder, validate)).toEqual(manifest);
   });
 
@@ -183,14 +207,23 @@ describe('a backup in S3', () => {
   });
 
   it('keeps its files if it is unknown whether the manifest was stored', async () => {
-    const endpoint = await proxy((call, _from, to) => call.includes('manifest.json') && to.destroy().destroyed);
-    await expect(save(await open('unknown', { endpoint }))).rejects.toMatchObject({ reason: 'StorageUnavailable' });
+    const endpoint = await proxy(
+      (call, _from, to) => call.includes('manifest.json') && to.destroy().destroyed,
+    );
+    await expect(save(await open('unknown', { endpoint }))).rejects.toMatchObject({
+      reason: 'StorageUnavailable',
+    });
     await verifyBackup(await open('unknown'), validate);
   });
 
   it('is discarded if the storage returns other bytes than it received', async () => {
-    const endpoint = await proxy((call, _from, to) => call.startsWith('GET /backups/altered/data') && to.end('1 3\n').writableEnded);
-    await expect(save(await open('altered', { endpoint }))).rejects.toMatchObject({ reason: 'Corrupt' });
+    const endpoint = await proxy(
+      (call, _from, to) =>
+        call.startsWith('GET /backups/altered/data') && to.end('1 3\n').writableEnded,
+    );
+    await expect(save(await open('altered', { endpoint }))).rejects.toMatchObject({
+      reason: 'Corrupt',
+    });
     expect(await keysIn('altered')).toEqual([]);
   });
 
@@ -205,7 +238,10 @@ describe('a backup in S3', () => {
     ] as const;
     for (const [inject, text] of faults) {
       await inject();
-      await expect(findBackup(folder, validate)).rejects.toMatchObject({ reason: 'Corrupt', message: expect.stringContaining(text) });
+      await expect(findBackup(folder, validate)).rejects.toMatchObject({
+        reason: 'Corrupt',
+        message: expect.stringContaining(text),
+      });
     }
   });
 
@@ -230,7 +266,10 @@ describe('a destination in S3', () => {
       await s3.putObject({ Bucket, Key: `paged/${key}`, Body: 'x' });
     }
     for (const pageKeys of [1, 2, 3]) {
-      expect(await (await open('paged', { pageKeys })).list()).toEqual({ files, folders: ['1', '2'] });
+      expect(await (await open('paged', { pageKeys })).list()).toEqual({
+        files,
+        folders: ['1', '2'],
+      });
     }
   });
 
@@ -242,17 +281,25 @@ describe('a destination in S3', () => {
     const killed = await saveLeftover(cluster, '2026-03-03');
     const name = await saveSample(cluster, '2026-03-09');
     const kept = ['retained/a/20260308T120000Z-running/data', `retained/ab/${killed}/data`];
-    for (const Key of [...kept, `retained/a/${killed}/more`]) await s3.createMultipartUpload({ Bucket, Key });
+    for (const Key of [...kept, `retained/a/${killed}/more`])
+      await s3.createMultipartUpload({ Bucket, Key });
 
     Object.assign(env, server.readOnlyCredentials);
     const denied = await applyRetention(await open('retained/a'), { name, keep: 1 });
     expect(denied.warnings).toEqual([expect.stringContaining('cannot delete')]);
 
-    expect(await applyRetention(cluster, { name, keep: 1 })).toEqual({ oldestKept: name, warnings: [] });
+    expect(await applyRetention(cluster, { name, keep: 1 })).toEqual({
+      oldestKept: name,
+      warnings: [],
+    });
     const folders = [`a/${name}`, `ab/${foreign}`];
-    expect(await keysIn('retained')).toEqual(folders.flatMap((folder) => [`${folder}/data`, `${folder}/manifest.json`]));
+    expect(await keysIn('retained')).toEqual(
+      folders.flatMap((folder) => [`${folder}/data`, `${folder}/manifest.json`]),
+    );
     expect((await uploadsIn('retained')).sort()).toEqual(kept);
-    expect((await listEntries(destination)).filter(({ state }) => state === 'complete')).toHaveLength(2);
+    expect(
+      (await listEntries(destination)).filter(({ state }) => state === 'complete'),
+    ).toHaveLength(2);
   });
 });
 
@@ -280,7 +327,10 @@ describe('the commands', () => {
     const cluster = newCluster(CLUSTER_PORT, 'first');
     await cluster.start();
     const into = ['backup', `--conf=${cluster.conf}`, '--into=s3://backups/jobs', '--keep=1'];
-    const older = await saveSample(await open('jobs/first'), '2020-01-01', { clusterId: 'first', group: 'Atomic' });
+    const older = await saveSample(await open('jobs/first'), '2020-01-01', {
+      clusterId: 'first',
+      group: 'Atomic',
+    });
     expect(await startJob(cluster, ...into, '--cluster-id=other').result).toMatchObject({
       ok: false,
       message: expect.stringContaining('belongs to cluster first, but other was expected'),
@@ -293,19 +343,37 @@ describe('the commands', () => {
     const saved = await startJob(cluster, ...into, '--cluster-id=first').result;
     if (!saved.ok) throw new Error(saved.message);
     const { oldestKept: name = '', ...backup } = saved;
-    expect(backup).toMatchObject({ location: `s3://backups/jobs/first/${name}`, counters: 2, warnings: [] });
-    expect(await keysIn('jobs')).toEqual([`first/${name}/counters.bin`, `first/${name}/manifest.json`]);
+    expect(backup).toMatchObject({
+      location: `s3://backups/jobs/first/${name}`,
+      counters: 2,
+      warnings: [],
+    });
+    expect(await keysIn('jobs')).toEqual([
+      `first/${name}/counters.bin`,
+      `first/${name}/manifest.json`,
+    ]);
     const { stdout } = await cluster.atomic('admin', 'list_backups', '--from=s3://backups/jobs');
-    expect(stdout).toBe(`${backup.location}: 2 counters, ${backup.sizeBytes} bytes, up to log index ${backup.index}, linearizable\n`);
+    expect(stdout).toBe(
+      `${backup.location}: 2 counters, ${backup.sizeBytes} bytes, up to log index ${backup.index}, linearizable\n`,
+    );
 
     await cluster.kill(cluster.server(0));
-    expect(await startJob(cluster, ...into, '--max-retry=0').result).toMatchObject({ reason: 'ClusterUnavailable' });
+    expect(await startJob(cluster, ...into, '--max-retry=0').result).toMatchObject({
+      reason: 'ClusterUnavailable',
+    });
 
     Object.assign(env, server.readOnlyCredentials, { AWS_ENDPOINT_URL: '' });
     const restored = newCluster(RESTORED_PORT, 'second');
     const dataPath = join(restored.folder, '0');
-    const restore = ['restore', `--s3-endpoint=${server.endpoint}`, `--data-path=${dataPath}`, '--restore-id=r'];
-    expect(await startJob(restored, ...restore, '--from=s3://backups/typo').result).toMatchObject({ reason: 'NotFound' });
+    const restore = [
+      'restore',
+      `--s3-endpoint=${server.endpoint}`,
+      `--data-path=${dataPath}`,
+      '--restore-id=r',
+    ];
+    expect(await startJob(restored, ...restore, '--from=s3://backups/typo').result).toMatchObject({
+      reason: 'NotFound',
+    });
     expect(existsSync(join(dataPath, 'restore.json'))).toBe(false);
     expect(await startJob(restored, ...restore, '--from=s3://backups/jobs').result).toEqual(backup);
     await restored.start();
@@ -316,10 +384,20 @@ describe('the commands', () => {
   it('remove what they have uploaded on SIGTERM', async () => {
     const cluster = newCluster(CLUSTER_PORT, 'first');
     await cluster.start();
-    const endpoint = await proxy((call) => call.startsWith('GET /backups/terminated/counters.bin') && job.child.kill('SIGTERM'));
-    const flags = [`--conf=${cluster.conf}`, `--s3-endpoint=${endpoint}`, '--to=s3://backups/terminated'];
+    const endpoint = await proxy(
+      (call) =>
+        call.startsWith('GET /backups/terminated/counters.bin') && job.child.kill('SIGTERM'),
+    );
+    const flags = [
+      `--conf=${cluster.conf}`,
+      `--s3-endpoint=${endpoint}`,
+      '--to=s3://backups/terminated',
+    ];
     const job = startJob(cluster, 'backup', ...flags);
-    expect(await job.result).toMatchObject({ ok: false, message: expect.stringContaining('interrupted') });
+    expect(await job.result).toMatchObject({
+      ok: false,
+      message: expect.stringContaining('interrupted'),
+    });
     expect(await keysIn('terminated')).toEqual([]);
   });
 });

@@ -9,7 +9,10 @@ type Description = Partial<BackupSource['description']>;
 export const bytesOf = (text: string): ByteStream => Readable.from([Buffer.from(text)]);
 
 /** Returns a snapshot in braft's text format, with one counter per line. */
-export function sampleSource(bytes = bytesOf('1 2\n'), description: Description = {}): BackupSource {
+export function sampleSource(
+  bytes = bytesOf('1 2\n'),
+  description: Description = {},
+): BackupSource {
   const position = { group: 'G', lastIncludedIndex: 12, lastIncludedTerm: 3 };
   return {
     description: { ...position, consistency: 'linearizable', ...description },

@@ -90,7 +90,9 @@ export class S3Server implements AsyncDisposable {
       await exited;
       for (const [number, service] of SERVICES.entries()) {
         // SeaweedFS has no flag for the location of these sockets.
-        rmSync(`/tmp/seaweedfs-${service}-grpc-${this.#port + 2 * number + 1}.sock`, { force: true });
+        rmSync(`/tmp/seaweedfs-${service}-grpc-${this.#port + 2 * number + 1}.sock`, {
+          force: true,
+        });
       }
     }
     rmSync(this.#folder, { recursive: true, force: true });

@@ -27,14 +27,18 @@ const remaining = async (): Promise<string[]> => (await readdir(cluster.location
 
 /** Returns the cluster's folder with some methods of its children replaced. */
 function withChildren(replace: (child: BackupFolder) => Partial<BackupFolder>): BackupFolder {
-  return { ...cluster, child: (name) => ({ ...cluster.child(name), ...replace(cluster.child(name)) }) };
+  return {
+    ...cluster,
+    child: (name) => ({ ...cluster.child(name), ...replace(cluster.child(name)) }),
+  };
 }
 
 describe('finding a backup', () => {
   it("selects the newest one in a destination or a cluster's folder, or the named one", async () => {
     const older = await saveSample(cluster, day(1));
     const newer = await saveSample(cluster, day(2));
-    const found = async (folder: BackupFolder) => (await findBackup(folder, validate)).folder.location;
+    const found = async (folder: BackupFolder) =>
+      (await findBackup(folder, validate)).folder.location;
     expect(await found(destination)).toBe(pathOf(newer));
     expect(await found(cluster)).toBe(pathOf(newer));
     expect(await found(cluster.child(older))).toBe(pathOf(older));
@@ -42,7 +46,8 @@ describe('finding a backup', () => {
 
   it('orders the backups of one second by their manifests', async () => {
     const names: string[] = [];
-    for (let tenth = 0; tenth < 8; tenth++) names.push(await saveSample(cluster, `2026-03-01T12:00:00.${tenth}Z`));
+    for (let tenth = 0; tenth < 8; tenth++)
+      names.push(await saveSample(cluster, `2026-03-01T12:00:00.${tenth}Z`));
     expect((await listEntries(destination)).map(({ name }) => name)).toEqual(names);
   });
 
@@ -56,27 +61,33 @@ describe('finding a backup', () => {
     });
   });
 
-  it.each(['data', 'manifest.json'])('fails if the newest %s is corrupt, and names the next older backup', async (file) => {
-    await saveSample(cluster, day(1));
-    const older = await saveSample(cluster, day(2));
-    await writeFile(pathOf(await saveSample(cluster, day(3)), file), '1 3\n');
-    await expect(findBackup(destination, validate)).rejects.toMatchObject({
-      reason: 'Corrupt',
-      message: expect.stringContaining(`the next older one is ${pathOf(older)}`),
-    });
-  });
+  it.each(['data', 'manifest.json'])(
+    'fails if the newest %s is corrupt, and names the next older backup',
+    async (file) => {
+      await saveSample(cluster, day(1));
+      const older = await saveSample(cluster, day(2));
+      await writeFile(pathOf(await saveSample(cluster, day(3)), file), '1 3\n');
+      await expect(findBackup(destination, validate)).rejects.toMatchObject({
+        reason: 'Corrupt',
+        message: expect.stringContaining(`the next older one is ${pathOf(older)}`),
+      });
+    },
+  );
 
-  it.each(['data', 'manifest.json'])('does not mistake a failed read of %s for a corrupt or missing file', async (file) => {
-    await saveSample(cluster, day(1));
-    const failure = new BackupError('StorageUnavailable', 'no response');
-    const failing = withChildren((child) => ({
-      read: (name) => {
-        if (name === file) throw failure;
-        return child.read(name);
-      },
-    }));
-    await expect(findBackup(failing, validate)).rejects.toBe(failure);
-  });
+  it.each(['data', 'manifest.json'])(
+    'does not mistake a failed read of %s for a corrupt or missing file',
+    async (file) => {
+      await saveSample(cluster, day(1));
+      const failure = new BackupError('StorageUnavailable', 'no response');
+      const failing = withChildren((child) => ({
+        read: (name) => {
+          if (name === file) throw failure;
+          return child.read(name);
+        },
+      }));
+      await expect(findBackup(failing, validate)).rejects.toBe(failure);
+    },
+  );
 
   it('lists the clusters if a destination has several', async () => {
     await saveSample(cluster, day(1));
@@ -104,8 +115,14 @@ describe('retention', () => {
     const names: string[] = [];
     for (const number of [1, 2, 3]) names.push(await saveSample(cluster, day(number)));
     const name = await saveSample(cluster, day(4));
-    expect(await applyRetention(cluster, { name, keep: 9 })).toEqual({ oldestKept: names[0], warnings: [] });
-    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({ oldestKept: names[2], warnings: [] });
+    expect(await applyRetention(cluster, { name, keep: 9 })).toEqual({
+      oldestKept: names[0],
+      warnings: [],
+    });
+    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+      oldestKept: names[2],
+      warnings: [],
+    });
     expect(await remaining()).toEqual([names[2], name]);
   });
 
@@ -163,7 +180,8 @@ describe('retention', () => {
     const older = await saveSample(cluster, day(1));
     const name = await saveSample(cluster, day(2));
     const failing = withChildren((child) => ({
-      deleteFile: (one) => (one === file ? Promise.reject(new Error('denied')) : child.deleteFile(one)),
+      deleteFile: (one) =>
+        one === file ? Promise.reject(new Error('denied')) : child.deleteFile(one),
     }));
     expect(await applyRetention(failing, { name, keep: 1 })).toEqual({
       oldestKept: [older, name][oldest],
@@ -174,12 +192,17 @@ describe('retention', () => {
   });
 });
 
-it.each(['', 's3:/bucket', 'S3://bucket', 'gs://bucket', 's3://', 's3://bucket//a', 's3://bucket/../a'])(
-  'rejects the location "%s"',
-  async (text) => {
-    await expect(openLocation(text, {})).rejects.toThrow('s3://BUCKET/PREFIX');
-  },
-);
+it.each([
+  '',
+  's3:/bucket',
+  'S3://bucket',
+  'gs://bucket',
+  's3://',
+  's3://bucket//a',
+  's3://bucket/../a',
+])('rejects the location "%s"', async (text) => {
+  await expect(openLocation(text, {})).rejects.toThrow('s3://BUCKET/PREFIX');
+});
 
 it('rejects an S3 endpoint with a password without printing it', async () => {
   const opening = openLocation('s3://bucket', { endpoint: 'https://user:hidden@127.0.0.1' });
