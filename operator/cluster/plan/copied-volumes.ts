@@ -1,7 +1,7 @@
-import type { Observed } from '../../observation/observed.ts';
+import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { claimName, podName } from '../../resources/names.ts';
 import type { Plan } from './action.ts';
-import { REQUEUE_IDLE_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
  * Stalls a cluster whose volumes hold data from which its servers cannot start, because a member's
@@ -17,16 +17,27 @@ export function planCopiedVolumes(observed: Observed): Plan | undefined {
       ? 'set spec.storage.retention.whenDeleted to Retain, then '
       : '';
   const message = `${found.cause}: ${retain}delete the AtomicCluster, which keeps the claims, and ${found.remedy}`;
-  return { stalled: { reason: 'CopiedVolumes', message }, requeueAfterMs: REQUEUE_IDLE_MS };
+  const stalled = { reason: 'CopiedVolumes', message } as const;
+  // A copied StatefulSet would crash-loop. Pods that are the only evidence have to stay.
+  const stops = copiedClaim(observed) !== undefined && (observed.statefulSet?.replicas ?? 0) > 0;
+  if (!stops) return { stalled, requeueAfterMs: REQUEUE_IDLE_MS };
+  const action = { type: 'setReplicas', replicas: 0 } as const;
+  const operation = { type: 'Repair', message: 'stopping the pods of the copied volumes' } as const;
+  return { action, operation, stalled, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
-function findingOf({
-  name,
-  claims,
-  pods,
-}: Observed): { readonly cause: string; readonly remedy: string } | undefined {
+/** Returns a copied claim, unless the cluster also has volumes of its own, which may form a group. */
+function copiedClaim({ claims }: Observed): ClaimView | undefined {
+  if (claims.some(({ isOriginal }) => isOriginal === true)) return undefined;
+  return claims.find(({ copiedFrom }) => copiedFrom !== undefined);
+}
+
+function findingOf(
+  observed: Observed,
+): { readonly cause: string; readonly remedy: string } | undefined {
+  const { name, pods } = observed;
   const remedy = 'create it again with spec.bootstrap.restoreFrom.volumes: {}';
-  const copy = claims.find(({ copiedFrom }) => copiedFrom !== undefined);
+  const copy = copiedClaim(observed);
   if (copy?.copiedFrom !== undefined) {
     const claim = claimName(name, copy.ordinal);
     return { cause: `${claim} is a copy of a volume in namespace ${copy.copiedFrom}`, remedy };

@@ -47,7 +47,9 @@ export function planFromVolumes(
   );
   if ('failure' in selection) {
     const again = `to inspect the same claims again, delete the Jobs ${observed.name}-inspect-*`;
-    return failure(selection.failure, `${selection.message}; ${again}`);
+    const mayBeMoved = clusterName === observed.name && selection.failure === 'NotFound';
+    const moved = mayBeMoved ? '; an interrupted restore keeps their data in atomic.before-*' : '';
+    return failure(selection.failure, `${selection.message}; ${again}${moved}`);
   }
   const selected = { sourceClaim: selection.claim, warnings: [...selection.warnings] };
   const message = `${selection.claim} is the most up-to-date copy`;

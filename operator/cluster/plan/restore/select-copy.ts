@@ -51,14 +51,16 @@ function unusableReason(reading: CopyReading): string | undefined {
 
 /** Sorts the newest lineage first, then the most up-to-date log, then voters. */
 function byRecency({ disk: a }: Readable, { disk: b }: Readable): number {
-  const isVoter = ({ peerId, peers, outgoingPeers }: CopiedDisk): number =>
-    Number([...peers, ...outgoingPeers].includes(peerId));
   return (
     Number(supersedes(b.lineage, a.lineage)) - Number(supersedes(a.lineage, b.lineage)) ||
     b.lastLog.term - a.lastLog.term ||
     b.lastLog.index - a.lastLog.index ||
-    isVoter(b) - isVoter(a)
+    Number(isVoter(b)) - Number(isVoter(a))
   );
+}
+
+function isVoter({ peerId, peers, outgoingPeers }: CopiedDisk): boolean {
+  return [...peers, ...outgoingPeers].includes(peerId);
 }
 
 function isSameHistory(best: CopiedDisk, other: CopiedDisk): boolean {
@@ -80,6 +82,7 @@ function doubtAbout(
     .flatMap(({ disk }) => [disk.lineage, disk.supersededBy])
     .find((lineage) => lineage !== '' && supersedes(lineage, best.lineage));
   if (newer !== undefined) return `the group continued as lineage ${newer}`;
+  if (!isVoter(best)) return 'it is not the volume of a voter';
   const current = usable.filter(({ disk }) => disk.lineage === best.lineage);
   const conflicting = current.find(({ disk }) => hasProblem(disk, 'HistoryConflict'));
   if (conflicting !== undefined) return `${conflicting.claim} has a conflicting history`;

@@ -498,6 +498,8 @@ describe('backup and restore', () => {
     expect(restored.code).toBe(0);
     expect(await readFile(join(target, 'restore/data'))).toEqual(data);
     expect(JSON.parse(await readFile(join(target, 'restore.json'), 'utf8'))).toEqual({
+      source: expect.stringMatching(/backup$/),
+      warnings: [],
       format: 1,
       group: 'G',
       lastIncludedIndex: 12,

@@ -38,6 +38,17 @@ describe('planCopiedVolumes', () => {
     });
   });
 
+  it('stops a copied StatefulSet, unless the cluster also has a volume of its own', () => {
+    const copy = claim(0, { copiedFrom: 'a' });
+    const copied = nothingYet({ ...seen, claims: [copy, claim(1)] });
+    const stalled = { reason: 'CopiedVolumes' };
+    expect(plan(copied)).toMatchObject({ stalled, action: { type: 'setReplicas', replicas: 0 } });
+    const stopped = plan({ ...copied, statefulSet: statefulSet(0) });
+    expect([stopped.stalled, stopped.action]).toMatchObject([stalled, undefined]);
+    const mixed = plan({ ...copied, claims: [copy, claim(1, { isOriginal: true })] });
+    expect([mixed.stalled?.reason, mixed.action]).toEqual(['QuorumLost', undefined]);
+  });
+
   it('leaves other crashes, and a wrong volume among real members, to the other steps', () => {
     for (const pods of [[crashing('something else')], [crashing(COPIED), pod(1)]]) {
       expect(plan(nothingYet({ ...seen, pods })).stalled?.reason).not.toBe('CopiedVolumes');

@@ -35,6 +35,7 @@ describe('selectCopy', () => {
     ['one of three voters', [{}]],
     ['one intact voter', [{}, CORRUPT, at(0, 0)]],
     ['two copies of one voter', [{}, { peerId: copiedDisk(0).peerId }]],
+    ['the newer log of a removed member', [{ peerId: 'removed', ...at(2, 11) }, {}, {}]],
     ['a log whose end may be missing', [{}, problem('LogEndUnverified')]],
     ['conflicting histories', [{}, {}, problem('HistoryConflict')]],
     ['a superseded lineage', [{}, {}, { supersededBy: 'old.abc' }]],
