@@ -2,9 +2,12 @@ import { CONTAINERS } from '../resources/names.ts';
 import {
   containerStatusOf,
   isReady,
+  type ContainerExit,
   type ContainerStatus,
   type PodObject,
 } from './kubernetes-objects.ts';
+
+const HEAP_EXHAUSTED = /JavaScript heap out of memory/;
 
 /** Container waiting reasons that resolve by themselves. */
 const NORMAL_WAITS = new Set(['ContainerCreating', 'PodInitializing']);
@@ -47,4 +50,9 @@ export function waitOf(container: ContainerStatus | undefined): string | undefin
   const { reason, message } = container?.state?.waiting ?? {};
   if (reason === undefined || NORMAL_WAITS.has(reason)) return undefined;
   return message === undefined ? reason : `${reason}: ${message}`;
+}
+
+/** Returns whether the kernel or Node.js terminated a container for lack of memory. */
+export function isOutOfMemory(exit: ContainerExit | undefined): boolean {
+  return exit?.reason === 'OOMKilled' || HEAP_EXHAUSTED.test(exit?.message ?? '');
 }

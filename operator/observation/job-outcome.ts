@@ -4,9 +4,8 @@ import type { KubernetesApi } from '../controller/api-client.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { CONTAINERS, LABELS } from '../resources/names.ts';
 import { JOBS, PODS } from '../resources/resource-types.ts';
-import { waitOf } from './container-problems.ts';
+import { isOutOfMemory, waitOf } from './container-problems.ts';
 import { containerStatusOf, type ContainerExit, type PodObject } from './kubernetes-objects.ts';
-import { isOutOfMemory } from './pod-causes.ts';
 import { latestWarning } from './warning-events.ts';
 
 const OUT_OF_MEMORY =

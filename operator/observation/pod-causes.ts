@@ -1,16 +1,15 @@
 import type { AtomicClusterSpec, Termination } from '../api/atomic-cluster.ts';
 import { CONTAINERS, ordinalOf } from '../resources/names.ts';
+import { isOutOfMemory } from './container-problems.ts';
 import {
   containerStatusOf,
   type ClusterObjects,
-  type ContainerExit,
   type ContainerStatus,
   type PodObject,
 } from './kubernetes-objects.ts';
 import type { PodView } from './observed.ts';
 
 /** Termination messages hold the end of a failed container's log. */
-const HEAP_EXHAUSTED = /JavaScript heap out of memory/;
 const NO_SPACE = /ENOSPC|no space left/i;
 /** The errors of a server whose directory has another identity, or awaits a restore by hand. */
 export const FOREIGN_DATA =
@@ -105,11 +104,6 @@ function outOfMemoryOf(pod: PodObject): Cause | undefined {
     .sort((a, b) => (b.time ?? '').localeCompare(a.time ?? ''));
   if (latest === undefined) return undefined;
   return { reason: 'OOMKilled', time: latest.time, message: outOfMemoryText(pod, latest.name) };
-}
-
-/** Returns whether the kernel or Node.js terminated a container for lack of memory. */
-export function isOutOfMemory(exit: ContainerExit | undefined): boolean {
-  return exit?.reason === 'OOMKilled' || HEAP_EXHAUSTED.test(exit?.message ?? '');
 }
 
 function outOfMemoryText({ spec }: PodObject, container: string): string {

@@ -1,4 +1,5 @@
 import type { RestoreSource } from '../../../api/backup-spec.ts';
+import type { ClaimView } from '../../../observation/observed.ts';
 import { claimName } from '../../../resources/names.ts';
 import type { Plan } from '../action.ts';
 import { selectCopy } from './select-copy.ts';
@@ -24,6 +25,14 @@ export function planFromVolumes(
       ? planStaging(observed, { ordinal: source.ordinal, from, occupied: copies })
       : planStaging(observed, { ordinal: 0, from, occupied: [] });
   }
+  return planSelection(observed, copies, { clusterName, allowStale });
+}
+
+function planSelection(
+  observed: Restoring,
+  copies: readonly ClaimView[],
+  { clusterName, allowStale }: { readonly clusterName: string; readonly allowStale: boolean },
+): Plan {
   const readers = copies.map(({ ordinal, uid }) => {
     const name = claimName(clusterName, ordinal);
     const task = { type: 'inspect', claim: name } as const;

@@ -519,8 +519,7 @@ describe('backup and restore', () => {
       crc32c: expect.stringMatching(/^[0-9a-f]{8}$/),
     });
     const again = await restore(backup, target);
-    expect(again.code).toBe(255);
-    expect(again.stderr).toContain('is not empty');
+    expect(again).toMatchObject({ code: 0, stdout: expect.stringContaining('unchanged') });
   });
 
   it.each([
