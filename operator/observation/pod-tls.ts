@@ -1,5 +1,6 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { ReasonOf } from '../api/condition-reasons.ts';
+import { LABELS } from '../resources/names.ts';
 import { TLS_VOLUME, type PodTls, type Transport } from '../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from './kubernetes-objects.ts';
 
@@ -26,11 +27,13 @@ export function isUsable(certificate: CertificateView | undefined): boolean {
  * settings unchanged.
  */
 export function desiredTls(
-  { statefulSet, pods }: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
+  objects: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
   { tls }: Pick<AtomicClusterSpec, 'tls'>,
   certificate: CertificateView | undefined,
 ): PodTls | undefined {
   if (tls === undefined) return undefined;
+  const { statefulSet } = objects;
+  const pods = memberPods(objects);
   const { secretName } = tls;
   const mode = tls.mode === 'Require' ? 'require' : 'prefer';
   // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
@@ -45,8 +48,9 @@ export function desiredTls(
 }
 
 /** Returns what the gRPC ports of the existing pods, and of pods with `desired`, accept. */
-export function transportOf({ pods }: Pick<ClusterObjects, 'pods'>, desired: PodSpec): Transport {
-  const modes = [desired, ...pods.map(({ spec }) => spec)].map((spec) => currentTls(spec)?.mode);
+export function transportOf(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec): Transport {
+  const specs = [desired, ...memberPods(objects).map(({ spec }) => spec)];
+  const modes = specs.map((spec) => currentTls(spec)?.mode);
   if (modes.every((mode) => mode === undefined)) return 'plaintext';
   return modes.every((mode) => mode === 'require') ? 'tls' : 'mixed';
 }
@@ -60,4 +64,9 @@ export function currentTls(spec: PodSpec | undefined): PodTls | undefined {
     secretName: volume.secret?.secretName ?? '',
     mode: allowsPlaintext ? 'prefer' : 'require',
   };
+}
+
+/** A volume reader has no certificate, and must not be mistaken for a plaintext member. */
+function memberPods({ pods }: Pick<ClusterObjects, 'pods'>): ClusterObjects['pods'] {
+  return pods.filter(({ metadata }) => metadata.labels?.[LABELS.reader] === undefined);
 }

@@ -4,8 +4,10 @@ import type { PodSpec } from '../../../../operator/observation/kubernetes-object
 import {
   currentTls,
   desiredTls,
+  transportOf,
   type CertificateView,
 } from '../../../../operator/observation/pod-tls.ts';
+import { readerLabels } from '../../../../operator/resources/names.ts';
 import { podTemplate } from '../../../../operator/resources/stateful-set.ts';
 import type { PodTls } from '../../../../operator/resources/tls.ts';
 
@@ -41,6 +43,17 @@ function desired(
 describe('the TLS settings of pods', () => {
   it.each([PLAIN, PREFER, REQUIRE])('are read from their specs: %j', (tls) => {
     expect(currentTls(podSpec(tls))).toEqual(tls);
+  });
+
+  it('do not depend on the pod of a volume reader', () => {
+    const member = { metadata: CLUSTER, spec: podSpec(REQUIRE) };
+    const reader = { metadata: { ...CLUSTER, labels: readerLabels('counters', 'job') }, spec: {} };
+    const statefulSet = { metadata: CLUSTER, spec: { template: { spec: member.spec } } };
+    const objects = { statefulSet, pods: [member, reader] };
+    expect(desiredTls(objects, specOf('Require'), GOOD)).toEqual(REQUIRE);
+    expect(transportOf(objects, member.spec)).toBe('tls');
+    const onlyReader = { statefulSet: undefined, pods: [reader] };
+    expect(desiredTls(onlyReader, specOf('Require'), undefined)).toEqual(REQUIRE);
   });
 
   it('follow the spec from the first pod on, whether or not the Secret exists', () => {
