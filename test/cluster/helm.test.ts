@@ -111,6 +111,8 @@ describe('Helm', () => {
         ['patch', 'atomicclusterrecoveries.atomicraft.dev/status', 'yes'],
         ['patch', 'atomicclusterrecoveries.atomicraft.dev', 'no'],
         ['approve', 'atomicclusterrecoveries.atomicraft.dev', 'no'],
+        ['create', 'atomicbackups.atomicraft.dev', 'yes'],
+        ['patch', 'atomicbackups.atomicraft.dev', 'no'],
         ['create', 'jobs.batch', 'yes'],
         ['get', 'jobs.batch', 'no'],
         ['get', 'pods/log', 'no'],

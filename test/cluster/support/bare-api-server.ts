@@ -32,6 +32,8 @@ export type BareApiServerOptions = {
   readonly authorization?: 'AlwaysAllow' | 'RBAC';
   /** Whether to run the controller manager. Default: true. */
   readonly controllers?: boolean;
+  /** Controllers to run in addition to the usual ones, such as `job-controller`. */
+  readonly moreControllers?: readonly string[];
 };
 
 /**
@@ -49,7 +51,7 @@ export class BareApiServer implements AsyncDisposable {
 
   private constructor(programs: string, options: BareApiServerOptions) {
     this.#programs = programs;
-    this.#options = { authorization: 'AlwaysAllow', controllers: true, ...options };
+    this.#options = { authorization: 'AlwaysAllow', controllers: true, moreControllers: [], ...options };
   }
 
   /** Starts the server; resolves when it serves the operator's CRDs. */
@@ -115,7 +117,7 @@ export class BareApiServer implements AsyncDisposable {
     await eventually('AtomicClusterRecoveries are served', () => isServed(ATOMIC_CLUSTER_RECOVERY));
     await eventually('AtomicBackups are served', () => isServed(ATOMIC_BACKUP));
     if (this.#options.controllers) {
-      this.#run('kube-controller-manager', controllerFlags(this.#folder));
+      this.#run('kube-controller-manager', controllerFlags(this.#folder, this.#options.moreControllers));
     }
   }
 
@@ -199,11 +201,11 @@ function apiServerFlags(folder: string, etcd: string, port: number): readonly st
   ];
 }
 
-function controllerFlags(folder: string): readonly string[] {
+function controllerFlags(folder: string, more: readonly string[]): readonly string[] {
   const kubeconfig = join(folder, 'kubeconfig');
   return [
     `--kubeconfig=${kubeconfig}`,
-    `--controllers=${CONTROLLERS.join(',')}`,
+    `--controllers=${[...CONTROLLERS, ...more].join(',')}`,
     '--leader-elect=false',
     '--secure-port=0',
     '--kube-api-qps=2000',

@@ -111,7 +111,10 @@ describe('a backup on demand', () => {
     rig.jobs.addPod({ waiting: { reason: 'ImagePullBackOff' } });
     await rig.poll();
     expect(rig.api.peek(STATEFUL_SETS, C0)).toEqual(before);
-    expect(rig.kubernetes.cluster(0)?.status?.replicas).toBe(1);
+    // The TLS mode of the members depends on all pods that count as theirs.
+    const stores = new ClusterStores({ clusterWide: false });
+    stores.pods.replace(rig.api.peekAll(PODS));
+    expect(stores.objectsOf({ metadata: C0 }).pods).toMatchObject([{ metadata: { name: 'c0-0' } }]);
     expect(rig.kubernetes.settled()).toBe(1);
   });
 });

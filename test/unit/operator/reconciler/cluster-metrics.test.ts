@@ -12,6 +12,9 @@ const COUNTERS: AtomicClusterObject = {
   status: {
     readyReplicas: 4,
     watermark: { term: 3, commitIndex: 90, observedAt: '2026-01-01T00:00:10Z' },
+    backup: {
+ lastComplete: { name: 'first', location: {}, index: 80, counters: 1, startedAt: '2026-01-01T00:00:05Z' },
+},
     conditions: [
       {
         type: 'Ready',
@@ -50,6 +53,7 @@ describe('the metrics of clusters', () => {
       `atomic_cluster_participating_members{${CLUSTER}} 4`,
       `atomic_cluster_watermark_index{${CLUSTER}} 90`,
       `atomic_cluster_watermark_timestamp_seconds{${CLUSTER}} 1767225610`,
+      `atomic_cluster_backup_timestamp_seconds{${CLUSTER}} 1767225605`,
       'atomic_recovery_approvals_guarded 1',
     ]);
     await end();
