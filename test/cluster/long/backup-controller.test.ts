@@ -93,7 +93,9 @@ class Run {
         const { reason = '', message = '' } = completionOf(backup) ?? {};
         return `${backup.status?.phase ?? ''}/${reason}: ${message}`;
       });
-      return states.length === expected.length && states.every((one, at) => expected[at]?.test(one));
+      return (
+        states.length === expected.length && states.every((one, at) => expected[at]?.test(one))
+      );
     };
     await eventually('the backups reach their states', matches).catch((cause: unknown) => {
       throw new Error(`the backups are ${states.join('; ')}`, { cause });
@@ -148,7 +150,15 @@ class Run {
 
 function success(name: string, oldestKept: string, folder = FOLDER): JobResult {
   const location = `${folder}/${name}`;
-  return { ok: true, location, sizeBytes: 2 ** 40, index: 9, counters: 7, oldestKept, warnings: [] };
+  return {
+    ok: true,
+    location,
+    sizeBytes: 2 ** 40,
+    index: 9,
+    counters: 7,
+    oldestKept,
+    warnings: [],
+  };
 }
 
 describe('a backup controller that is killed after every write', () => {

@@ -51,7 +51,12 @@ export class BareApiServer implements AsyncDisposable {
 
   private constructor(programs: string, options: BareApiServerOptions) {
     this.#programs = programs;
-    this.#options = { authorization: 'AlwaysAllow', controllers: true, moreControllers: [], ...options };
+    this.#options = {
+      authorization: 'AlwaysAllow',
+      controllers: true,
+      moreControllers: [],
+      ...options,
+    };
   }
 
   /** Starts the server; resolves when it serves the operator's CRDs. */
@@ -117,7 +122,10 @@ export class BareApiServer implements AsyncDisposable {
     await eventually('AtomicClusterRecoveries are served', () => isServed(ATOMIC_CLUSTER_RECOVERY));
     await eventually('AtomicBackups are served', () => isServed(ATOMIC_BACKUP));
     if (this.#options.controllers) {
-      this.#run('kube-controller-manager', controllerFlags(this.#folder, this.#options.moreControllers));
+      this.#run(
+        'kube-controller-manager',
+        controllerFlags(this.#folder, this.#options.moreControllers),
+      );
     }
   }
 

@@ -13,8 +13,14 @@ const COUNTERS: AtomicClusterObject = {
     readyReplicas: 4,
     watermark: { term: 3, commitIndex: 90, observedAt: '2026-01-01T00:00:10Z' },
     backup: {
- lastComplete: { name: 'first', location: {}, index: 80, counters: 1, startedAt: '2026-01-01T00:00:05Z' },
-},
+      lastComplete: {
+        name: 'first',
+        location: {},
+        index: 80,
+        counters: 1,
+        startedAt: '2026-01-01T00:00:05Z',
+      },
+    },
     conditions: [
       {
         type: 'Ready',
