@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { groupNameRejection } from '../../proto/model/group-name.ts';
 import { parsePeerId, parsePeers } from '../raft/index.ts';
 import { boolean, choice, integer, list, text } from './flag-kinds.ts';
 
@@ -463,11 +464,8 @@ function checkConf(value: string): string | undefined {
 
 function checkGroups(values: readonly string[]): string | undefined {
   if (values.length === 0) return 'expected at least one group name';
-  // Group names become folder names and parts of metric labels and paths.
-  const bad = values.find((value) => !/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/.test(value));
-  if (bad !== undefined) {
-    return `group "${bad.slice(0, 80)}" must be 1 to 100 letters, digits, "_", "-" or ".", and not start with "-" or "."`;
-  }
+  const rejection = values.map(groupNameRejection).find((one) => one !== undefined);
+  if (rejection !== undefined) return rejection;
   return new Set(values).size === values.length ? undefined : 'the same group is named twice';
 }
 

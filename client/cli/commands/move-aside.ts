@@ -3,8 +3,8 @@ import { Command } from 'commander';
 import { withCommandError } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 
-/** Resolves with false if `to` already existed. Supplied by server/cli/main.ts. */
-export type MoveAside = (dataPath: string, to: string) => Promise<boolean>;
+/** Supplied by server/cli/main.ts. */
+export type MoveAside = (dataPath: string, to: string) => Promise<'moved' | 'missing' | 'repeated'>;
 
 type MoveFlags = {
   readonly dataPath: string;
@@ -25,8 +25,11 @@ export function moveAsideCommand(terminal: Terminal, moveAside: MoveAside): Comm
   return command.action(() =>
     withCommandError('move_aside', async () => {
       const { dataPath, to, terminationLog } = command.opts<MoveFlags>();
-      const isMoved = await moveAside(dataPath, to);
-      const text = isMoved ? `moved ${dataPath} to ${to}` : `${to} exists, so nothing was changed`;
+      const text = {
+        moved: `moved ${dataPath} to ${to}`,
+        missing: `${dataPath} does not exist, so ${to} was created empty`,
+        repeated: `${to} exists, so nothing was changed`,
+      }[await moveAside(dataPath, to)];
       if (terminationLog !== undefined) await writeFile(terminationLog, text);
       terminal.print(text);
     }),

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Command, Option } from 'commander';
 import { RESTORE_ID_PATTERN, type RestoreRequest } from '../../../proto/backup/manifest.ts';
+import { groupNameRejection } from '../../../proto/model/group-name.ts';
 import { parsePeers, peersText } from '../../../proto/model/peer-id.ts';
 import { BackupError } from '../../backup/backup-error.ts';
 import { saveBackup, stageBackup, warningsOf } from '../../backup/backup.ts';
@@ -166,8 +167,10 @@ function requestOf<T extends { readonly group: string }>(
   };
 }
 
-function newGroupOf({ restoreId, conf, clusterId }: RestoreFlags): NewGroup {
+function newGroupOf({ restoreId, conf, clusterId, group }: RestoreFlags): NewGroup {
   checkRestoreId(restoreId);
+  const rejection = group === undefined ? undefined : groupNameRejection(group);
+  if (rejection !== undefined) throw new Error(`--group: ${rejection}`);
   if (clusterId === '' || (clusterId?.length ?? 0) > CLUSTER_ID_LENGTH_MAX) {
     throw new Error(`--cluster-id must have 1 to ${CLUSTER_ID_LENGTH_MAX} characters`);
   }

@@ -83,6 +83,8 @@ describe('atomic admin restore', () => {
     [[FROM, '--conf=nonsense'], '--conf: '],
     [[FROM, '--conf='], 'at least one voter'],
     [[FROM, '--cluster-id='], '--cluster-id must'],
+    [[FROM, '--group=a/b'], 'group "a/b" must be'],
+    [[FROM, '--group='], 'group "" must be'],
   ])('rejects %j without creating the directory', async (flags, message) => {
     expect(await restore(...flags)).toMatchObject({ message: expect.stringContaining(message) });
     expect(await readdir(folder)).toEqual(['result']);
@@ -91,9 +93,9 @@ describe('atomic admin restore', () => {
 
 describe('moveAside', () => {
   it('never moves the data of a server that started on a volume that was empty', async () => {
-    expect(await moveAside(dataPath, `${dataPath}.old`)).toBe(true);
+    expect(await moveAside(dataPath, `${dataPath}.old`)).toBe('missing');
     await mkdir(dataPath);
-    expect(await moveAside(dataPath, `${dataPath}.old`)).toBe(false);
+    expect(await moveAside(dataPath, `${dataPath}.old`)).toBe('repeated');
     expect(await readdir(folder)).toEqual(['data', 'data.old']);
   });
 
