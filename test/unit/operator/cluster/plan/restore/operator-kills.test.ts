@@ -30,6 +30,19 @@ const SCENARIOS = [
   },
 ];
 
+function expectRestored(run: RestoreRun, staged: readonly string[], killAfter?: number): void {
+  const { metadata, status } = run.kubernetes.cluster(0) ?? {};
+  expect({ killAfter, ...status }).toMatchObject({
+    killAfter,
+    voters: 3,
+    lineage: { id: `restored-as-${metadata?.uid ?? ''}` },
+    restore: { counters: 7 },
+  });
+  expect([...run.jobs.staged]).toEqual([staged]);
+  expect([...run.jobs.copies.keys()].filter((claim) => claim.includes('c0'))).toEqual([]);
+  expect(run.jobs.jobs()).toEqual([]);
+}
+
 it.each(SCENARIOS)(
   'a restore from $source converges with the operator killed after each of its writes',
   async ({ start, staged }) => {
@@ -38,16 +51,7 @@ it.each(SCENARIOS)(
       run.killAfter = killAfter;
       start(run);
       await run.untilReady();
-      const { metadata, status } = run.kubernetes.cluster(0) ?? {};
-      expect({ killAfter, ...status }).toMatchObject({
-        killAfter,
-        voters: 3,
-        lineage: { id: `restored-as-${metadata?.uid ?? ''}` },
-        restore: { counters: 7 },
-      });
-      expect([...run.jobs.staged]).toEqual([staged]);
-      expect([...run.jobs.copies.keys()].filter((claim) => claim.includes('c0'))).toEqual([]);
-      expect(run.jobs.jobs()).toEqual([]);
+      expectRestored(run, staged, killAfter);
       expect(run.kills).toBe(killAfter === Infinity ? 0 : 1);
       // A kill after a read or an event leaves the same objects as one after the previous write.
       const { writes } = run.kubernetes.api;
@@ -56,4 +60,19 @@ it.each(SCENARIOS)(
     for (const request of await restore(Infinity)) await restore(request);
   },
   120_000,
+);
+
+it.each(SCENARIOS)(
+  'a restore from $source converges if each operator survives one more read or write than the last',
+  async ({ start, staged }) => {
+    await using run = new RestoreRun();
+    start(run);
+    await run.until(() => {
+      const next = run.kubernetes.api.requests.length + run.kills + 1;
+      if (run.killAfter === Infinity) run.killAfter = next;
+      return run.kubernetes.settled() === 1;
+    });
+    expectRestored(run, staged);
+    expect(run.kills).toBeGreaterThan(10);
+  },
 );
