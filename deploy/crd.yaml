@@ -215,7 +215,7 @@ spec:
                             - Delete
                         quarantineTTL:
                           default: 168h
-                          description: "How long the volume of a member is kept after a scale-down removed the member. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                          description: "How long the volume of a member is kept after a scale-down removed the member. A claim with the annotation atomicraft.dev/previous-data, which a restore from copied volumes sets, is kept until you delete the claim or the annotation. A whole number with a unit: 500ms, 30s, 5m, 1h."
                           type: string
                           maxLength: 16
                           pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
@@ -1549,7 +1549,7 @@ spec:
                 - rule: "!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version"
                   message: "image.digest selects the image, so a new version alone would run the same image: change or remove image.digest too"
                 - rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
-                  message: "bootstrap applies only when a cluster is created: to restore, create a new AtomicCluster"
+                  message: "bootstrap applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore"
               default:
                 replicas: 3
                 image:
@@ -1829,6 +1829,10 @@ spec:
                       description: The most up-to-date of the copied volumes, which is the one that is restored.
                       type: string
                       maxLength: 253
+                    sourceClaimUID:
+                      description: UID of that claim. If the claim is replaced, the copies are compared again.
+                      type: string
+                      maxLength: 64
                     source:
                       description: The backup or the volume that was restored.
                       type: string

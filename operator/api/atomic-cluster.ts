@@ -126,7 +126,9 @@ const storageSchema = z
           }),
         quarantineTTL: duration(
           '168h',
-          'How long the volume of a member is kept after a scale-down removed the member.',
+          'How long the volume of a member is kept after a scale-down removed the member. ' +
+            'A claim with the annotation atomicraft.dev/previous-data, which a restore from ' +
+            'copied volumes sets, is kept until you delete the claim or the annotation.',
         ),
       })
       .prefault({})

@@ -158,6 +158,9 @@ export const restoreStatusSchema = z
     sourceClaim: z.string().max(253).optional().meta({
       description: 'The most up-to-date of the copied volumes, which is the one that is restored.',
     }),
+    sourceClaimUID: z.string().max(64).optional().meta({
+      description: 'UID of that claim. If the claim is replaced, the copies are compared again.',
+    }),
     source: z
       .string()
       .max(1024)
@@ -178,7 +181,7 @@ export const restoreStatusSchema = z
 /** Keeps `spec.bootstrap` from being added, changed or removed. */
 export const BOOTSTRAP_RULE = rule(
   'has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)',
-  'bootstrap applies only when a cluster is created: to restore, create a new AtomicCluster',
+  'bootstrap applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore',
 );
 
 export type BackupLocation = z.output<ReturnType<typeof backupLocationSchema>>;

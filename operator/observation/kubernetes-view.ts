@@ -99,6 +99,7 @@ export function claimView(
     deleting: metadata.deletionTimestamp !== undefined,
     clusterId: metadata.annotations?.[ANNOTATIONS.clusterId],
     quarantinedAt: metadata.annotations?.[ANNOTATIONS.quarantinedAt],
+    previousData: metadata.annotations?.[ANNOTATIONS.previousData],
     lost: isLost(objects, claim),
     ...sizesOf(claim),
     ...originOf(claim),

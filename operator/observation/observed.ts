@@ -191,6 +191,8 @@ export type ClaimView = {
   readonly isOriginal?: boolean;
   /** The namespace from which the claim was copied, if it is another one. */
   readonly copiedFrom?: string;
+  /** The path on the volume to which a restore moved the data of a copy. */
+  readonly previousData?: string | undefined;
   /** ISO 8601; set after a scale-down has removed the member. */
   readonly quarantinedAt: string | undefined;
   /** True if the volume is gone or is restricted to a node that is gone. */

@@ -52,6 +52,8 @@ export const ANNOTATIONS = {
   clusterId: 'atomicraft.dev/cluster-id',
   /** On claims: `NAMESPACE/UID` of the claim itself. In a copy, it still names the original. */
   original: 'atomicraft.dev/original',
+  /** On claims: the path to which a restore moved their data. Such a claim outlasts its quarantine. */
+  previousData: 'atomicraft.dev/previous-data',
   /** On claims: the time at which they were quarantined after a scale-down. */
   quarantinedAt: 'atomicraft.dev/quarantined-at',
   /**

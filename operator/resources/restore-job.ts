@@ -39,7 +39,7 @@ type RestoreJobOptions = {
 };
 
 /** Returns the path to which the previous data on a copied volume is moved. */
-function previousDataPath(id: string): string {
+export function previousDataPath(id: string): string {
   return `${DATA_PATH}.before-${id}`;
 }
 

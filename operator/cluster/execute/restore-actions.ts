@@ -48,11 +48,12 @@ export async function executeRestoreAction(
       return;
     }
     case 'takeClaim': {
-      const { ordinal, uid, isSeed } = action;
+      const { ordinal, uid, isSeed, previousData } = action;
       const annotations = {
         [ANNOTATIONS.clusterId]: null,
         [ANNOTATIONS.original]: null,
         [ANNOTATIONS.quarantinedAt]: null,
+        ...(previousData !== undefined && { [ANNOTATIONS.previousData]: previousData }),
         ...(isSeed && ownClaimAnnotations({ namespace, uid }, owner.uid)),
       };
       const body = { metadata: { uid, labels: commonLabels(name), annotations } };

@@ -57,6 +57,8 @@ export type RestoreAction =
       readonly ordinal: number;
       readonly uid: string;
       readonly isSeed: boolean;
+      /** The path to which its data was moved, if any. */
+      readonly previousData?: string;
     };
 
 const RESTORE_ACTIONS: readonly Action['type'][] = [

@@ -7,7 +7,8 @@ import { REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
  * Quarantines the volume of a member that a scale-down removed and deletes it after the TTL.
- * Releases the volume if its ordinal becomes a voter again.
+ * Releases the volume if its ordinal becomes a voter again. A volume on which a restore moved data
+ * aside is never deleted, because the group may not have all of that data.
  */
 export function planClaims(observed: Observed): Plan | undefined {
   const { claims, group, statefulSet } = observed;
@@ -29,6 +30,7 @@ function actionFor(observed: Observed, claim: ClaimView, replicas: number): Plan
     return quarantinedAt === undefined ? undefined : { type: 'releaseClaim', ordinal, uid };
   if (ordinal < replicas || podOf(observed, ordinal) !== undefined) return undefined;
   if (quarantinedAt === undefined) return { type: 'quarantineClaim', ordinal, uid };
+  if (claim.previousData !== undefined) return undefined;
   const ageMs = Date.parse(observed.now) - Date.parse(quarantinedAt);
   const ttlMs = durationMs(observed.spec.storage.retention.quarantineTTL);
   return ageMs > ttlMs ? { type: 'deleteClaim', ordinal, uid } : undefined;

@@ -161,10 +161,12 @@ function unhealthyLines({ cluster, observed }: ClusterObservation): readonly str
     ),
     ...recoveryAdvice(cluster),
     ...quarantined.map(
-      ({ ordinal, quarantinedAt = '' }) =>
+      ({ ordinal, quarantinedAt = '', previousData }) =>
         `volume ${claimName(name, ordinal)} has been quarantined since ` +
-        `${quarantinedAt.slice(0, 19)}Z and is kept for ` +
-        spec.storage.retention.quarantineTTL,
+        `${quarantinedAt.slice(0, 19)}Z and is kept ` +
+        (previousData === undefined
+          ? `for ${spec.storage.retention.quarantineTTL}`
+          : `until you delete it, because a restore moved its data to ${previousData}`),
     ),
   ];
 }

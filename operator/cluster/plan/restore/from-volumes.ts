@@ -17,10 +17,10 @@ export function planFromVolumes(
 ): Plan {
   const { restore, status } = observed;
   const copies = restore.copies.filter(({ deleting }) => !deleting);
-  const claim = status.restore?.sourceClaim;
-  const source = copies.find(({ ordinal }) => claimName(clusterName, ordinal) === claim);
-  if (claim !== undefined && source !== undefined) {
-    const from = { claim, allowStale };
+  // A claim that was copied again has the same name, but may hold older data.
+  const source = copies.find(({ uid }) => uid === status.restore?.sourceClaimUID);
+  if (source !== undefined) {
+    const from = { claim: claimName(clusterName, source.ordinal), allowStale };
     return clusterName === observed.name
       ? planStaging(observed, { ordinal: source.ordinal, from, occupied: copies })
       : planStaging(observed, { ordinal: 0, from, occupied: [] });
@@ -39,6 +39,7 @@ function planSelection(
     return {
       ...desiredJob(observed, { task, claimUid: uid, doing: `inspecting ${name}` }),
       claim: name,
+      uid,
     };
   });
   const unfinished = readers.filter(({ view }) => view?.reading === undefined);
@@ -56,11 +57,17 @@ function planSelection(
   );
   if ('failure' in selection) {
     const again = `to inspect the same claims again, delete the Jobs ${observed.name}-inspect-*`;
-    const mayBeMoved = clusterName === observed.name && selection.failure === 'NotFound';
-    const moved = mayBeMoved ? '; an interrupted restore keeps their data in atomic.before-*' : '';
+    const mayBeMoved = clusterName === observed.name && selection.failure !== 'MixedVolumes';
+    const moved = mayBeMoved
+      ? '; an interrupted restore keeps the data of a claim in atomic.before-*'
+      : '';
     return failure(selection.failure, `${selection.message}; ${again}${moved}`);
   }
-  const selected = { sourceClaim: selection.claim, warnings: [...selection.warnings] };
+  const selected = {
+    sourceClaim: selection.claim,
+    sourceClaimUID: readers.find(({ claim }) => claim === selection.claim)?.uid,
+    warnings: [...selection.warnings],
+  };
   const message = `${selection.claim} is the most up-to-date copy`;
   return step({ type: 'recordRestore', restore: selected }, message);
 }

@@ -2,7 +2,7 @@ import type { JobResult } from '../../../../proto/backup/job-result.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
 import { locationText, reportedLocation } from '../../../resources/backup-location.ts';
 import { claimName } from '../../../resources/names.ts';
-import type { StagingSource } from '../../../resources/restore-job.ts';
+import { previousDataPath, type StagingSource } from '../../../resources/restore-job.ts';
 import type { Plan } from '../action.ts';
 import { planExpansion } from '../volumes.ts';
 import { gate } from '../waiting.ts';
@@ -46,7 +46,7 @@ export function planStaging(observed: Restoring, staging: Staging): Plan {
   if (outcome?.type !== 'finished' || !outcome.result.ok) {
     return planJobs(observed, [job]) ?? gate('Restore', job.doing);
   }
-  return planResult(observed, from, outcome.result) ?? planTakeOver(name, seed, occupied);
+  return planResult(observed, from, outcome.result) ?? planTakeOver(observed, seed, occupied);
 }
 
 function planResult(
@@ -63,17 +63,15 @@ function planResult(
 }
 
 /** The seed comes last, because its annotation ends the staging. */
-function planTakeOver(name: string, seed: ClaimView, occupied: readonly ClaimView[]): Plan {
-  const other = occupied.find((claim) => claim.uid !== seed.uid && isForeign(claim));
-  const taken = other ?? seed;
+function planTakeOver(observed: Restoring, seed: ClaimView, occupied: readonly ClaimView[]): Plan {
+  const previousData = previousDataPath(observed.uid);
+  const other = occupied.find((one) => one.uid !== seed.uid && one.previousData !== previousData);
+  const { ordinal, uid } = other ?? seed;
+  const moved = occupied.length > 0 && { previousData };
   return step(
-    { type: 'takeClaim', ordinal: taken.ordinal, uid: taken.uid, isSeed: other === undefined },
-    `${claimName(name, taken.ordinal)} now belongs to this cluster`,
+    { type: 'takeClaim', ordinal, uid, isSeed: other === undefined, ...moved },
+    `${claimName(observed.name, ordinal)} now belongs to this cluster`,
   );
-}
-
-function isForeign({ clusterId, quarantinedAt, copiedFrom }: ClaimView): boolean {
-  return (clusterId ?? quarantinedAt ?? copiedFrom) !== undefined;
 }
 
 function planTerminatingClaims({ name, restore }: Restoring): Plan | undefined {

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { conditionOf } from '../../../api/condition.ts';
 import type { Observed, RestoreView } from '../../../observation/observed.ts';
 import type { RestoreJobView } from '../../../observation/restore-jobs.ts';
+import { claimName } from '../../../resources/names.ts';
 import type { RestoreTask } from '../../../resources/restore-job.ts';
 import type { Action, Plan, RestoreFailure } from '../action.ts';
 import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from '../waiting.ts';
@@ -90,16 +91,31 @@ export function planJobs(observed: Restoring, jobs: readonly DesiredJob[]): Plan
     case 'killed':
     case 'finished': {
       const { reason, message } = failureOf(outcome);
-      const plan = failure(reason, `the Job ${name} failed: ${message}; ${RETRIES}`);
+      const remedies = [...remediesOf(observed, task, { reason, message }), RETRIES];
+      const plan = failure(reason, `the Job ${name} failed: ${message}; ${remedies.join('; ')}`);
       return isDue ? { ...plan, action: deletion(view), requeueAfterMs: REQUEUE_LATER_MS } : plan;
     }
   }
 }
 
-function failureOf(outcome: Extract<RestoreJobView['outcome'], { type: 'killed' | 'finished' }>): {
-  readonly reason: RestoreFailure;
-  readonly message: string;
-} {
+type JobFailure = { readonly reason: RestoreFailure; readonly message: string };
+
+/** The command advises another directory, which the spec cannot select. */
+function remediesOf(
+  { name }: Restoring,
+  task: RestoreTask,
+  { reason, message }: JobFailure,
+): readonly string[] {
+  if (task.type !== 'restore') return [];
+  if (message.includes('the volume is full')) return ['increase spec.storage.size'];
+  if (reason !== 'TargetNotEmpty') return [];
+  const claim = claimName(name, task.ordinal);
+  return [`restore under another name, or delete the claim ${claim} if its data is not needed`];
+}
+
+function failureOf(
+  outcome: Extract<RestoreJobView['outcome'], { type: 'killed' | 'finished' }>,
+): JobFailure {
   if (outcome.type === 'killed') return { reason: 'Failed', message: outcome.message };
   const { result } = outcome;
   if (result.ok) return { reason: 'Failed', message: 'it reported an unexpected result' };

@@ -90,6 +90,14 @@ describe('a restore from a location', () => {
     expect(restored()?.status).toBe('True');
   });
 
+  it('names the setting that enlarges a full volume', async () => {
+    const message = 'cannot write /data/atomic/restore/counters.bin: the volume is full';
+    run.jobs.fault = exitWith({ ok: false, reason: 'StorageUnavailable', message });
+    run.create({ location });
+    await run.untilStalled();
+    expect(restored()?.message).toContain('increase spec.storage.size');
+  });
+
   it('replaces its Job when the spec is corrected', async () => {
     run.jobs.fault = { waiting: 'ImagePullBackOff' };
     run.create({ location }, { version: 'mistyped' });
@@ -105,7 +113,10 @@ describe('a restore from a location', () => {
     run.jobs.copies.set('data-c0-0', copiedDisk(0));
     run.create({ location });
     await run.untilStalled();
-    expect(restored()?.reason).toBe('TargetNotEmpty');
+    expect(restored()).toMatchObject({
+      reason: 'TargetNotEmpty',
+      message: expect.stringContaining('delete the claim data-c0-0'),
+    });
     expect(statefulSet()).toBeUndefined();
   });
 });
@@ -209,6 +220,47 @@ describe('a restore from copied volumes', () => {
       }
     },
   );
+
+  it('keeps a surplus claim with moved data until its annotation is removed', async () => {
+    const { api } = run.kubernetes;
+    const surplus = { namespace: 'demo', name: 'data-c0-2' };
+    run.copyVolumes('c0', [copiedDisk(0), copiedDisk(1), copiedDisk(2)]);
+    run.create({ volumes: {} }, { replicas: 1, storage: { retention: { quarantineTTL: '1s' } } });
+    await run.untilReady();
+    await wait(70);
+    expect(api.peekAll(CLAIMS)).toHaveLength(3);
+    const annotations = { [ANNOTATIONS.previousData]: null };
+    await api.patch(CLAIMS, surplus, { body: { metadata: { annotations } } });
+    await run.until(() => api.peek(CLAIMS, surplus) === undefined);
+    expect(api.peekAll(CLAIMS)).toHaveLength(2);
+  });
+
+  it('compares the volumes again if the selected one was copied again', async () => {
+    run.jobs.fault = exitWith({ ok: false, reason: 'Corrupt', message: 'the cause' });
+    run.copyVolumes('old', [copiedDisk(0, NEWER), copiedDisk(1, NEWER), copiedDisk(2)]);
+    run.create({ volumes: { clusterName: 'old' } });
+    await run.untilStalled();
+    run.kubernetes.api.remove(CLAIMS, { namespace: 'demo', name: 'data-old-0' });
+    run.copyVolumes('old', [copiedDisk(0)]);
+    run.jobs.fault = undefined;
+    await run.untilReady();
+    expect([...run.jobs.staged]).toEqual([['data-c0-0', copiedDisk(1).peerId]]);
+  });
+
+  it('names the moved data when it is created again after some volumes were moved', async () => {
+    run.copyVolumes('c0', [copiedDisk(0, NEWER), copiedDisk(1, NEWER), copiedDisk(2)]);
+    run.create({ volumes: {} });
+    await run.until(() => run.jobs.moved.size > 0);
+    for (const claim of ['data-c0-0', 'data-c0-1']) run.jobs.copies.delete(claim);
+    run.jobs.copies.set('data-c0-2', copiedDisk(2));
+    deleteCluster();
+    run.create({ volumes: {} });
+    await run.untilStalled();
+    expect(restored()).toMatchObject({
+      reason: 'StaleVolumes',
+      message: expect.stringContaining('atomic.before-*'),
+    });
+  });
 
   it('changes nothing until enough volumes have been copied', async () => {
     run.create({ volumes: {} });
