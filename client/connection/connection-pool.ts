@@ -34,6 +34,12 @@ const PENDING_STATES: ReadonlySet<connectivityState> = new Set([
   connectivityState.CONNECTING,
 ]);
 
+/** After a failed attempt, a channel stays in TRANSIENT_FAILURE during all further attempts. */
+const ATTEMPTING_STATES: ReadonlySet<connectivityState> = new Set([
+  connectivityState.CONNECTING,
+  connectivityState.TRANSIENT_FAILURE,
+]);
+
 /** Service clients for one server, which share one connection. */
 export type Connection = {
   readonly atomic: AtomicServiceClient;
@@ -45,7 +51,7 @@ type Pooled = {
   readonly connection: Connection;
   /** Timeout of the current connection attempt. */
   attemptTimeoutMs: number;
-  /** When the channel was first observed in CONNECTING, in `performance.now()` milliseconds. */
+  /** When the channel was first observed to be connecting, in `performance.now()` milliseconds. */
   connectingSince: number | undefined;
 };
 
@@ -142,7 +148,7 @@ function open(address: string, channelCredentials: ChannelCredentials): Connecti
 function isStuck(pooled: Pooled): boolean {
   const state = pooled.connection.atomic.getChannel().getConnectivityState(false);
   if (state === connectivityState.READY) pooled.attemptTimeoutMs = ATTEMPT_TIMEOUT_MS.first;
-  if (state !== connectivityState.CONNECTING) pooled.connectingSince = undefined;
+  if (!ATTEMPTING_STATES.has(state)) pooled.connectingSince = undefined;
   else pooled.connectingSince ??= performance.now();
   const { connectingSince, attemptTimeoutMs } = pooled;
   return connectingSince !== undefined && performance.now() - connectingSince > attemptTimeoutMs;

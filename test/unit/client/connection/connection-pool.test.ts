@@ -21,6 +21,18 @@ describe('a connection attempt that gets no response', () => {
     expect(await client.get(7n)).toBe(42n);
     expect(proxy.connections).toBeGreaterThan(2);
   });
+
+  it('is replaced if it follows an attempt that failed', async () => {
+    await using server = await FakeAtomicServer.start({ port: 23_380 });
+    await using client = connect({ servers: '127.0.0.1:23381', timeoutMs: HANG_MS });
+    await expect(client.get(7n, { timeoutMs: 200 })).rejects.toMatchObject({ code: 'timeout' });
+    await using proxy = await TcpProxy.listen(23_381, () => {
+      if (proxy.connections > 1) proxy.restore();
+      return server.port;
+    });
+    proxy.block('toTarget', 'toClient');
+    expect(await client.get(7n)).toBe(0n);
+  });
 });
 
 describe('a server that could not be reached', () => {
