@@ -26,7 +26,7 @@ stage_jest() {
 stage_cluster() {
   if is_selected simulation; then start_simulations "$SIMULATION_CPU_MINUTES"; fi
   if is_selected mutants; then start_mutants; fi
-  install_language_tools &&
+  install_language_tools && install_s3_server &&
     run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
 }
 

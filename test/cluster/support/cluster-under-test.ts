@@ -114,7 +114,7 @@ export class ClusterUnderTest {
   }
 
   async #readyPods(): Promise<number> {
-    const label = `atomicraft.dev/cluster=${this.name}`;
+    const label = `atomicraft.dev/cluster=${this.name},!batch.kubernetes.io/job-name`;
     const output = await this.kubectl('get', 'pods', '-l', label, '-o=json');
     const { items } = JSON.parse(output) as { readonly items: readonly PodObject[] };
     const isReady = ({ metadata, status }: PodObject): boolean =>

@@ -10,10 +10,20 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { RUN_FOLDER } from '../../../scripts/local-kubernetes/paths.ts';
+import { PROVISIONER } from '../../../scripts/local-kubernetes/storage-classes.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
+import { apply, get } from './kubectl.ts';
+
+type Stored = {
+  readonly metadata: {
+    readonly labels?: object;
+    readonly annotations?: Readonly<Record<string, string>>;
+  };
+  readonly spec: { readonly volumeName?: string };
+};
 
 /** Returns the folder on this machine that holds a member's volume. */
-async function volumeFolder(cluster: ClusterUnderTest, ordinal: number): Promise<string> {
+export async function volumeFolder(cluster: ClusterUnderTest, ordinal: number): Promise<string> {
   const claim = `data-${cluster.name}-${String(ordinal)}`;
   const volume = await cluster.kubectl('get', 'pvc', claim, '-o=jsonpath={.spec.volumeName}');
   return join(RUN_FOLDER, 'volumes', volume);
@@ -60,4 +70,47 @@ export async function copyVolume(
     renameSync(`${data}-copy`, data);
     await cluster.kill(pod, 'KILL');
   };
+}
+
+/**
+ * Copies a running member's claim and volume into another namespace, as Velero does: the claim keeps
+ * its name, labels and annotations, and is bound to a new volume with a snapshot of the data.
+ */
+export async function copyClaim(
+  cluster: ClusterUnderTest,
+  ordinal: number,
+  namespace: string,
+): Promise<void> {
+  const pod = `${cluster.name}-${String(ordinal)}`;
+  const name = `data-${pod}`;
+  const claim = await get<Stored>('pvc', name, cluster.namespace);
+  const volume = await get<Stored>('pv', claim?.spec.volumeName ?? '', cluster.namespace);
+  const volumeName = `${namespace}-${name}`;
+  const path = join(RUN_FOLDER, 'volumes', volumeName);
+  const folder = await volumeFolder(cluster, ordinal);
+  await cluster.kill(pod, 'STOP');
+  execFileSync('cp', ['-a', folder, path]);
+  await cluster.kill(pod, 'CONT');
+  const annotations = Object.fromEntries(
+    Object.entries(claim?.metadata.annotations ?? {}).filter(
+      ([key]) => !key.includes('kubernetes.io/'),
+    ),
+  );
+  await apply(
+    {
+      apiVersion: 'v1',
+      kind: 'PersistentVolume',
+      metadata: {
+        name: volumeName,
+        annotations: { 'pv.kubernetes.io/provisioned-by': PROVISIONER },
+      },
+      spec: { ...volume?.spec, local: { path }, claimRef: { namespace, name } },
+    },
+    {
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { name, namespace, labels: claim?.metadata.labels, annotations },
+      spec: { ...claim?.spec, volumeName },
+    },
+  );
 }

@@ -1,0 +1,121 @@
+// What the backup tests share: an S3 server, an application, and the operator. The operator is
+// installed with its chart, so that it has only the permissions that it has in production.
+import { ListObjectsV2Command } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll } from '@jest/globals';
+import { resolve } from 'node:path';
+import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
+import { TestAuthority } from '../../../scripts/certificate-authority.ts';
+import { CONTROL_PLANE_IP } from '../../../scripts/local-kubernetes/addresses.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { requires } from '../../support/requires.ts';
+import { S3Server, type S3Credentials } from '../../support/s3-server.ts';
+import { externalKubeconfig, runInCluster } from './cluster-access.ts';
+import type { ClusterUnderTest } from './cluster-under-test.ts';
+import { helm, OPERATOR_CHART } from './helm.ts';
+import { installCrds } from './install.ts';
+import { killContainers } from './kill-containers.ts';
+import { apply, kubectl, restrictedNamespace } from './kubectl.ts';
+import { S3Gateway } from './s3-gateway.ts';
+import { Workload } from './workload.ts';
+
+export const MINUTES = 60_000;
+/** The namespace of the operator and the application. */
+const SYSTEM = 'backup-system';
+const RELEASE = 'backup-operator';
+const SECRET = 's3';
+const S3_PORT = 30_900;
+const PLUGIN = resolve(import.meta.dirname, '../../../operator/plugin/main.ts');
+
+/** Only the pods of the test cluster can reach the S3 server. */
+export const it = requires('expendableNodes', 'weed');
+export const workload = new Workload(SYSTEM);
+
+type Storage = { readonly server: S3Server; readonly gateway: S3Gateway; readonly ca: string };
+
+let started: Storage | undefined;
+const namespaces = new Set([SYSTEM]);
+
+export function storage(): Storage {
+  if (started === undefined) throw new Error('the S3 server is not running');
+  return started;
+}
+
+/** Returns a location in the test bucket, or in another one. */
+export function s3Location(prefix: string, bucket = storage().server.bucket) {
+  const { endpoint } = storage().gateway;
+  const s3 = { url: `s3://${bucket}/${prefix}`, endpoint, secretName: SECRET };
+  return { s3 } satisfies BackupLocation;
+}
+
+/** Returns the keys of the objects below a prefix of the test bucket, sorted. */
+export async function storedKeys(prefix: string): Promise<readonly string[]> {
+  const { client, bucket } = storage().server;
+  const list = new ListObjectsV2Command({ Bucket: bucket, Prefix: `${prefix}/` });
+  const { Contents = [] } = await client.send(list);
+  return Contents.map(({ Key = '' }) => Key).sort();
+}
+
+/** Creates the cluster's namespace, with the Secret that `s3Location` names. */
+export async function createNamespace({ namespace }: ClusterUnderTest): Promise<void> {
+  namespaces.add(namespace);
+  await apply(restrictedNamespace(namespace));
+  await applyCredentials(namespace, SECRET, storage().server.credentials);
+}
+
+export async function applyCredentials(
+  namespace: string,
+  name: string,
+  credentials: S3Credentials,
+): Promise<void> {
+  const stringData = { ...credentials, 'ca.crt': storage().ca };
+  await apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace }, stringData });
+}
+
+/** Deletes the cluster's namespace, and waits until its volumes no longer exist. */
+export async function deleteNamespace(cluster: ClusterUnderTest): Promise<void> {
+  await kubectl('delete', 'namespace', cluster.namespace, '--wait=true');
+  await cluster.eventually('the volumes are deleted', async () => {
+    const owners = await kubectl('get', 'pv', '-o=jsonpath={.items[*].spec.claimRef.namespace}');
+    return !owners.split(' ').includes(cluster.namespace);
+  });
+}
+
+/** Runs `kubectl atomic` in the cluster's namespace, and resolves with its standard output. */
+export function plugin({ namespace }: ClusterUnderTest, ...args: string[]): Promise<string> {
+  return runInCluster([process.execPath, PLUGIN, ...args, '-n', namespace]);
+}
+
+/** Kills the operator's process. The kubelet then restarts it. */
+export function killOperator(): Promise<void> {
+  return killContainers(SYSTEM, `app.kubernetes.io/instance=${RELEASE}`);
+}
+
+async function startStorage(): Promise<void> {
+  const authority = await TestAuthority.create('S3 CA');
+  const certificate = await authority.issue({ names: [CONTROL_PLANE_IP] });
+  const gateway = await S3Gateway.start(S3_PORT, certificate);
+  started = { gateway, ca: authority.cert, server: await S3Server.start({ port: S3_PORT }) };
+}
+
+async function installOperator(): Promise<void> {
+  const [repository = '', tag = ''] = PRODUCT_IMAGE.split(/:(?=[^:]*$)/);
+  const values = `--set=image.repository=${repository},image.tag=${tag},crds.enabled=false`;
+  await helm('install', RELEASE, OPERATOR_CHART, '-n', SYSTEM, values);
+}
+
+/** Registers hooks that start these parts and run `prepare`, and that delete everything afterwards. */
+export function setUpBackupTests(prepare?: () => Promise<void>): void {
+  if (externalKubeconfig !== undefined) return;
+  beforeAll(async () => {
+    await apply(restrictedNamespace(SYSTEM));
+    await Promise.all([startStorage(), installCrds().then(installOperator), workload.start()]);
+    await prepare?.();
+  }, 5 * MINUTES);
+
+  afterAll(async () => {
+    await started?.gateway[Symbol.asyncDispose]();
+    await started?.server.stop();
+    await helm('uninstall', RELEASE, '-n', SYSTEM, '--ignore-not-found');
+    await kubectl('delete', 'namespace', ...namespaces, '--ignore-not-found');
+  }, 5 * MINUTES);
+}
