@@ -83,7 +83,10 @@ export async function findBackup(
   const newest = backups.at(-1);
   if (newest === undefined) throw noBackup(location, files);
   checkOneCluster(location, backups);
-  const warnings = await incompleteWarnings(entries.slice(entries.indexOf(newest) + 1));
+  const warnings = [
+    ...(await incompleteWarnings(entries.slice(entries.indexOf(newest) + 1))),
+    ...indexWarnings(newest, backups),
+  ];
   try {
     return {
       folder: newest.folder,
@@ -160,6 +163,16 @@ function checkOneCluster({ location }: BackupFolder, backups: readonly CatalogEn
 
 function sourceText({ group, clusterId = 'unknown' }: BackupManifest): string {
   return `group ${group} of cluster ${clusterId}`;
+}
+
+/** The log index only grows, unless a group has lost entries. */
+function indexWarnings(newest: CatalogEntry, backups: readonly CatalogEntry[]): string[] {
+  const indexOf = (entry: CatalogEntry): number =>
+    entry.state === 'complete' ? entry.manifest.lastIncludedIndex : 0;
+  const furthest = backups.reduce((a, b) => (indexOf(b) > indexOf(a) ? b : a), newest);
+  if (furthest === newest) return [];
+  const found = `${furthest.folder.location} has an earlier time but a later log index`;
+  return [`${found}: a clock was wrong or the group lost writes, so it may be the better backup`];
 }
 
 async function incompleteWarnings(entries: readonly CatalogEntry[]): Promise<string[]> {

@@ -31,6 +31,11 @@ export async function applyRetention(
     for (const entry of entries) {
       if (entry.state === 'unreadable') warnings.push(`retention skips a backup: ${entry.problem}`);
     }
+    const last = entries.findLast(({ state }) => state === 'complete');
+    if (last !== undefined && last.name !== name) {
+      const found = `${last.folder.location} has a later time, so a restore would select it`;
+      warnings.push(`${found}; if a clock was wrong, delete it`);
+    }
     for (const { folder } of kept.slice(0, -keep)) {
       // The manifest goes first, so that a partly deleted backup never looks complete.
       await folder.deleteFile(MANIFEST_FILE);

@@ -101,6 +101,9 @@ function diagnosisOf(error: unknown): Diagnosis {
   if (status === 401 || status === 403) {
     return ['AccessDenied', 'check the credentials and their permissions for this bucket'];
   }
+  if (systemErrorCode(error) === 'ERR_INVALID_CHAR') {
+    return ['AccessDenied', 'remove the line break from the credentials'];
+  }
   if (/CERT|UNABLE_TO_VERIFY/.test(systemErrorCode(error))) {
     const remedy = 'check its certificate; name a private CA in NODE_EXTRA_CA_CERTS';
     return ['StorageUnavailable', `${remedy}, or on Kubernetes in ca.crt of the Secret`];

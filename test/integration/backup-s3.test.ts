@@ -1,7 +1,7 @@
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, describe, expect } from '@jest/globals';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import {
   createServer,
   request,
@@ -9,6 +9,7 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { saveBackup, verifyBackup } from '../../client/backup/backup.ts';
@@ -19,6 +20,7 @@ import type { S3Options } from '../../client/backup/s3-connection.ts';
 import type { BackupFolder, ByteStream } from '../../client/backup/store.ts';
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
+import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
 import { validateSnapshotStreams as validate } from '../../server/atomic/snapshot/files.ts';
 import { bytesOf, sampleSource, saveLeftover, saveSample } from '../support/backup-samples.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
@@ -92,8 +94,9 @@ async function* mebibytes(count: number, before?: (number: number) => unknown): 
 type Fault = (call: string, from: IncomingMessage, to: ServerResponse) => boolean;
 
 /** Starts a proxy to the S3 server and returns its endpoint. `call` is the method and the URL. */
-async function proxy(fault: Fault): Promise<string> {
-  const listener: Server = createServer((incoming, to) => {
+async function proxy(fault: Fault, tls?: Pem): Promise<string> {
+  const listener: Server = tls === undefined ? createServer() : createTlsServer(tls);
+  listener.on('request', (incoming, to) => {
     const { method = '', url = '', headers } = incoming;
     const upstream = request(`${server.endpoint}${url}`, { method, headers }, (from) => {
       if (!fault(`${method} ${url}`, from, to))
@@ -106,7 +109,7 @@ async function proxy(fault: Fault): Promise<string> {
     listener.close().closeAllConnections();
     return once(listener, 'close');
   });
-  return `http://127.0.0.1:${PROXY_PORT}`;
+  return `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${PROXY_PORT}`;
 }
 
 describe('a backup in S3', () => {
@@ -379,6 +382,33 @@ describe('the commands', () => {
     await restored.start();
     await using reader = connect({ servers: restored.conf, timeoutMs: 60_000 });
     expect(await reader.get('seats')).toBe(21n);
+  });
+
+  it('explain a line break in the credentials, as `echo | base64` leaves in a Secret', async () => {
+    env['AWS_ACCESS_KEY_ID'] = 'admin\n';
+    const job = startJob(newCluster(CLUSTER_PORT, 'first'), 'backup', '--to=s3://backups/a');
+    expect(await job.result).toMatchObject({
+      reason: 'AccessDenied',
+      message: expect.stringContaining('remove the line break'),
+    });
+  });
+
+  it('trust a private CA only if NODE_EXTRA_CA_CERTS names it', async () => {
+    const cluster = newCluster(CLUSTER_PORT, 'first');
+    await cluster.start();
+    const authority = await TestAuthority.create('storage');
+    const endpoint = await proxy(() => false, await authority.issue({ names: ['127.0.0.1'] }));
+    const flags = [`--conf=${cluster.conf}`, `--s3-endpoint=${endpoint}`, '--to=s3://backups/tls'];
+    // In a Job, the variable is set even if the Secret has no ca.crt.
+    const caFile = join(cluster.folder, 'ca.crt');
+    env['NODE_EXTRA_CA_CERTS'] = caFile;
+    cleanups.push(() => Reflect.deleteProperty(env, 'NODE_EXTRA_CA_CERTS'));
+    expect(await startJob(cluster, 'backup', ...flags).result).toMatchObject({
+      reason: 'StorageUnavailable',
+      message: expect.stringContaining('ca.crt of the Secret'),
+    });
+    writeFileSync(caFile, authority.cert);
+    expect(await startJob(cluster, 'backup', ...flags).result).toMatchObject({ ok: true });
   });
 
   it('remove what they have uploaded on SIGTERM', async () => {

@@ -161,15 +161,13 @@ async function saveInto(destination: BackupFolder, run: BackupRun): Promise<Save
 
 function checkedClusterId({ name, description }: OpenSource, expected: string | undefined): string {
   const { clusterId = '' } = description;
-  if (expected !== undefined && clusterId !== expected) {
-    const found = clusterId === '' ? 'reports no cluster ID' : `belongs to cluster ${clusterId}`;
-    throw new Error(
-      `${name} ${found}, but ${expected} was expected; check --conf and --cluster-id`,
-    );
+  if (expected !== undefined && clusterId !== '' && clusterId !== expected) {
+    const found = `${name} belongs to cluster ${clusterId}`;
+    throw new Error(`${found}, but ${expected} was expected; check --conf and --cluster-id`);
   }
   if (isPlainName(clusterId)) return clusterId;
   const problem = `${name} reports no cluster ID that can name a folder ("${clusterId}")`;
-  throw new Error(`${problem}; use --to, or run current servers with --cluster_id`);
+  throw new Error(`${problem}; update the servers, give them a --cluster_id, or use --to`);
 }
 
 async function openSource(run: BackupRun): Promise<OpenSource> {

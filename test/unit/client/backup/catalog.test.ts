@@ -61,6 +61,14 @@ describe('finding a backup', () => {
     });
   });
 
+  it('warns if a backup with an earlier time has a later log index', async () => {
+    await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
+    await saveSample(cluster, day(1), { lastIncludedIndex: 20 });
+    const furthest = await saveSample(cluster, day(2), { lastIncludedIndex: 30 });
+    const { warnings } = await findBackup(cluster, validate);
+    expect(warnings).toEqual([expect.stringContaining(furthest)]);
+  });
+
   it.each(['data', 'manifest.json'])(
     'fails if the newest %s is corrupt, and names the next older backup',
     async (file) => {
@@ -154,7 +162,8 @@ describe('retention', () => {
     const older = await saveSample(cluster, day(1));
     const future = await saveSample(cluster, day(9));
     const name = await saveSample(cluster, day(2));
-    await applyRetention(cluster, { name, keep: 2 });
+    const { warnings } = await applyRetention(cluster, { name, keep: 2 });
+    expect(warnings).toEqual([expect.stringContaining(future)]);
     expect(await remaining()).toEqual([older, name, future]);
   });
 
