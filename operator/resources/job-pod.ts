@@ -1,12 +1,18 @@
 // The parts of a pod that all Jobs of the operator share. A Job's pod runs `atomic admin` once,
 // as restricted as a member.
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import { bytesOf, quantityBytes } from '../api/quantity.ts';
 import { CONTAINERS, type ClusterName } from './names.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
-/** Small requests, so that a Job can be scheduled even where the server's pod does not fit. */
-const REQUESTS = { cpu: '10m', memory: '64Mi' };
+/** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */
+const READER_REQUESTS = { cpu: '10m', memory: '64Mi' };
+/** A transfer to or from S3 takes 140 to 235 MiB, whatever the size of the members. */
+const TRANSFER_REQUESTS = { ...READER_REQUESTS, memory: '256Mi' };
+const TRANSFER_LIMIT_MIN = '512Mi';
 const MESSAGE_FILE = '/dev/termination-log';
+
+type Limits = { readonly memory?: string | number };
 
 /** The fields of a member's pod that a Job's pod inherits. */
 export type MemberPodSpec = {
@@ -23,7 +29,7 @@ export type MemberPodSpec = {
   readonly containers?: readonly {
     readonly name: string;
     readonly securityContext?: object;
-    readonly resources?: { readonly limits?: object };
+    readonly resources?: { readonly limits?: Limits };
   }[];
 };
 
@@ -63,7 +69,6 @@ export function jobPodSpec(
 ): Readonly<Record<string, unknown>> {
   const { securityContext, imagePullSecrets, runtimeClassName, hostUsers } = template.spec;
   const server = template.spec.containers?.find((one) => one.name === CONTAINERS.server);
-  const limits = server?.resources?.limits;
   const env = access.flatMap((one) => one.env ?? []).map(withLiteralValue);
   return {
     restartPolicy: 'Never',
@@ -83,7 +88,7 @@ export function jobPodSpec(
         ...(env.length > 0 && { env }),
         terminationMessagePath: MESSAGE_FILE,
         terminationMessagePolicy: 'FallbackToLogsOnError',
-        resources: { requests: REQUESTS, ...(limits !== undefined && { limits }) },
+        resources: resourcesOf(container, server?.resources?.limits),
         securityContext: server?.securityContext ?? RESTRICTED_CONTAINER,
         volumeMounts: access.flatMap((one) => one.mounts ?? []),
       },
@@ -104,6 +109,16 @@ export function memberPlacement({ template }: JobSource): Readonly<Record<string
     ...(tolerations !== undefined && { tolerations }),
     ...(nodeAffinity !== undefined && { affinity: { nodeAffinity } }),
   };
+}
+
+/** A Job has the limits of a member, because reading a member's volume can load all counters. */
+function resourcesOf(container: string, limits: Limits | undefined): object {
+  const isReader = container === CONTAINERS.reader;
+  const requests = isReader ? READER_REQUESTS : TRANSFER_REQUESTS;
+  if (limits === undefined) return { requests };
+  const limitBytes = bytesOf(limits.memory?.toString()) ?? Infinity;
+  const isEnough = isReader || limitBytes >= quantityBytes(TRANSFER_LIMIT_MIN);
+  return { requests, limits: isEnough ? limits : { ...limits, memory: TRANSFER_LIMIT_MIN } };
 }
 
 /** The kubelet expands `$(NAME)` in arguments and variables, which could reveal a credential. */

@@ -58,6 +58,20 @@ describe('the pod of a backup Job', () => {
     expect(metadata.labels).not.toMatchObject(selectorLabels('c'));
   });
 
+  it.each([
+    [undefined, undefined],
+    [
+      { memory: '128Mi', cpu: '1' },
+      { memory: '512Mi', cpu: '1' },
+    ],
+    [{ memory: '2Gi' }, { memory: '2Gi' }],
+  ])('has enough memory if the limits of a member are %j', (ofMember, limits) => {
+    const [container] = templateOf({}, { pod: { resources: { limits: ofMember } } }).spec
+      .containers;
+    const requests = { cpu: '10m', memory: '256Mi' };
+    expect(container).toHaveProperty('resources', { requests, ...(limits && { limits }) });
+  });
+
   it('takes only the documented keys from the Secret', () => {
     const [container] = templateOf().spec.containers;
     const fromSecret = container.env.filter((one) => 'valueFrom' in one).map(({ name }) => name);
