@@ -61,8 +61,14 @@ export function keepOf(
   const policy = cluster.spec.backup;
   const followsPolicy =
     spec?.destination === undefined && isDeepStrictEqual(status?.destination, policy?.destination);
-  const isSuspect = conditionOf(cluster.status, 'DataIntact')?.status === 'False';
-  return followsPolicy && !isSuspect ? policy?.retention.count : undefined;
+  const isIntact = integrityProblemOf(cluster) === undefined;
+  return followsPolicy && isIntact ? policy?.retention.count : undefined;
+}
+
+/** Returns the reason of the DataIntact condition if it is False. */
+export function integrityProblemOf({ status }: ValidCluster): string | undefined {
+  const intact = conditionOf(status, 'DataIntact');
+  return intact?.status === 'False' ? intact.reason : undefined;
 }
 
 function leaderObstacleOf({ status }: ValidCluster): string | undefined {

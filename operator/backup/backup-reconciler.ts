@@ -30,7 +30,7 @@ import { byAge, isPending, isRunning, jobNameOf } from './backup-object.ts';
 import { failed, statusAfter, type Transition } from './backup-status.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
 import { dueBackup } from './due-backup.ts';
-import { mustAbandon, progressOf, withoutJob } from './progress.ts';
+import { mustAbandon, progressOf, withIntegrityWarning, withoutJob } from './progress.ts';
 import { expiredBackups, obsoleteBackups } from './retention.ts';
 
 const STALE_REQUEUE_MS = 200;
@@ -125,7 +125,9 @@ export class BackupReconciler {
       const wasCreated = backup.status?.jobName !== undefined;
       return wasCreated ? withoutJob(backup) : this.#createJob(backup, key, view);
     }
-    if (!mustAbandon(backup, observed, view.nowMs)) return progressOf(backup, observed, view.nowMs);
+    if (!mustAbandon(backup, observed, view.nowMs)) {
+      return withIntegrityWarning(progressOf(backup, observed, view.nowMs), view.cluster);
+    }
     // Delete the Job first, so that it cannot start after the backup has failed.
     await api.delete(JOBS, jobKey, { propagationPolicy: 'Background' });
     return withoutJob(backup);

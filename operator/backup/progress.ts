@@ -1,15 +1,20 @@
 // Derives the next state of a running backup from its Job.
 import type { JobResult } from '../../proto/backup/job-result.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { JobObject, JobOutcome } from '../observation/job-outcome.ts';
 import { locationText, reportedLocation } from '../resources/backup-location.ts';
-import { completionOf } from './backup-object.ts';
+import { integrityProblemOf } from './admission.ts';
+import { byAge, completionOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
+import type { BackupView } from './backup-view.ts';
 
 /** Time in which a missing Secret, claim or image can be supplied, or a node can be added. */
 const START_DEADLINE_MS = 10 * 60_000;
 const ANOTHER = 'create another backup';
+/** Only a result tells what a Job has changed. The next one marks the deleted backups as Expired. */
+const UNKNOWN_EFFECT = `it may have stored a backup and deleted older ones: ${ANOTHER}`;
 
 type ObservedJob = { readonly job: JobObject; readonly outcome: JobOutcome };
 
@@ -24,15 +29,16 @@ export function progressOf(
 }
 
 /**
- * Returns whether a Job has been unable to start for so long that it must be deleted. The status
- * must already give the cause, which is lost with the Job.
+ * Returns whether an attempt has been unable to start for so long that its Job must be deleted. The
+ * status must already give the cause, which is lost with the Job.
  */
 export function mustAbandon(
   backup: AtomicBackupObject,
-  { job, outcome }: ObservedJob,
+  { job, pods, outcome }: ObservedJob & { readonly pods: readonly KubernetesObject[] },
   nowMs: number,
 ): boolean {
-  const ageMs = nowMs - Date.parse(job.metadata.creationTimestamp ?? '');
+  const attempt = pods.toSorted(byAge).at(-1) ?? job;
+  const ageMs = nowMs - Date.parse(attempt.metadata.creationTimestamp ?? '');
   const isRecorded = completionOf(backup)?.reason === 'CannotStart';
   return outcome.type === 'cannotStart' && isRecorded && ageMs >= START_DEADLINE_MS;
 }
@@ -44,7 +50,15 @@ export function withoutJob(backup: AtomicBackupObject): Transition {
     return failed('CannotStart', `${last.message}; the Job was deleted: ${ANOTHER}`);
   }
   const cause = `the Job ${backup.status?.jobName ?? ''} was deleted before its result was recorded`;
-  return failed('JobKilled', `${cause}: ${ANOTHER}`);
+  return failed('JobKilled', `${cause}; ${UNKNOWN_EFFECT}`);
+}
+
+/** Qualifies the claim of a complete backup that it holds every acknowledged write. */
+export function withIntegrityWarning(next: Transition, cluster: BackupView['cluster']): Transition {
+  const problem = typeof cluster === 'string' ? undefined : integrityProblemOf(cluster);
+  if (next.phase !== 'Complete' || problem === undefined) return next;
+  const warning = `the cluster reports ${problem}, so the backup may lack acknowledged writes`;
+  return { ...next, message: `${next.message}; warning: ${warning}` };
 }
 
 function transitionOf(
@@ -64,7 +78,7 @@ function transitionOf(
           'destination',
       );
     case 'killed':
-      return failed('JobKilled', `${outcome.message}; ${ANOTHER}`);
+      return failed('JobKilled', `${outcome.message}; ${UNKNOWN_EFFECT}`);
     case 'finished':
       return outcome.result.ok
         ? completed(backup, { job, result: outcome.result }, nowMs)
@@ -87,11 +101,12 @@ function completed(
     const cause = `the Job reported the location ${result.location}`;
     return failed('Failed', `${cause}, which is outside the destination or too long for the API`);
   }
-  // The Job's creation is earlier than the start of the command, so it is a safe substitute.
+  // A time from a node's wrong clock would hide later backups and failures. The Job's creation is
+  // earlier than the start of the command, so it is a safe substitute.
+  const { creationTimestamp: createdAt } = job.metadata;
   const startedMs = Date.parse(result.startedAt ?? '');
-  const startedAt = Number.isNaN(startedMs)
-    ? job.metadata.creationTimestamp
-    : timestamp(new Date(startedMs));
+  const isPlausible = startedMs >= Date.parse(createdAt ?? '') && startedMs <= nowMs;
+  const startedAt = isPlausible ? timestamp(new Date(startedMs)) : createdAt;
   const completedAt = timestamp(new Date(nowMs));
   const summary = `verified ${counters} counters at index ${index} in ${locationText(location)}`;
   return {

@@ -9,8 +9,9 @@ import { containerStatusOf, type ContainerExit, type PodObject } from './kuberne
 import { latestWarning } from './warning-events.ts';
 
 const OUT_OF_MEMORY =
-  'the Job ran out of memory; it has the memory limit of a member: raise ' +
+  'the Job ran out of memory; it has the memory limit of a member, or 512Mi if that is more: raise ' +
   'spec.pod.resources.limits.memory of the cluster';
+const OLD_IMAGE = 'the image is too old for this command: update spec.image of the cluster';
 
 export type JobObject = KubernetesObject & {
   readonly status?: {
@@ -88,7 +89,9 @@ function finalOutcome(
   last: PodObject | undefined,
 ): JobOutcome {
   if (reason === 'DeadlineExceeded') {
-    return { type: 'killed', message: 'the Job did not finish before its deadline' };
+    const result = last && resultOf(last);
+    const attempt = result?.ok === false ? ` (last attempt: ${result.message})` : '';
+    return { type: 'killed', message: `the Job did not finish before its deadline${attempt}` };
   }
   if (last === undefined) {
     const cause = type === 'Complete' ? 'the Job has completed' : (message ?? 'the Job has failed');
@@ -143,7 +146,9 @@ function exitText(exit: ContainerExit | undefined): string {
   if (exit === undefined) return 'it was terminated before it started';
   // Without a result, the message is the tail of the log.
   const line = exit.message?.trim().split('\n').at(-1) ?? '';
-  return line === '' ? `exit code ${exit.exitCode}` : `exit code ${exit.exitCode}, ${line}`;
+  const text = line === '' ? `exit code ${exit.exitCode}` : `exit code ${exit.exitCode}, ${line}`;
+  // The command ends every usage error in this way.
+  return line.endsWith('see --help') ? `${text}; ${OLD_IMAGE}` : text;
 }
 
 function startProblemOf(pod: PodObject): string | undefined {

@@ -8,7 +8,7 @@ import {
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
 import { ObjectStore } from '../controller/object-store.ts';
-import { hostOf, LABELS, podName } from '../resources/names.ts';
+import { hostOf, LABELS } from '../resources/names.ts';
 import {
   CLAIMS,
   CONFIG_MAPS,
@@ -32,6 +32,7 @@ import type {
   StatefulSetObject,
   VolumeObject,
 } from '../observation/kubernetes-objects.ts';
+import { isPodOf } from '../observation/cluster-pod.ts';
 import { terminationOf } from '../observation/pod-causes.ts';
 
 const BY_CLUSTER = 'cluster';
@@ -123,11 +124,7 @@ export class ClusterStores {
     return {
       cluster,
       statefulSet: this.statefulSets.get(key),
-      // Select by label and name: pods keep both when their StatefulSet is recreated.
-      pods: this.pods
-        .byIndex(BY_CLUSTER, key)
-        .filter(({ metadata }) => metadata.name.startsWith(podName(name, 0).slice(0, -1)))
-        .filter(({ metadata }) => metadata.labels?.[LABELS.job] === undefined),
+      pods: this.pods.byIndex(BY_CLUSTER, key).filter((pod) => isPodOf(name, pod)),
       terminatedPods: this.#terminatedPods.byIndex(BY_CLUSTER, key),
       claims: this.claims.byIndex(BY_CLUSTER, key),
       nodes: this.nodes && hostNames(this.nodes),
@@ -142,8 +139,9 @@ export class ClusterStores {
    * deletes an evicted pod at once, usually before a reconciliation can observe it.
    */
   podDeleted(pod: PodObject): void {
-    const hasCluster = this.clusters.get(clusterKeyOf(pod) ?? '') !== undefined;
-    if (hasCluster && terminationOf(pod) !== undefined) this.#terminatedPods.set(pod);
+    const cluster = this.clusters.get(clusterKeyOf(pod) ?? '');
+    if (cluster === undefined || !isPodOf(cluster.metadata.name, pod)) return;
+    if (terminationOf(pod) !== undefined) this.#terminatedPods.set(pod);
   }
 
   clusterDeleted(key: string): void {

@@ -1,6 +1,7 @@
 import { atomicClusterSpecSchema, type AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
+import { isPodOf } from '../../observation/cluster-pod.ts';
 import { observedFacts } from '../../observation/evidence.ts';
 import {
   mayRespond,
@@ -131,7 +132,7 @@ async function readObjects(
   const found = {
     cluster,
     statefulSet,
-    pods: (pods?.items ?? []).filter(({ metadata }) => metadata.name.startsWith(`${name}-`)),
+    pods: (pods?.items ?? []).filter((pod) => isPodOf(name, pod)),
     claims: claims?.items ?? [],
   };
   const lookup = volumes ? await readVolumes(found.claims, api, permissions) : undefined;

@@ -2,14 +2,14 @@ import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 import { locationText } from '../../resources/backup-location.ts';
 
-type Recorded = Pick<AtomicClusterStatus, 'backup' | 'watermark' | 'lineage'>;
+type Recorded = Pick<AtomicClusterStatus, 'backup' | 'watermark' | 'lineage' | 'historyConflict'>;
 
 /**
  * Names the newest complete backup of a cluster and what restoring it would lose, compared with
  * `plan` if there is one. Returns undefined if no backup is recorded.
  */
 export function backupAlternative(
-  { backup, watermark, lineage }: Recorded,
+  { backup, watermark, lineage, historyConflict }: Recorded,
   plan: Pick<RecoveryPlan, 'lastLog'> | undefined,
 ): string | undefined {
   if (backup?.lastComplete === undefined) return undefined;
@@ -19,8 +19,9 @@ export function backupAlternative(
   const described =
     `the newest backup is ${name} in ${locationText(location)}, with ${counters} counters up to ` +
     `index ${index}; restoring it loses writes acknowledged after ${startedAt}${bound}`;
-  // After an earlier recovery, the backup may hold a history that was given up.
-  const isComparable = plan !== undefined && lineage?.sequence === 0;
+  // After an earlier recovery or a conflict, the backup may hold a history that was given up.
+  const hasOneHistory = lineage?.sequence === 0 && historyConflict === undefined;
+  const isComparable = plan !== undefined && hasOneHistory;
   return isComparable ? `${described}; ${comparison(index, plan.lastLog.index)}` : described;
 }
 

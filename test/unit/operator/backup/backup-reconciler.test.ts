@@ -28,6 +28,14 @@ beforeEach(async () => {
 
 afterEach(() => rig.stop());
 
+/** Reconciles the backups of c0 with these caches. */
+async function reconcileOnce(stores: ClusterStores): Promise<void> {
+  const recorder = { event: () => undefined };
+  const context = { signal: new AbortController().signal, logger: recordingLogger() };
+  const { api, clock } = rig;
+  await new BackupReconciler({ api, clock, stores, recorder }).reconcile('demo/c0', context);
+}
+
 describe('a backup on demand', () => {
   it('is complete only when its Job has reported a verified backup', async () => {
     await rig.request('first');
@@ -80,10 +88,7 @@ describe('a backup on demand', () => {
     stores.clusters.replace(rig.api.peekAll(ATOMIC_CLUSTER));
     await rig.request('second');
     stores.backups.set(rig.backup('second') ?? { metadata: C0 });
-    const recorder = { event: () => undefined };
-    const context = { signal: new AbortController().signal, logger: recordingLogger() };
-    const { api, clock } = rig;
-    await new BackupReconciler({ api, clock, stores, recorder }).reconcile('demo/c0', context);
+    await reconcileOnce(stores);
     expect(rig.phases()).toEqual({ running: 'Running', second: undefined });
   });
 
@@ -103,6 +108,43 @@ describe('a backup on demand', () => {
     rig.jobs.succeed();
     await rig.poll();
     expect(rig.backup('first')?.status?.location?.s3?.secretName).toBe('keys');
+  });
+
+  it.each(['2020-01-01T00:00:00Z', '2040-01-01T00:00:00Z'])(
+    "is not dated %s by a Job's wrong clock",
+    async (startedAt) => {
+      await rig.request('first');
+      const { creationTimestamp } = rig.jobs.only.metadata;
+      rig.jobs.succeed({ startedAt });
+      await rig.poll();
+      expect(rig.backup('first')?.status?.startedAt).toBe(creationTimestamp);
+      await rig.request('second');
+      rig.jobs.fail({ reason: 'AccessDenied', message: 'wrong key' });
+      await rig.poll();
+      expect(rig.backedUp()).toMatch(/^False\/Failed/);
+    },
+  );
+
+  it('warns if the cluster may have lost data', async () => {
+    await rig.request('first');
+    await rig.stop();
+    rig.jobs.succeed();
+    const stores = new ClusterStores({ clusterWide: false });
+    const cluster = rig.kubernetes.cluster(0);
+    const conflict = { type: 'DataIntact', status: 'False', reason: 'HistoryConflict' } as const;
+    const conditions = [{ ...conflict, message: '', lastTransitionTime: '' }];
+    stores.clusters.set({ metadata: C0, ...cluster, status: { ...cluster?.status, conditions } });
+    stores.backups.replace(rig.api.peekAll(ATOMIC_BACKUP));
+    await reconcileOnce(stores);
+    expect(rig.state('first')).toMatch(/^Complete.*warning: .*HistoryConflict.*may lack/);
+  });
+
+  it('does not count an evicted pod of its Job as a member', async () => {
+    await rig.request('first');
+    const stores = new ClusterStores({ clusterWide: false });
+    stores.clusters.replace(rig.api.peekAll(ATOMIC_CLUSTER));
+    stores.podDeleted(rig.jobs.addPod({}, { phase: 'Failed', reason: 'Evicted' }));
+    expect(stores.objectsOf({ metadata: C0 }).terminatedPods).toEqual([]);
   });
 
   it('does not disturb the members', async () => {
@@ -180,6 +222,16 @@ describe('a backup that cannot start', () => {
     expect(rig.kubernetes.events('BackupCannotStart')).toHaveLength(1);
   });
 
+  it('gives a late retry its own ten minutes to start', async () => {
+    await rig.request('first');
+    await rig.clock.advance(11 * MINUTES);
+    rig.jobs.failAttempt({ reason: 'ClusterUnavailable', message: 'the leader stepped down' });
+    const message = 'Insufficient memory';
+    rig.jobs.addPod({}, { conditions: [{ type: 'PodScheduled', status: 'False', message }] });
+    await rig.clock.advance(MINUTES);
+    expect(rig.state('first')).toMatch(/^Running\/CannotStart/);
+  });
+
   it('reports a missing claim', async () => {
     await rig.request('first');
     const message = 'persistentvolumeclaim "archive" not found';
@@ -225,7 +277,11 @@ describe('a backup whose Job fails', () => {
   it.each([
     ['is killed', { exitCode: 137 }, /without a result: exit code 137/],
     ['runs out of memory', { exitCode: 137, reason: 'OOMKilled' }, /limits.memory/],
-    ['has an old image', { exitCode: 2, message: "a\nunknown option '--into'\n" }, /2, unknown/],
+    [
+      'has an old image',
+      { exitCode: 2, message: 'a\nno --to; see --help\n' },
+      /2, no --to.*spec.image/,
+    ],
     ['exits without a result', { exitCode: 0, message: '{"ok":true' }, /without a result/],
   ])('is not complete if the pod %s', async (_, exit, cause) => {
     rig.jobs.fail(exit);
@@ -255,12 +311,20 @@ describe('a backup whose Job fails', () => {
     rig.start();
     await rig.poll();
     expect(rig.state('first')).toMatch(/^Failed\/JobKilled: .*pods were deleted/);
+    expect(rig.state('first')).toContain('may have stored a backup and deleted older ones');
   });
 
   it('reports the deadline', async () => {
     rig.jobs.end('Failed', 'DeadlineExceeded');
     await rig.poll();
     expect(rig.state('first')).toMatch(/^Failed\/JobKilled: .*before its deadline/);
+  });
+
+  it('reports the failure of an attempt that preceded the deadline', async () => {
+    rig.jobs.failAttempt({ reason: 'AccessDenied', message: 'wrong key' });
+    rig.jobs.end('Failed', 'DeadlineExceeded');
+    await rig.poll();
+    expect(rig.state('first')).toMatch(/before its deadline.*wrong key/);
   });
 
   it('does not recreate a deleted Job, and a later success clears the condition', async () => {

@@ -36,6 +36,11 @@ describe('the backup alternative of a recovery', () => {
     expect(backupAlternative(recovered, planUpTo(99))).not.toContain('plan');
   });
 
+  it('is not compared with the plan after a history conflict', () => {
+    const historyConflict = { id: 'x', lineage: 'a', detectedAt: '', disks: [] };
+    expect(backupAlternative({ ...STATUS, historyConflict }, planUpTo(130))).not.toContain('plan');
+  });
+
   it('still warns of a loss when the watermark is not ahead of the backup', () => {
     const status = { ...STATUS, watermark: { ...STATUS.watermark, commitIndex: 90 } };
     expect(backupAlternative(status, undefined)).toMatch(/loses writes acknowledged after \S+Z$/);
