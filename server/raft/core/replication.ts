@@ -1,5 +1,6 @@
 import { membersOf } from './configuration.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
+import { formatMismatch } from './format-version.ts';
 import { LogIndex, next, previous, type Incarnation, type Term } from '../../../proto/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
 import { becomeProbe, createProgress, type Progress } from './progress.ts';
@@ -61,6 +62,8 @@ export function replicateToAll(state: RaftState, out: Outbox, leader: Leader): v
 export function replicate(state: RaftState, out: Outbox, progress: Progress): void {
   if (progress.mode === 'snapshot' || progress.fetching || progress.probing) return;
   if (progress.conflict !== undefined) return;
+  // A member that was added before it started may turn out to be too old for the group's data.
+  if (formatMismatch(state, progress.peer) !== undefined) return;
   if (progress.mode === 'probe') {
     sendNext(state, out, progress);
     return;

@@ -88,6 +88,20 @@ describe('a group of format version 2', () => {
     expect(cluster.results.get(second)).toMatchObject({ type: 'done' });
   });
 
+  it('sends no entries to a member that starts with an older version, until it is upgraded', () => {
+    const cluster = electedWith({ b: 2, c: 2 });
+    cluster.crash('d');
+    cluster.change('a', { target: { type: 'addLearner', peer: peer('d') } });
+    cluster.run(1_500);
+    announce(cluster, { d: 1 });
+    cluster.restart('d');
+    cluster.run(1_500);
+    expect(cluster.node('d').disk.entries).toEqual([]);
+    announce(cluster, { d: 2 });
+    cluster.run(500);
+    expect(cluster.node('d').disk.entries).toEqual(cluster.node('a').disk.entries);
+  });
+
   it('adds a learner that is not running', () => {
     const cluster = electedWith({ b: 2, c: 2 });
     cluster.crash('d');
