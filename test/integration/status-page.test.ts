@@ -27,7 +27,9 @@ afterAll(async () => {
 });
 
 function withConflict(view: ClusterView): ClusterView {
-  const problems = [{ kind: 'HistoryConflict', peer: '', message: 'keep <this> disk', active: true }];
+  const problems = [
+    { kind: 'HistoryConflict', peer: '', message: 'keep <this> disk', active: true },
+  ];
   const members = view.members.map((member) =>
     member.self && member.status ? { ...member, status: { ...member.status, problems } } : member,
   );

@@ -320,6 +320,12 @@ export class ModelOperator {
         if (kept === undefined) throw new Rejected(`${revision} does not exist any more`);
         return world.patchSet({ image: kept, templateHash: `rolled-back-to-${revision}` });
       }
+      case 'createClaim':
+      case 'takeClaim':
+      case 'recordRestore':
+      case 'startRestoreJob':
+      case 'deleteRestoreJob':
+        throw new Error(`${action.type} was planned, but no cluster of the model has restoreFrom`);
     }
   }
 

@@ -97,7 +97,11 @@ describe('§5.3 log replication', () => {
         toIncarnation: diskOf('b'),
         previous: { term: Term(0), index: LogIndex(0) },
         entries: [
-          { kind: 'data', id: { term: lastId.term, index: LogIndex(1) }, data: new Uint8Array([1]) },
+          {
+            kind: 'data',
+            id: { term: lastId.term, index: LogIndex(1) },
+            data: new Uint8Array([1]),
+          },
         ],
         commitIndex,
       },

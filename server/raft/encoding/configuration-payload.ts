@@ -82,21 +82,30 @@ function extensionOf(record: ConfigurationRecord): braft.ConfigurationExtension 
   };
 }
 
-function recordFrom({ peers, oldPeers, extension }: ConfigurationFields): ConfigurationRecord {
-  const bound = extension?.incarnations ?? [];
+function recordFrom(fields: ConfigurationFields): ConfigurationRecord {
+  const { extension } = fields;
   return {
-    configuration: {
-      voters: peerSet(peers),
-      ...(oldPeers.length > 0 && { outgoing: peerSet(oldPeers) }),
-      learners: peerSet(extension?.learners ?? []),
-      incarnations: new Map(
-        bound.map(({ peer, incarnation }) => [peerFrom(peer), Incarnation(incarnation)]),
-      ),
-    },
+    configuration: configurationFrom(fields),
     fence: extension?.fence ?? 0,
     operations: (extension?.operations ?? []).map(operationFrom),
     formatVersion: extension?.formatVersion ?? 0,
     ...electionsFrom(extension?.elections),
+  };
+}
+
+function configurationFrom({
+  peers,
+  oldPeers,
+  extension,
+}: ConfigurationFields): ConfigurationRecord['configuration'] {
+  const bound = extension?.incarnations ?? [];
+  return {
+    voters: peerSet(peers),
+    ...(oldPeers.length > 0 && { outgoing: peerSet(oldPeers) }),
+    learners: peerSet(extension?.learners ?? []),
+    incarnations: new Map(
+      bound.map(({ peer, incarnation }) => [peerFrom(peer), Incarnation(incarnation)]),
+    ),
   };
 }
 

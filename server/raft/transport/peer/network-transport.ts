@@ -323,6 +323,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
 /** Explains a lineage mismatch, whose usual cause is a mistake during a restore. */
 function rejectionText(reason: string, peerLineage: string | undefined): string {
   if (reason !== 'lineageMismatch') return reason;
-  const cause = 'one side predates a reset or restore, or the restore ID, backup or --conf differed';
+  const cause =
+    'one side predates a reset or restore, or the restore ID, backup or --conf differed';
   return `${reason}: the peer has lineage ${peerLineage ?? 'unknown'}; ${cause}`;
 }

@@ -38,7 +38,10 @@ describe('readiness', () => {
   it.each<[string, Facts]>([
     ['a follower that knows its leader', { leader }],
     ['a leader', { state: 'leader', leader: SELF }],
-    ['a leader that repairs a follower', { state: 'leader', problem: { kind: 'LogRegressed', peer: OTHER } }],
+    [
+      'a leader that repairs a follower',
+      { state: 'leader', problem: { kind: 'LogRegressed', peer: OTHER } },
+    ],
     ['a repaired follower', { leader, problem: { kind: 'LogRegressed', active: false } }],
     ['a learner', { leader, members: { voters: none, learners: new Set([SELF]) } }],
     ['a voter that is leaving', { leader, members: { voters: none, outgoing: new Set([SELF]) } }],

@@ -97,7 +97,9 @@ describe('planReplacement', () => {
     const pods = [pod(0), pod(1, { report: undefined, corruption }), pod(2)];
     const next = plan(observed(3, { pods, group: group([0, 2]) }));
     expect(next.action).toBeUndefined();
-    expect(next.operation?.message).toMatch(/permission denied; .*backup, then delete its volume claim/);
+    expect(next.operation?.message).toMatch(
+      /permission denied; .*backup, then delete its volume claim/,
+    );
   });
 
   it('removes a voter whose node is gone, replaces its volume, then adds it again', () => {
