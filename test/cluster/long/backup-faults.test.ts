@@ -69,7 +69,7 @@ describe('a backup', () => {
     async () => {
       await applyCredentials(NAMESPACE, 'wrong', WRONG_CREDENTIALS);
       await backups.create('denied', withSecret(s3Location('denied'), 'wrong'));
-      await backups.waitForReport('denied', /^AccessDenied: .*credentials/);
+      await backups.waitForReport('denied', /^AccessDenied: .*AWS_SECRET_ACCESS_KEY/);
       await backups.waitForPhase('denied', 'Failed');
     },
     10 * MINUTES,
