@@ -19,7 +19,8 @@ const COUNTERS = 1_000_000;
 const CALLERS = 64;
 const BACKUPS = 3;
 /** The throughput during a backup is compared with that of this period before and after it. */
-const BASELINE_MS = 10_000;
+const BASELINE_MS = 20_000;
+const WARM_UP_MS = 5_000;
 /** Kubernetes rounds times down to seconds. */
 const ROUNDING_MS = 1_000;
 const resources = { limits: { memory: '1Gi' } };
@@ -42,17 +43,17 @@ async function timed(what: string, step: () => Promise<void>): Promise<void> {
 
 /** Lets the schedule run, and waits until its last backup is complete. */
 async function runSchedule(): Promise<void> {
-  await pause(2 * BASELINE_MS);
+  await pause(WARM_UP_MS + BASELINE_MS);
   // A new schedule runs its last missed time at once, so start it on the minute.
   await pause(MINUTES - (Date.now() % MINUTES));
   await source.patch({ backup: { schedule: '* * * * *' } });
   // Polling would take CPU time from the callers.
-  await pause((BACKUPS - 0.25) * MINUTES);
+  await pause((BACKUPS - 0.5) * MINUTES);
   await source.patch({ backup: { suspend: true } });
   for (const { metadata } of await backups.list()) {
-    await backups.waitForPhase(metadata.name, 'Complete');
+    const { completedAt = '' } = await backups.waitForPhase(metadata.name, 'Complete');
+    await pause(Math.max(0, Date.parse(completedAt) + ROUNDING_MS + BASELINE_MS - Date.now()));
   }
-  await pause(BASELINE_MS + ROUNDING_MS);
 }
 
 /** Describes the period from the creation of an AtomicBackup to its completion. */

@@ -51,7 +51,11 @@ export class Workload {
   }
 
   async start(): Promise<void> {
-    await apply(loadPod(POD, this.#namespace));
+    const pod = loadPod(POD, this.#namespace);
+    // Without a request, the application would get less CPU time than a backup's Job.
+    const resources = { requests: { cpu: '100m' } };
+    const containers = pod.spec.containers.map((container) => ({ ...container, resources }));
+    await apply({ ...pod, spec: { ...pod.spec, containers } });
     const ready = ['--for=condition=Ready', `pod/${POD}`, '--timeout=300s'];
     await kubectl('-n', this.#namespace, 'wait', ...ready);
     const source = readFileSync(join(import.meta.dirname, 'workload-main.ts'), 'utf8');
