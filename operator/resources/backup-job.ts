@@ -10,6 +10,8 @@ import type { PodTls } from './tls.ts';
 const RETRIES = 2;
 /** A hung Job must not block the following backups forever. */
 const DEADLINE_SECONDS = 2 * 3_600;
+/** Where the Job shares CPUs with the members, a faster backup would slow down their callers. */
+const MIB_PER_SECOND = 4;
 /** How long a finished Job is kept, for its log. */
 const KEPT_SECONDS = 3_600;
 
@@ -38,6 +40,8 @@ export function backupJob(
     `--into=${storage.argument}`,
     `--cluster-id=${clusterId}`,
     ...(keep === undefined ? [] : [`--keep=${keep}`]),
+    `--mib-per-second=${MIB_PER_SECOND}`,
+    `--timeout-ms=${DEADLINE_SECONDS * 1_000}`,
   ];
   const access = [clientAccess(source, tls), storage];
   return {

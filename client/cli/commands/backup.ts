@@ -9,11 +9,13 @@ import {
   warningsOf,
   type BackupSource,
   type ValidateContent,
+  type VerifiedManifest,
 } from '../../backup/backup.ts';
 import { newBackupName } from '../../backup/catalog.ts';
 import { startDownload } from '../../backup/download.ts';
+import { paceAt, pacedFiles, pacedValidation } from '../../backup/pacing.ts';
 import { applyRetention } from '../../backup/retention.ts';
-import type { BackupFolder } from '../../backup/store.ts';
+import type { BackupFolder, BackupWriter } from '../../backup/store.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import {
@@ -46,6 +48,7 @@ type BackupFlags = GroupFlags &
     readonly dataPath?: string;
     readonly allowStale?: boolean;
     readonly maxRetry: number;
+    readonly mibPerSecond?: number;
     readonly authSecretFile: string;
     readonly terminationLog?: string;
   };
@@ -111,6 +114,7 @@ function withBackupFlags(command: Command): Command {
       .addOption(offline.conflicts('peer'))
       .option('--allow-stale', 'accept a backup that may lack acknowledged writes, and mark it')
       .option('--max-retry <n>', 'maximum retries while unavailable', wholeNumber(0, 1_000), 3)
+      .option('--mib-per-second <n>', 'limit the transfer and the reading back', wholeNumber(1))
       .addOption(terminationLogOption())
   );
 }
@@ -134,7 +138,7 @@ async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup
   await using source = await openSource(run);
   const writer = earlyWriter ?? (await folder.openWriter());
   const dated = { files: source.files, description: { ...source.description, startedAt } };
-  const manifest = await saveBackup(dated, writer, run.deps.validateContent);
+  const manifest = await savePaced(dated, writer, run);
   return {
     location: folder.location,
     source: source.name,
@@ -152,11 +156,22 @@ async function saveInto(destination: BackupFolder, run: BackupRun): Promise<Save
   const writer = await clusterFolder.child(name).openWriter();
   const description = { ...source.description, startedAt: started.toISOString() };
   const dated = { files: source.files, description };
-  const manifest = await saveBackup(dated, writer, run.deps.validateContent);
+  const manifest = await savePaced(dated, writer, run);
   const retention =
     keep === undefined ? undefined : await applyRetention(clusterFolder, { name, keep });
   const warnings = [...warningsOf(manifest), ...(retention?.warnings ?? [])];
   return { ...retention, location: writer.location, source: source.name, manifest, warnings };
+}
+
+function savePaced(
+  source: BackupSource,
+  writer: BackupWriter,
+  { flags: { mibPerSecond }, deps: { validateContent } }: BackupRun,
+): Promise<VerifiedManifest> {
+  if (mibPerSecond === undefined) return saveBackup(source, writer, validateContent);
+  const pace = paceAt(mibPerSecond);
+  const paced = { ...source, files: pacedFiles(source.files, pace) };
+  return saveBackup(paced, writer, pacedValidation(validateContent, pace));
 }
 
 function checkedClusterId({ name, description }: OpenSource, expected: string | undefined): string {

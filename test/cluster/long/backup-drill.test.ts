@@ -19,7 +19,7 @@ const COUNTERS = 1_000_000;
 const CALLERS = 64;
 const BACKUPS = 3;
 /** The throughput during a backup is compared with that of this period before and after it. */
-const BASELINE_MS = 20_000;
+const BASELINE_MS = 15_000;
 const WARM_UP_MS = 5_000;
 /** Kubernetes rounds times down to seconds. */
 const ROUNDING_MS = 1_000;
@@ -48,7 +48,7 @@ async function runSchedule(): Promise<void> {
   await pause(MINUTES - (Date.now() % MINUTES));
   await source.patch({ backup: { schedule: '* * * * *' } });
   // Polling would take CPU time from the callers.
-  await pause((BACKUPS - 0.5) * MINUTES);
+  await pause((BACKUPS - 0.4) * MINUTES);
   await source.patch({ backup: { suspend: true } });
   for (const { metadata } of await backups.list()) {
     const { completedAt = '' } = await backups.waitForPhase(metadata.name, 'Complete');

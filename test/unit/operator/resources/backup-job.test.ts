@@ -47,7 +47,7 @@ describe('the pod of a backup Job', () => {
     const { metadata, spec } = templateOf();
     expect(spec.containers[0].args.join(' ')).toBe(
       'client admin backup --into=s3://bucket/daily --cluster-id=id --keep=3 ' +
-        '--termination-log=/dev/termination-log',
+        '--mib-per-second=4 --timeout-ms=7200000 --termination-log=/dev/termination-log',
     );
     expect(spec).toMatchObject({
       serviceAccountName: 'c',
