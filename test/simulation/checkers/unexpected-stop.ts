@@ -13,7 +13,9 @@ export function isExpectedStop(
 ): boolean {
   if (server.diskIsFaulty || server.hasCorruptMemory()) return true;
   if (!reason.includes('ENOSPC')) return reason.includes(DISK_FAULT);
-  if (!reason.startsWith('log: ') || segmentBytesMax > SMALL_SEGMENT_BYTES) return false;
+  // The error has the type `stable` if the entries were written together with a new term.
+  const isLogWrite = reason.startsWith('log: ') || reason.includes('cannot write the log');
+  if (!isLogWrite || segmentBytesMax > SMALL_SEGMENT_BYTES) return false;
   const hadBacklog = server.tracker.durable.durableIndex() < server.lastIndexAtFill;
   return hadBacklog || isWritingConfiguration(server);
 }
