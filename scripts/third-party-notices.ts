@@ -7,6 +7,8 @@ const NOTICE_FILE = /^((un)?licen[cs]e|copying|notice)/i;
 const COPYRIGHT_HEADER = /^\/\/ Copyright.*\n(\/\/.*\n)*/m;
 const INTRODUCTION = 'The programs in this image include the following packages.\n';
 const SEPARATOR = `\n${'-'.repeat(80)}\n`;
+/** For packages of the AWS SDK that name this licence but lack its text, which is also ours. */
+const APACHE_LICENSE = readFileSync(new URL('../LICENSE', import.meta.url), 'utf8');
 
 const Manifest = z.object({
   name: z.string(),
@@ -30,11 +32,12 @@ function noticeOf(folder: string, files: readonly string[]): string {
   const { name, version, license } = Manifest.parse(JSON.parse(read('package.json')));
   const noticeFiles = readdirSync(folder).filter((file) => NOTICE_FILE.test(file));
   const texts = noticeFiles.length > 0 ? noticeFiles.map(read) : copyrightHeaders(folder, files);
+  if (texts.length === 0 && license === 'Apache-2.0') texts.push(APACHE_LICENSE);
   return [`${name} ${version}, licence: ${license}\n`, ...texts].join('\n');
 }
 
 /** Some packages state their licence only in source comments, which bundling removes. */
-function copyrightHeaders(folder: string, files: readonly string[]): readonly string[] {
+function copyrightHeaders(folder: string, files: readonly string[]): string[] {
   const headers = files
     .filter((file) => packageFolderOf(file) === folder)
     .flatMap((file) => COPYRIGHT_HEADER.exec(readFileSync(file, 'utf8'))?.[0] ?? []);

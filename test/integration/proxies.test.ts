@@ -149,7 +149,7 @@ describe('a client that can reach only one follower', () => {
       await using running = new AsyncDisposableStack();
       const { cluster, leader, follower } = await startHidden(30_620, running);
       await using proxy = await TcpProxy.listen(30_629, () => follower.port);
-      await using client = connect({ servers: '127.0.0.1:27329', timeoutMs: TIMEOUT_MS });
+      await using client = connect({ servers: '127.0.0.1:30629', timeoutMs: TIMEOUT_MS });
       await addConcurrently(client, 'views', 20);
       const adding = addConcurrently(client, 'views', 200);
       await client.add('other');
@@ -157,7 +157,7 @@ describe('a client that can reach only one follower', () => {
       await client.add('other');
       await cluster.kill(leader);
       await adding;
-      expect(client.server).toBe('127.0.0.1:27329');
+      expect(client.server).toBe('127.0.0.1:30629');
       const counters: Record<string, bigint> = {};
       for await (const { name, value } of client.list()) counters[name] = value;
       expect(counters).toEqual({ views: 64n * 220n, other: 2n });
@@ -174,17 +174,17 @@ describe('a client that can reach only one follower', () => {
       await using proxy = await GrpcProxy.start('nginx', [route]);
       // Without a session, a cut stream would fail the writes in flight.
       await using client = connect({
-        servers: '127.0.0.1:27339',
+        servers: '127.0.0.1:30639',
         timeoutMs: TIMEOUT_MS,
         exactlyOnce: false,
       });
       await addConcurrently(client, 'k'.repeat(512), 128);
-      await using retrying = connect({ servers: '127.0.0.1:27339', timeoutMs: TIMEOUT_MS });
+      await using retrying = connect({ servers: '127.0.0.1:30639', timeoutMs: TIMEOUT_MS });
       const adding = addConcurrently(retrying, 'k'.repeat(512), 64);
       await retrying.add('other');
       await proxy.reload();
       await adding;
-      expect(retrying.server).toBe('127.0.0.1:27339');
+      expect(retrying.server).toBe('127.0.0.1:30639');
     },
     HANG_GUARD_MS,
   );
@@ -198,7 +198,7 @@ it(
     running.defer(() => cluster.stop());
     await cluster.start();
     running.use(await TcpProxy.listen(30_649, () => cluster.server(0).port));
-    await using client = connect({ servers: '127.0.0.1:27349', timeoutMs: TIMEOUT_MS });
+    await using client = connect({ servers: '127.0.0.1:30649', timeoutMs: TIMEOUT_MS });
     await cluster.until('the client uses the address of the leader', async () => {
       await addConcurrently(client, 'views', 5);
       return client.server === `127.0.0.1:${(await cluster.leader()).port}`;

@@ -1,5 +1,10 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Action, Plan } from '../../operator/cluster/plan/action.ts';
+import {
+  isRestoreAction,
+  type Action,
+  type Plan,
+  type RestoreAction,
+} from '../../operator/cluster/plan/action.ts';
 import { FactMemory, observedFacts } from '../../operator/observation/evidence.ts';
 import type {
   ClaimView,
@@ -265,6 +270,7 @@ export class ModelOperator {
     if (isOneOf(POD_ACTIONS, action)) return this.#terminatePod(action);
     if (isOneOf(CLAIM_ACTIONS, action)) return this.#changeClaim(action, observed.now);
     if (action.type === 'orphanPods') return this.#orphanPods(action);
+    if (isRestoreAction(action)) throw new Error(`${action.type} was planned without restoreFrom`);
     return this.#changeSet(action, observed);
   }
 
@@ -295,7 +301,10 @@ export class ModelOperator {
   }
 
   #changeSet(
-    action: Exclude<Action, ActionOf<ServerAction | PodAction | ClaimAction | 'orphanPods'>>,
+    action: Exclude<
+      Action,
+      ActionOf<ServerAction | PodAction | ClaimAction | 'orphanPods'> | RestoreAction
+    >,
     { spec, status }: Observed,
   ): void {
     const { world } = this.#options;
@@ -320,12 +329,6 @@ export class ModelOperator {
         if (kept === undefined) throw new Rejected(`${revision} does not exist any more`);
         return world.patchSet({ image: kept, templateHash: `rolled-back-to-${revision}` });
       }
-      case 'createClaim':
-      case 'takeClaim':
-      case 'recordRestore':
-      case 'startRestoreJob':
-      case 'deleteRestoreJob':
-        throw new Error(`${action.type} was planned, but no cluster of the model has restoreFrom`);
     }
   }
 
