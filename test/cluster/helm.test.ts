@@ -114,7 +114,7 @@ describe('Helm', () => {
         ['create', 'atomicbackups.atomicraft.dev', 'yes'],
         ['patch', 'atomicbackups.atomicraft.dev', 'no'],
         ['create', 'jobs.batch', 'yes'],
-        ['get', 'jobs.batch', 'no'],
+        ['get', 'jobs.batch', 'yes'],
         ['get', 'pods/log', 'no'],
         ['delete', 'nodes', 'no'],
         ['create', 'clusterroles.rbac.authorization.k8s.io', 'no'],
