@@ -74,8 +74,9 @@ function transitionOf(
     case 'cannotStart':
       return running(
         'CannotStart',
-        `the Job cannot start (${outcome.message}): provide what it lacks, or correct the ` +
-          'destination',
+        `the Job cannot start (${outcome.message}): provide what it lacks; if the destination ` +
+          `is wrong, run kubectl delete atomicbackup ${backup.metadata.name}, because later ` +
+          'backups wait for this one, and create another',
       );
     case 'killed':
       return failed('JobKilled', `${outcome.message}; ${UNKNOWN_EFFECT}`);

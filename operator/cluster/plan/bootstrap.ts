@@ -84,11 +84,15 @@ function foreignDisks({ claims, name, status, spec }: Observed, reported = ''): 
   ids.delete(status.clusterID ?? '');
   const [first] = ids;
   const found = first === undefined ? 'of an unknown cluster' : `of cluster ${[...ids].join(', ')}`;
-  const adopt =
-    first === undefined
-      ? ''
-      : `to adopt them, run kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first}; `;
-  const start = spec.bootstrap === undefined ? 'start empty' : 'restore';
-  const message = `volumes data-${name}-* ${found} exist: ${adopt}to ${start} and keep their data, give the AtomicCluster another name`;
+  const isRestore = spec.bootstrap !== undefined;
+  const keep = `to ${isRestore ? 'restore' : 'start empty'} and keep their data, give the AtomicCluster another name`;
+  const command = `kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first ?? ''}`;
+  const adopt = isRestore ? 'to use their data and restore nothing' : 'to adopt them';
+  const remedies = [
+    ...(first === undefined ? [] : [`${adopt}, run ${command}`]),
+    keep,
+    ...(isRestore ? ['to restore under this name and lose their data, delete the claims'] : []),
+  ];
+  const message = `volumes data-${name}-* ${found} exist: ${remedies.join('; ')}`;
   return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
 }

@@ -72,7 +72,7 @@ export function statusSummary(observation: ClusterObservation): StatusSummary {
     ...omitUndefined({ version: recorded.version, operation: recorded.operation }),
     ...omitUndefined({
       backup: recorded.backup,
-      restored: restored?.status === 'True' ? restored.message : undefined,
+      restored: restoredText(restored),
     }),
     members: (group.members ?? []).map((member) =>
       memberSummary(observation, member, committedIndex),
@@ -169,4 +169,10 @@ function unhealthyLines({ cluster, observed }: ClusterObservation): readonly str
           : `until you delete it, because a restore moved its data to ${previousData}`),
     ),
   ];
+}
+
+/** A skipped restore is shown too, because the cluster is ready with other data than requested. */
+function restoredText(restored: ReturnType<typeof conditionOf>): string | undefined {
+  if (restored?.reason === 'Adopted') return `nothing; ${restored.message}`;
+  return restored?.status === 'True' ? restored.message : undefined;
 }

@@ -97,6 +97,7 @@ describe('restore', () => {
     await report(['Restored', 'False', 'Adopted', 'the volumes already held data'], READY);
     const { err, code } = await ended;
     expect(err).toContain('nothing was restored into c0: the volumes already held data');
+    expect((await run.run('status', 'c0')).out).toContain('Restored: nothing; the volumes already');
     expect(code).toBe(1);
   });
 
