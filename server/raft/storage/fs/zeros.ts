@@ -19,3 +19,12 @@ export async function fillWithZeros(file: FileHandle, bytes: number): Promise<vo
     file.writeNow(CHUNK.subarray(0, Math.min(CHUNK.length, bytes - at)), at);
   }
 }
+
+/** Returns whether all bytes from the offset `start` on are zero. */
+export function isZeroFrom(bytes: Uint8Array, start: number): boolean {
+  for (let at = start; at < bytes.length; at += CHUNK.length) {
+    const part = bytes.subarray(at, at + CHUNK.length);
+    if (Buffer.compare(part, CHUNK.subarray(0, part.length)) !== 0) return false;
+  }
+  return true;
+}

@@ -4,10 +4,9 @@ import type { TermRun } from '../../core/recovered.ts';
 import { RecordCursor } from '../../encoding/record.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileHandle } from '../fs/file-system.ts';
+import { isZeroFrom } from '../fs/zeros.ts';
 import { Segment } from './segment.ts';
 import { REPLACE_MEMBER } from '../storage-error.ts';
-
-const ZEROS = Buffer.alloc(65_536);
 
 /** The state accumulated while scanning all segments. */
 export type Scan = {
@@ -145,14 +144,6 @@ async function rewriteTail(
   if (unsynced < end) file.writeNow(bytes.subarray(unsynced, end), unsynced);
   if (end < bytes.length) file.writeNow(new Uint8Array(bytes.length - end), end);
   await file.sync();
-}
-
-function isZeroFrom(bytes: Uint8Array, start: number): boolean {
-  for (let at = start; at < bytes.length; at += ZEROS.length) {
-    const end = Math.min(at + ZEROS.length, bytes.length);
-    if (ZEROS.compare(bytes, at, end, 0, end - at) !== 0) return false;
-  }
-  return true;
 }
 
 function corruptSegment({ path }: SegmentFile, offset: number, problem: string): RaftError {

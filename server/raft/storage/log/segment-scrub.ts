@@ -1,6 +1,7 @@
 import { LogIndex } from '../../../../proto/model/ids.ts';
 import { RecordCursor } from '../../encoding/record.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
+import { isZeroFrom } from '../fs/zeros.ts';
 import { isIntact } from '../fs/is-intact.ts';
 import type { LogCorruption, Pace } from '../storage-scrub.ts';
 import type { Segment } from './segment.ts';
@@ -54,7 +55,7 @@ async function verifyChunk(
       const bytes = new Uint8Array(length);
       if ((await file.read(bytes, start)) < length) return false;
       if (countIntactRecords(bytes) !== last - from + 1) return false;
-      return !endsFile || (await isZeroFrom(file, start + length));
+      return !endsFile || (await endsWithZeros(file, start + length));
     } finally {
       await file.close();
     }
@@ -70,12 +71,12 @@ function countIntactRecords(bytes: Uint8Array): number {
 }
 
 /** A server does not start from a closed segment that has data after its last record. */
-async function isZeroFrom(file: FileHandle, start: number): Promise<boolean> {
+async function endsWithZeros(file: FileHandle, start: number): Promise<boolean> {
   const size = await file.size();
   for (let at = start; at < size; at += CHUNK_BYTES) {
     const bytes = new Uint8Array(Math.min(CHUNK_BYTES, size - at));
     await file.read(bytes, at);
-    if (bytes.some((byte) => byte !== 0)) return false;
+    if (!isZeroFrom(bytes, 0)) return false;
   }
   return true;
 }
