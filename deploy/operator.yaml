@@ -660,8 +660,8 @@ spec:
                                     - mountPath
                                   description: A mount.
                                   x-kubernetes-validations:
-                                    - rule: "!(self.name in ['data', 'auth', 'tls']) || (has(self.readOnly) && self.readOnly)"
-                                      message: "the volumes data, auth and tls can be mounted only by other containers, with readOnly: true"
+                                    - rule: "!(self.name in ['data', 'auth', 'tls', 'resp-password']) || (has(self.readOnly) && self.readOnly)"
+                                      message: "the volumes data, auth, tls and resp-password can be mounted only by other containers, with readOnly: true"
                                   x-kubernetes-preserve-unknown-fields: true
                               image:
                                 description: Image of a sidecar.
@@ -859,8 +859,8 @@ spec:
                                     - mountPath
                                   description: A mount.
                                   x-kubernetes-validations:
-                                    - rule: "!(self.name in ['data', 'auth', 'tls']) || (has(self.readOnly) && self.readOnly)"
-                                      message: "the volumes data, auth and tls can be mounted only by other containers, with readOnly: true"
+                                    - rule: "!(self.name in ['data', 'auth', 'tls', 'resp-password']) || (has(self.readOnly) && self.readOnly)"
+                                      message: "the volumes data, auth, tls and resp-password can be mounted only by other containers, with readOnly: true"
                                   x-kubernetes-preserve-unknown-fields: true
                             required:
                               - name
@@ -876,10 +876,10 @@ spec:
                               name:
                                 type: string
                                 maxLength: 63
-                                description: Name of the volume; not data, auth or tls.
+                                description: Name of the volume; not data, auth, tls or resp-password.
                                 x-kubernetes-validations:
-                                  - rule: "!(self in ['data', 'auth', 'tls'])"
-                                    message: "the operator manages the volumes data, auth and tls: choose another name"
+                                  - rule: "!(self in ['data', 'auth', 'tls', 'resp-password'])"
+                                    message: "the operator manages the volumes data, auth, tls and resp-password: choose another name"
                               hostPath:
                                 description: Not allowed.
                                 x-kubernetes-validations:
@@ -1101,6 +1101,33 @@ spec:
                         pattern: ^[A-Za-z0-9*._:/-]+$
                   required:
                     - secretName
+                resp:
+                  default:
+                    enabled: false
+                  type: object
+                  properties:
+                    enabled:
+                      default: false
+                      description: Serve Redis clients on port 6379 of the client and leader Services.
+                      type: boolean
+                    passwordSecret:
+                      description: "The password that Redis clients must send; it does not protect the gRPC port. Changing the Secret's content needs no restart. Ignored unless enabled is set. Default: none."
+                      type: object
+                      properties:
+                        name:
+                          type: string
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: Name of a Secret in this namespace.
+                        key:
+                          default: password
+                          description: Key of the password in the Secret.
+                          type: string
+                          maxLength: 253
+                          pattern: ^[-._A-Za-z0-9]+$
+                      required:
+                        - name
+                  description: The Redis protocol (RESP) port, to which tls and networkPolicy apply as to the gRPC port. Changing these settings causes a rolling restart.
                 service:
                   description: The Service that clients connect to.
                   default:
@@ -1137,7 +1164,7 @@ spec:
                   properties:
                     enabled:
                       default: true
-                      description: Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and health ports. It restricts callers only if allowedSources is set.
+                      description: Create a NetworkPolicy that allows ingress only on the ports that the servers use. It restricts callers only if allowedSources is set.
                       type: boolean
                     allowedSources:
                       description: Sources that may connect, as in `from` of a NetworkPolicy. If unset, all sources are allowed. The members, the operator, its Jobs and `helm test` are always allowed; an empty list allows only those.
@@ -1630,6 +1657,8 @@ spec:
                   resources: {}
                   tolerations: []
                   platformAssignedUID: false
+                resp:
+                  enabled: false
                 service:
                   type: ClusterIP
                   ipFamilyPolicy: SingleStack
@@ -1708,6 +1737,10 @@ spec:
                   maxLength: 1024
                 endpoint:
                   description: Address that clients connect to.
+                  type: string
+                  maxLength: 320
+                respEndpoint:
+                  description: Address that Redis clients connect to, while the Service has that port.
                   type: string
                   maxLength: 320
                 watermark:

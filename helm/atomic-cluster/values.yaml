@@ -6,6 +6,12 @@
 # storage:
 #   size: 10Gi
 #
+# A port for Redis clients; see docs/redis.md. Create the Secret first, or omit passwordSecret.
+#
+# resp:
+#   enabled: true
+#   passwordSecret: { name: counters-password, key: password }
+#
 # Scheduled backups; see docs/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 #
 # backup:

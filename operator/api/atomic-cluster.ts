@@ -241,6 +241,36 @@ const tlsSchema = z
       'without an outage.',
   });
 
+const respSchema = z
+  .object({
+    enabled: flag(false, 'Serve Redis clients on port 6379 of the client and leader Services.'),
+    passwordSecret: z
+      .object({
+        name: z
+          .string()
+          .max(253)
+          .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/)
+          .meta({ description: 'Name of a Secret in this namespace.' }),
+        key: z
+          .string()
+          .max(253)
+          .regex(/^[-._A-Za-z0-9]+$/)
+          .default('password')
+          .meta({ description: 'Key of the password in the Secret.' }),
+      })
+      .optional()
+      .meta({
+        description:
+          'The password that Redis clients must send; it does not protect the gRPC port. Changing ' +
+          "the Secret's content needs no restart. Ignored unless enabled is set. Default: none.",
+      }),
+  })
+  .meta({
+    description:
+      'The Redis protocol (RESP) port, to which tls and networkPolicy apply as to the gRPC port. ' +
+      'Changing these settings causes a rolling restart.',
+  });
+
 const podSchema = z
   .object({
     resources: z
@@ -394,6 +424,7 @@ export const atomicClusterSpecSchema = z
       .optional()
       .meta({ description: 'The service account that the operator creates for the pods.' }),
     tls: tlsSchema,
+    resp: respSchema.prefault({}),
     service: z
       .object({
         type: z
@@ -614,6 +645,9 @@ export const atomicClusterStatusSchema = z
       .max(320)
       .optional()
       .meta({ description: 'Address that clients connect to.' }),
+    respEndpoint: z.string().max(320).optional().meta({
+      description: 'Address that Redis clients connect to, while the Service has that port.',
+    }),
     watermark: z
       .object({
         term: z.int().meta({ description: 'Term.' }),

@@ -73,7 +73,8 @@ export const CONDITIONS = {
     reasons: {
       Progressing: 'Reconciliation is not blocked.',
       SpecInvalid:
-        'The operator rejects a field, which the message names; the pods keep their template.',
+        'The operator rejects a field or the Secret that it refers to. The message names the ' +
+        'field; the pods keep their template.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       CopiedVolumes:

@@ -19,13 +19,21 @@ type DesiredTemplate = {
 };
 
 /**
- * Returns the pod template that a cluster should run. While the spec has a rejected override, that
- * is the template which the StatefulSet already has, so that no member restarts and repairs go on.
+ * Returns the pod template that a cluster should run. While the spec has a rejected override or
+ * an unusable password Secret, that is the template which the StatefulSet already has, so that no
+ * member restarts and repairs go on.
  */
-export function desiredTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
-  const specRejection = overrideRejection(source.spec);
+export function desiredTemplate(
+  source: PodSource,
+  objects: ClusterObjects,
+  passwordProblem?: string,
+): DesiredTemplate {
+  const specRejection = overrideRejection(source.spec) ?? passwordProblem;
   if (specRejection === undefined) return acceptedTemplate(source, objects);
-  const { statefulSet } = objects;
+  return { ...presentTemplate(source, objects), specRejection };
+}
+
+function presentTemplate(source: PodSource, { statefulSet }: ClusterObjects): DesiredTemplate {
   const { metadata, spec } = statefulSet?.spec?.template ?? {};
   const { labels = {}, annotations = {} } = metadata ?? {};
   // The planner creates no StatefulSet from a rejected spec, but volumes must remain readable.
@@ -36,7 +44,6 @@ export function desiredTemplate(source: PodSource, objects: ClusterObjects): Des
       spec: spec ?? podTemplate(withoutOverride).spec,
     },
     templateHash: statefulSet?.metadata.annotations?.[ANNOTATIONS.template] ?? '',
-    specRejection,
   };
 }
 

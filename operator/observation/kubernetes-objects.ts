@@ -37,6 +37,7 @@ type Container = {
   readonly name: string;
   readonly image?: string;
   readonly args?: readonly string[];
+  readonly ports?: readonly { readonly containerPort: number }[];
   readonly resources?: { readonly limits?: { readonly memory?: string } };
 };
 

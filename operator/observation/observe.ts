@@ -8,10 +8,11 @@ import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
-import { terminationsOf, withCauses, withForeignData } from './pod-causes.ts';
+import { terminationsOf, withCauses, withForeignData, withUnknownFlag } from './pod-causes.ts';
 import { desiredTls, transportOf } from './pod-tls.ts';
 import { problemViews, type ProblemReport } from './problems.ts';
 import type { InspectedReplica, Replicas } from './replicas.ts';
+import { exposesResp } from './resp-port.ts';
 
 /** The planner's input, without facts and recovery, plus the data needed to execute an action. */
 export type Observation = Omit<Observed, 'facts' | 'recovery'> & {
@@ -29,6 +30,7 @@ export async function observe(
     expansionRejection,
     monitored,
     certificate,
+    passwordProblem,
     recovery,
     image,
     now,
@@ -37,6 +39,8 @@ export async function observe(
     readonly fence: number | undefined;
     readonly monitored: Observed['monitored'];
     readonly certificate?: Observed['certificate'];
+    /** Why the Secret of `spec.resp.passwordSecret` cannot be used. */
+    readonly passwordProblem?: string | undefined;
     /** The current or most recent recovery, as it was before this reconciliation. */
     readonly recovery?: Observed['recovery'];
     readonly expansionRejection: (size: string) => string | undefined;
@@ -51,7 +55,7 @@ export async function observe(
   const status = cluster.status ?? {};
   const tls = desiredTls(objects, spec, certificate);
   const source = { namespace, name, spec, image: image(spec, status), tls };
-  const desired = desiredTemplate(source, objects);
+  const desired = desiredTemplate(source, objects, passwordProblem);
   const servers = await queryServers(objects, replicas);
   const observation: Observation = {
     namespace,
@@ -61,6 +65,7 @@ export async function observe(
     fence,
     ...desired,
     transport: transportOf(objects, desired.template.spec),
+    exposesResp: exposesResp(objects, spec),
     monitored,
     certificate,
     expansionRejection: expansionRejection(spec.storage.size),
@@ -169,7 +174,7 @@ function podViews(
         detected,
         diskFull: status && (status.diskFull || detected.some(isDiskFull)),
       };
-      return [withForeignData(withCauses(reported, pod, spec), pod)];
+      return [withForeignData(withCauses(withUnknownFlag(reported, pod), pod, spec), pod)];
     })
     .sort((a, b) => a.ordinal - b.ordinal);
 }

@@ -30,6 +30,8 @@ export type Observed = {
   readonly specRejection?: string | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */
   readonly transport?: Transport;
+  /** True if the Services and the NetworkPolicy have the Redis protocol port. */
+  readonly exposesResp?: boolean;
   /** Why the desired pod template is rejected. Such a template is not applied. */
   readonly templateRejection?: string | undefined;
   /** Why the StatefulSet cannot create a pod from the template that it has. */
@@ -148,6 +150,8 @@ export type PodView = {
   readonly violatesSpread?: boolean;
   /** The server's error, if it exits because its data directory was made for another server. */
   readonly foreignData?: string;
+  /** True if the server exits because its image does not know a flag of the pod. */
+  readonly rejectsFlag?: boolean;
   /** Kubernetes' reason for terminating the pod, such as an eviction. */
   readonly disruption?: string | undefined;
 };

@@ -15,6 +15,9 @@ const NO_SPACE = /ENOSPC|no space left/i;
 export const FOREIGN_DATA =
   /the data directory \S+ belongs to (peer|group) \S+, not [^\s;]+|\S+ is to be restored, and [^;\n]+/;
 
+/** The error of a server that is older than one of its flags. */
+const UNKNOWN_FLAG = /unknown flag '(--\w+)/;
+
 export const DISK_FULL = 'its disk is full: increase spec.storage.size';
 
 /** Adds the causes that Kubernetes' own reason, such as CrashLoopBackOff, does not reveal. */
@@ -36,6 +39,17 @@ export function withForeignData(view: PodView, pod: PodObject): PodView {
   const { message = '' } = lastExitOf(containerStatusOf(pod, CONTAINERS.server)) ?? {};
   const [foreignData] = FOREIGN_DATA.exec(message) ?? [];
   return foreignData === undefined ? view : { ...view, foreignData };
+}
+
+/** Reports a server that exits because its image is older than a setting of the spec. */
+export function withUnknownFlag(view: PodView, pod: PodObject): PodView {
+  if (view.report !== undefined || view.ready || view.deleting) return view;
+  const { message = '' } = lastExitOf(containerStatusOf(pod, CONTAINERS.server)) ?? {};
+  const [, flag] = UNKNOWN_FLAG.exec(message) ?? [];
+  if (flag === undefined) return view;
+  const setting = flag.startsWith('--resp_') ? 'spec.resp' : 'the setting';
+  const problem = `its image does not support ${flag}: set a newer spec.version, or remove ${setting}`;
+  return { ...view, problem, rejectsFlag: true };
 }
 
 function spreadRemedy(pod: PodObject, { disruption }: AtomicClusterSpec): string | undefined {

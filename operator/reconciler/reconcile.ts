@@ -23,6 +23,7 @@ import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
 import { imageReference, serverImage, type ImageName } from '../resources/image.ts';
 import { authSecretName, OPERATOR } from '../resources/names.ts';
+import { passwordSecretOf } from '../resources/resp.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { Action, Plan } from '../cluster/plan/action.ts';
@@ -56,6 +57,7 @@ import type { GuardCheck } from '../recovery/guard-check.ts';
 import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
+import { PasswordCheck } from './password-check.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
@@ -104,6 +106,7 @@ type Memory = {
   readonly replicas: Replicas;
   readonly secret: AuthSecret;
   readonly certificate: ClusterCertificate;
+  readonly password: PasswordCheck;
   readonly diagnosis: PodDiagnosis;
   readonly recoveries: Recoveries;
   writeFailures: WriteFailures;
@@ -178,11 +181,13 @@ export class ClusterReconciler {
     const reconciliation = { memory, objects, owner, context, attempts };
     await this.#readSecret(reconciliation);
     await this.#readCertificate(reconciliation);
+    await this.#checkPassword(reconciliation);
     const undiagnosed = await observe(objects, {
       replicas: memory.replicas,
       fence: memory.fence,
       monitored: memory.monitor?.monitored,
       certificate: memory.certificate.view,
+      passwordProblem: memory.password.problem,
       recovery: viewOf(currentOf(stores.recoveriesOf(cluster))),
       expansionRejection: (size) => expansionRejectionOf(memory, size, clock.now()),
       image: (spec, status) => serverImage(spec, status, this.#options.image),
@@ -277,6 +282,14 @@ export class ClusterReconciler {
       await attempts.write(`Secret ${secretName}`, read);
     }
     await memory.certificate.compare(pods, memory.replicas);
+  }
+
+  async #checkPassword({ memory, objects, attempts }: Reconciliation): Promise<void> {
+    const { api, clock } = this.#options;
+    const { resp } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
+    const source = passwordSecretOf(resp);
+    const read = () => memory.password.read(api, source, clock.now());
+    await attempts.write(`Secret ${source?.name ?? ''}`, read);
   }
 
   async #reconcileSecret({
@@ -467,6 +480,7 @@ export class ClusterReconciler {
     const memory: Memory = {
       uid,
       certificate,
+      password: new PasswordCheck(namespace),
       facts: new FactMemory(),
       diagnosis: new PodDiagnosis(this.#options.api),
       replicas: new Replicas((address, withTls) =>

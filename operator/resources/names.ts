@@ -5,9 +5,14 @@ export const GROUP = 'Atomic';
 
 /**
  * Pod ports: `grpc` for clients, peers and admin; `http` for status and metrics; `health` for
- * probes.
+ * probes; `resp` for Redis clients, if it is enabled.
  */
-export const PORTS = { grpc: 8100, http: 8200, health: 8300 } as const;
+export const PORTS = { grpc: 8100, http: 8200, health: 8300, resp: 6379 } as const;
+
+/** Returns the ports on which a server listens. */
+export function serverPorts(withResp: boolean): readonly number[] {
+  return Object.values(PORTS).filter((port) => withResp || port !== PORTS.resp);
+}
 
 /**
  * Names of the containers that the operator defines. Always select a container by name: admission

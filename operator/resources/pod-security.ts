@@ -21,3 +21,6 @@ export const RESTRICTED_CONTAINER = {
   capabilities: { drop: ['ALL'] },
   readOnlyRootFilesystem: true,
 } as const;
+
+/** Secret files are readable only by their owner and the server's group. */
+export const SECRET_FILE_MODE = 0o440;

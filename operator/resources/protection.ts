@@ -2,7 +2,14 @@ import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { quorumOf } from '../observation/membership.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { serviceAccountMetadata } from './custom-metadata.ts';
-import { commonLabels, LABELS, PORTS, selectorLabels, type ClusterName } from './names.ts';
+import {
+  commonLabels,
+  LABELS,
+  PORTS,
+  selectorLabels,
+  serverPorts,
+  type ClusterName,
+} from './names.ts';
 
 type WithSpec = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 
@@ -52,12 +59,17 @@ export function serviceAccount(
  * spec lists. Probes need no rule, because a pod always accepts connections from its own node.
  */
 export function networkPolicy(
-  { namespace, name, spec }: ClusterName & { readonly spec: AtomicClusterSpec },
+  {
+    namespace,
+    name,
+    spec,
+    exposesResp = false,
+  }: ClusterName & { readonly spec: AtomicClusterSpec; readonly exposesResp?: boolean },
   owner: OwnerReference,
   operatorNamespace: string,
 ): WithSpec {
   const { allowedSources, metricsSources = [] } = spec.networkPolicy;
-  const ports = Object.values(PORTS).map(tcpPort);
+  const ports = serverPorts(exposesResp).map(tcpPort);
   const ownSources = [
     // The members, the operator's Jobs and the pod of `helm test`.
     { podSelector: { matchLabels: { [LABELS.cluster]: name } } },

@@ -22,6 +22,10 @@ type Service = KubernetesObject & { readonly spec: Readonly<Record<string, unkno
  */
 const APP_PROTOCOLS = { plaintext: 'kubernetes.io/h2c', tls: 'tls', mixed: 'tcp' } as const;
 
+/** Not `redis`, because a proxy that interprets commands might retry them or share connections. */
+const RESP_APP_PROTOCOLS = { ...APP_PROTOCOLS, plaintext: 'tcp' } as const;
+
+/** The target is a name, so a pod that does not have the port yet is not an endpoint for it. */
 const servicePort = (name: keyof typeof PORTS, appProtocol: string) => ({
   name,
   port: PORTS[name],
@@ -37,7 +41,7 @@ const POD_NAME = 'statefulset.kubernetes.io/pod-name';
  * Service, and one each for all clients, the leader and the followers.
  */
 export function services(
-  cluster: ClusterName & { readonly spec: AtomicClusterSpec },
+  cluster: ClusterName & { readonly spec: AtomicClusterSpec; readonly exposesResp?: boolean },
   {
     members,
     owner,
@@ -51,9 +55,11 @@ export function services(
     readonly transport: Transport;
   },
 ): readonly Service[] {
-  const { namespace, name, spec } = cluster;
+  const { namespace, name, spec, exposesResp = false } = cluster;
   const { ipFamilyPolicy } = spec.service;
   const grpcPort = servicePort('grpc', APP_PROTOCOLS[transport]);
+  const respPort = servicePort('resp', RESP_APP_PROTOCOLS[transport]);
+  const ports = exposesResp ? [grpcPort, respPort] : [grpcPort];
   const selector = selectorLabels(name);
   const served = { ...selector, ...(lineage !== undefined && { [LABELS.lineage]: lineage }) };
   const service = (
@@ -84,8 +90,8 @@ export function services(
       publishNotReadyAddresses: true,
       ports: [grpcPort, servicePort('http', 'http')],
     }),
-    service(name, { selector: served, type: spec.service.type }, spec.service.annotations),
-    service(leaderServiceName(name), { selector: { ...served, [LABELS.role]: 'leader' } }),
+    service(name, { selector: served, ports, type: spec.service.type }, spec.service.annotations),
+    service(leaderServiceName(name), { selector: { ...served, [LABELS.role]: 'leader' }, ports }),
     service(readServiceName(name), { selector: { ...served, [LABELS.role]: 'follower' } }),
   ];
 }

@@ -16,7 +16,8 @@ import {
 } from './names.ts';
 import { claimMetadata } from './custom-metadata.ts';
 import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
-import { RESTRICTED_CONTAINER, restrictedPod } from './pod-security.ts';
+import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';
+import { respSettings } from './resp.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
 import { serverLimitsOf, withOverride } from './template-override.ts';
 import { memberCertificateName, TLS_FOLDER, TLS_VOLUME, type PodTls } from './tls.ts';
@@ -41,9 +42,6 @@ export type PodSource = ClusterName & {
   /** Absent if the servers use plaintext. */
   readonly tls?: PodTls | undefined;
 };
-
-/** Secret files are readable only by their owner and the server's group. */
-const SECRET_FILE_MODE = 0o440;
 
 export type PodTemplate = {
   readonly metadata: {
@@ -88,7 +86,7 @@ function baseTemplate(source: PodSource): PodTemplate {
       ...(pod.priorityClassName !== undefined && { priorityClassName: pod.priorityClassName }),
       topologySpreadConstraints: spreadConstraints(name, spec),
       containers: [serverContainer(source)],
-      volumes: clientAccess(source, tls).volumes,
+      volumes: [...clientAccess(source, tls).volumes, ...respSettings(spec.resp).volumes],
     },
   };
 }
@@ -169,6 +167,7 @@ function secretVolume(name: string, secretName: string): object {
 function serverContainer({ namespace, name, spec, image, tls }: PodSource): object {
   const names = memberCertificateName({ namespace, name });
   const access = clientAccess({ namespace, name }, tls);
+  const resp = respSettings(spec.resp);
   return {
     name: CONTAINERS.server,
     image,
@@ -177,6 +176,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       'server',
       ...serverFlags(namespace, spec),
       ...(tls ? tlsFlags(tls, names, spec.tls) : ['--tls_mode=off']),
+      ...resp.flags,
     ],
     env: [
       { name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
@@ -187,6 +187,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       { name: 'grpc', containerPort: PORTS.grpc },
       { name: 'http', containerPort: PORTS.http },
       { name: 'health', containerPort: PORTS.health },
+      ...resp.ports,
     ],
     resources: withDefaultRequests(spec),
     // The end of the log tells the operator about a full disk or an exhausted heap.
@@ -200,7 +201,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
     readinessProbe: { ...probeOf('readiness'), periodSeconds: 2, failureThreshold: 2 },
     lifecycle: { preStop: { sleep: { seconds: ENDPOINT_DRAIN_SECONDS } } },
     securityContext: RESTRICTED_CONTAINER,
-    volumeMounts: [{ name: 'data', mountPath: '/data' }, ...access.mounts],
+    volumeMounts: [{ name: 'data', mountPath: '/data' }, ...access.mounts, ...resp.mounts],
   };
 }
 

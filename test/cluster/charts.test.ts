@@ -75,6 +75,7 @@ const RENDERS: Readonly<Record<string, Render>> = {
     chart: CLUSTER_CHART,
     values: {
       tls: { secretName: 'members', adminNames: ['*.ops.example.net'] },
+      resp: { enabled: true, passwordSecret: { name: 'access' } },
       test: { tlsSecretName: 'client' },
     },
   },

@@ -2,7 +2,7 @@
 // accepts only the fields that are listed here. Kubernetes validates their values.
 import { z } from 'zod';
 import type { AtomicClusterSpec } from '../atomic-cluster.ts';
-import { CONTAINERS, PORTS } from '../../resources/names.ts';
+import { CONTAINERS, PORTS, serverPorts } from '../../resources/names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,
@@ -136,9 +136,8 @@ const sidecarPort = only(
       .string()
       .refine((name) => !Object.hasOwn(PORTS, name), SERVER_PORT)
       .optional(),
-    containerPort: z
-      .int()
-      .refine((port) => Object.values(PORTS).every((one) => one !== port), SERVER_PORT),
+    // Checked by `portConflicts`, because the server's ports depend on the spec.
+    containerPort: z.int(),
   },
   REASONS.privileged,
 );
@@ -271,6 +270,19 @@ const overrides = z.object({
   }).optional(),
 });
 
+/** Returns a message for each port of another container on which the server listens. */
+function portConflicts({ podTemplate, resp }: AtomicClusterSpec): readonly string[] {
+  const reserved: readonly unknown[] = serverPorts(resp.enabled);
+  const declared = (['containers', 'initContainers'] as const).flatMap((list) =>
+    (podTemplate?.spec?.[list] ?? []).flatMap(({ ports = [] }, index) =>
+      ports.map((port, at) => ({ path: `${list}[${index}].ports[${at}]`, port })),
+    ),
+  );
+  return declared
+    .filter(({ port }) => reserved.includes(port['containerPort']))
+    .map(({ path }) => `spec.podTemplate.spec.${path}.containerPort: ${SERVER_PORT}`);
+}
+
 /**
  * Checks the pod template override and the custom labels and annotations of a spec.
  *
@@ -284,6 +296,7 @@ export function overrideRejection(spec: AtomicClusterSpec): string | undefined {
       issue.code === 'unrecognized_keys' ? issue.keys.map((key) => [...path, key]) : [path];
     return paths.map((one) => `spec.${z.core.toDotPath(one)}: ${message}`);
   });
+  messages.push(...portConflicts(spec));
   if (messages.length === 0) return undefined;
   const shown = messages
     .slice(0, FIELDS_SHOWN_MAX)

@@ -10,7 +10,7 @@ const NEED_VALID_SPEC: readonly Action['type'][] = [
   'startRestoreJob',
 ];
 
-/** Reports a rejected override, and removes from the plan an action that would use it. */
+/** Reports a rejected field, and removes from the plan an action that would use it. */
 export function withSpecRejection({ specRejection }: Observed, plan: Plan): Plan {
   if (specRejection === undefined) return plan;
   const stalled = { reason: 'SpecInvalid', message: specRejection } as const;

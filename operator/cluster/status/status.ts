@@ -51,6 +51,9 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
       .map(([label, value]) => `${label}=${value}`)
       .join(','),
     endpoint: `${name}.${namespace}.svc:${PORTS.grpc}`,
+    ...(observed.exposesResp === true && {
+      respEndpoint: `${name}.${namespace}.svc:${PORTS.resp}`,
+    }),
     ...historyOf(observed),
     ...(status.restore !== undefined && { restore: status.restore }),
     ...(backup !== undefined && { backup }),

@@ -11,6 +11,10 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-cluster-0.1.0
 spec:
+  resp:
+    enabled: true
+    passwordSecret:
+      name: access
   tls:
     adminNames:
     - '*.ops.example.net'

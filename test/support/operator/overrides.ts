@@ -100,6 +100,8 @@ export const REJECTED_AT_ADMISSION: readonly Rejected[] = [
     ['--noraft_sync'],
     ['--raft_sync=false'],
     ['--tls_mode=off'],
+    ['--resp_port=6379'],
+    ['--resp_password_file='],
     ['--peer=other:8100'],
     ['--config=/mnt/flags.yaml'],
     ['--log_level', '--accept_lost_vote'],
@@ -135,7 +137,7 @@ export const REJECTED_AT_ADMISSION: readonly Rejected[] = [
     init({ volumeMounts: [{ name: 'data', mountPath: '/mnt', readOnly: false }] }),
   ],
   [`${CONTAINER}.ports[0].hostPort`, sidecar({ ports: [{ containerPort: 9090, hostPort: 9090 }] })],
-  ...['data', 'auth', 'tls'].map((name): Rejected => [
+  ...['data', 'auth', 'tls', 'resp-password'].map((name): Rejected => [
     `${POD}.volumes[0].name`,
     volume({ name, emptyDir: {} }),
   ]),
@@ -206,6 +208,8 @@ export const REJECTED_BY_OPERATOR: readonly Rejected[] = [
   [`${CONTAINER}.image`, pod({ containers: [{ name: 'sever' }] })],
   [`${CONTAINER}.volumeDevices`, sidecar({ volumeDevices: [] })],
   [`${CONTAINER}.ports[0].name`, sidecar({ ports: [{ name: 'grpc', containerPort: 9090 }] })],
+  [`${CONTAINER}.ports[0].name`, sidecar({ ports: [{ name: 'resp', containerPort: 9090 }] })],
+  [`${CONTAINER}.ports[0].containerPort`, sidecar({ ports: [{ containerPort: 8100 }] })],
   [
     `${CONTAINER}.livenessProbe.httpGet.host`,
     sidecar({ livenessProbe: { httpGet: { host: 'localhost', port: 9090 } } }),

@@ -1,8 +1,14 @@
 import { expect, it } from '@jest/globals';
 import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
-import { terminationsOf, withCauses } from '../../../../operator/observation/pod-causes.ts';
+import {
+  terminationsOf,
+  withCauses,
+  withUnknownFlag,
+} from '../../../../operator/observation/pod-causes.ts';
 import { ClusterStores } from '../../../../operator/reconciler/cluster-stores.ts';
 import { commonLabels } from '../../../../operator/resources/names.ts';
+import { messageOf } from '../../../../proto/model/error.ts';
+import { parseServerFlags } from '../../../../server/config/server-options.ts';
 import { brokenPod, pod, spec } from '../../../support/operator/observed.ts';
 
 const TIME = '2030-01-01T00:00:00Z';
@@ -48,4 +54,20 @@ it('attributes a crash to a full disk only while the server is down', () => {
   const down = withCauses(brokenPod(0, { problem: 'CrashLoopBackOff' }), object, spec());
   expect(down.problem).toBe('CrashLoopBackOff; its disk is full: increase spec.storage.size');
   expect(withCauses(pod(0, { diskFull: false }), object, spec()).diskFull).toBe(false);
+});
+
+it('names the flag that an older server rejects, only while the server is down', () => {
+  let message = '';
+  try {
+    parseServerFlags(['--resp_future=1'], '1.0.0');
+  } catch (error) {
+    message = messageOf(error);
+  }
+  const object = exited('server', { message });
+  expect(withUnknownFlag(brokenPod(0, { problem: undefined }), object)).toMatchObject({
+    rejectsFlag: true,
+    problem:
+      'its image does not support --resp_future: set a newer spec.version, or remove spec.resp',
+  });
+  expect(withUnknownFlag(pod(0), object)).toEqual(pod(0));
 });

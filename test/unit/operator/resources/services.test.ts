@@ -6,7 +6,12 @@ import { spec } from '../../../support/operator/observed.ts';
 const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c', uid: 'u' };
 
 function servicesOf(input: object = {}, lineage?: string, transport: Transport = 'plaintext') {
-  const cluster = { namespace: 'demo', name: 'c', spec: spec(input) };
+  const cluster = {
+    namespace: 'demo',
+    name: 'c',
+    spec: spec(input),
+    exposesResp: spec(input).resp.enabled,
+  };
   const objects = services(cluster, { members: 2, owner, lineage, transport });
   return new Map(objects.map((object) => [object.metadata.name, object]));
 }
@@ -73,6 +78,19 @@ describe('the Services of a cluster', () => {
       );
     }
   });
+
+  it.each([
+    ['plaintext', 'tcp'],
+    ['tls', 'tls'],
+    ['mixed', 'tcp'],
+  ] as const)(
+    'target the Redis protocol port of %s members by name, as %s',
+    (transport, appProtocol) => {
+      const service = servicesOf({ resp: { enabled: true } }, undefined, transport).get('c');
+      const port = { name: 'resp', port: 6379, targetPort: 'resp', protocol: 'TCP', appProtocol };
+      expect(service?.spec['ports']).toEqual([expect.objectContaining({ name: 'grpc' }), port]);
+    },
+  );
 
   it('all have the IP family policy of the spec', () => {
     const all = servicesOf({ service: { ipFamilyPolicy: 'PreferDualStack' } });

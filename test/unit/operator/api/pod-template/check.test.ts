@@ -29,6 +29,18 @@ describe('the check of overrides', () => {
     expect(rejection({ podTemplate: { spec: { containers } } })).toContain('volumeMounts[0]');
   });
 
+  it.each(['containers', 'initContainers'])(
+    'leaves port 6379 to %s unless resp is enabled',
+    (list) => {
+      const cache = { name: 'cache', image: 'example:1', ports: [{ containerPort: 6379 }] };
+      const podTemplate = { spec: { [list]: [cache] } };
+      expect(rejection({ podTemplate })).toBeUndefined();
+      expect(rejection({ podTemplate, resp: { enabled: true } })).toContain(
+        `spec.podTemplate.spec.${list}[0].ports[0].containerPort: the server's ports are reserved`,
+      );
+    },
+  );
+
   it('limits the length of its message', () => {
     const fields = Array.from({ length: 50 }, (_, at) => [`${at}${'x'.repeat(500)}`, 1] as const);
     const message = rejection({ podTemplate: { spec: Object.fromEntries(fields) } });

@@ -258,3 +258,33 @@ describe('the canary', () => {
     expect(observedFacts(seen).has(canaryFact(NEW))).toBe(true);
   });
 });
+
+describe('a template with a flag that the image does not know', () => {
+  const problem = 'its image does not support --resp_port';
+  const status = { ...observed(3).status, lastGoodRevision: 'rev-1' };
+  const canary = (ordinal: number, revision = NEW) =>
+    brokenPod(ordinal, { revision, problem, rejectsFlag: true });
+
+  it('is rolled back without waiting for the canary deadline', () => {
+    const pods = [pod(0), pod(1), canary(2)];
+    const seen = observed(3, { ...applied, status, pods, group: group([0, 1, silent(2)]) });
+    expect(plan(seen).action).toMatchObject({
+      type: 'rollBack',
+      revision: 'rev-1',
+      reason: `pod c-2: ${problem}`,
+    });
+  });
+
+  it('is rolled back on a sole voter, although there is no leader', () => {
+    const single = { statefulSet: statefulSet(1, { updateRevision: NEW }), group: undefined };
+    const ofOne = { ...observed(1).status, lastGoodRevision: 'rev-1' };
+    const seen = observed(1, { ...single, status: ofOne, pods: [canary(0)] });
+    expect(plan(seen).action?.type).toBe('rollBack');
+  });
+
+  it('does not cause the rollback of the template that corrects it', () => {
+    const pods = [pod(0), pod(1), canary(2, 'rev-failed')];
+    const seen = observed(3, { ...applied, status, pods, group: group([0, 1, silent(2)]) });
+    expect(plan(seen).action).toMatchObject({ type: 'deletePod', ordinal: 2 });
+  });
+});

@@ -1,0 +1,19 @@
+import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import { PORTS } from '../resources/names.ts';
+import { serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
+
+/** Begins the message of every problem with the password's Secret. */
+export const PASSWORD_FIELD = 'spec.resp.passwordSecret';
+
+/**
+ * Returns whether clients are given the Redis protocol port. The spec alone does not decide, because
+ * a template with the port may have been rejected or rolled back.
+ */
+export function exposesResp(
+  { statefulSet, pods }: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
+  { resp }: Pick<AtomicClusterSpec, 'resp'>,
+): boolean {
+  const specs = [statefulSet?.spec?.template?.spec, ...pods.map(({ spec }) => spec)];
+  const ports = specs.flatMap((spec) => serverContainerOf(spec)?.ports ?? []);
+  return resp.enabled && ports.some(({ containerPort }) => containerPort === PORTS.resp);
+}
