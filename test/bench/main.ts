@@ -1,7 +1,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { writeFile } from 'node:fs/promises';
-import { wholeNumber } from '../../client/cli/commands/arguments.ts';
+import { seconds, wholeNumber } from '../../client/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
+import { COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
+import { PARTS, type Part } from './comparison/workloads.ts';
 import { measureChecks } from './modes/checks.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
@@ -13,7 +15,6 @@ import type { ModeOptions, Outcome } from './modes/mode.ts';
 import { measureOverload } from './modes/overload.ts';
 import { measureRestart } from './modes/restart.ts';
 import { DIMENSIONS, measureScale, type Dimension } from './modes/scale.ts';
-import { measureSharedCounter } from './modes/shared-counter.ts';
 import { measureSoak } from './modes/soak.ts';
 import { svgOf } from './report/chart.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
@@ -22,6 +23,7 @@ type Flags = {
   readonly inFlight: readonly number[];
   readonly operations: readonly LoadKind[];
   readonly peer?: 'etcd' | 'valkey';
+  readonly only: readonly Part[];
   readonly failover?: number;
   readonly signal: 'SIGKILL' | 'SIGTERM';
   readonly restart?: number;
@@ -64,13 +66,20 @@ const numbers =
   (text: string): readonly number[] =>
     text.split(',').map(wholeNumber(1, max));
 
-/** Parses a list such as `cas,get`. */
-function kinds(text: string): readonly LoadKind[] {
-  return text.split(',').map((word) => {
-    const kind = KINDS.find((one) => one === word);
-    if (kind === undefined) throw new InvalidArgumentError(`expected ${KINDS.join(', ')}`);
-    return kind;
-  });
+/** Returns a parser for a list such as `cas,get`, with each word one of `choices`. */
+function words<Word extends string>(choices: readonly Word[]): (text: string) => readonly Word[] {
+  return (text) =>
+    [...new Set(text.split(','))].map((word) => {
+      const choice = choices.find((one) => one === word);
+      if (choice === undefined) throw new InvalidArgumentError(`expected ${choices.join(', ')}`);
+      return choice;
+    });
+}
+
+function positiveSeconds(text: string): number {
+  const value = seconds(text);
+  if (value === 0) throw new InvalidArgumentError('expected more than 0 seconds.');
+  return value;
 }
 
 /** Mutually exclusive modes that replace the default throughput and latency measurement. */
@@ -100,7 +109,7 @@ const OWN_MODES: readonly string[] = [
   'soak',
 ];
 /** The comparison with Valkey has a fixed workload. */
-const NOT_WITH_VALKEY: readonly string[] = [...MODES, 'inFlight', 'operations', 'servers', 'svg'];
+const NOT_WITH_VALKEY: readonly string[] = [...MODES, 'inFlight', 'operations', 'servers'];
 /** Flags that apply to one mode only. */
 const MODE_OF_FLAG = { of: 'scale', signal: 'failover', counters: 'restart' } as const;
 
@@ -110,7 +119,7 @@ function modeOptions(): readonly Option[] {
   return [
     new Option(
       '--goals',
-      'check all release performance goals against etcd and fail if one is missed; takes half an hour',
+      'check all release performance goals and fail if one is missed; takes half an hour',
     ).conflicts([
       'servers',
       'counters',
@@ -181,14 +190,19 @@ function commandLine(): Command {
     )
     .addOption(
       new Option('--operations <list>', KINDS.join(', '))
-        .argParser(kinds)
+        .argParser(words(KINDS))
         .default(['cas', 'get'], 'cas,get'),
     )
     .addOption(
       new Option(
         '--peer <system>',
-        'etcd: also measure etcd, and our servers with a standard Go client; valkey: compare additions to one shared counter with Valkey and with the baseline build; the first build requires Go',
+        'etcd: also measure etcd, and our servers with a standard Go client; valkey: compare fixed workloads with Valkey, etcd and an earlier build, and fail if a goal is missed; the first build requires Go',
       ).choices(['etcd', 'valkey']),
+    )
+    .addOption(
+      new Option('--only <list>', 'parts of --peer valkey to run')
+        .argParser(words(PARTS))
+        .default(PARTS, PARTS.join(',')),
     )
     .addOption(
       new Option('--signal <name>', 'signal that stops the leader with --failover')
@@ -216,11 +230,16 @@ function commandLine(): Command {
       wholeNumber(1, 1_000),
       5,
     )
-    .option('--slot-seconds <n>', 'duration of one measurement', wholeNumber(1, 3_600), 8)
+    .option(
+      '--slot-seconds <n>',
+      `duration of one measurement; ${COMPARISON_SLOT.durationMs / MILLISECONDS} with --peer valkey`,
+      positiveSeconds,
+      8,
+    )
     .option(
       '--warm-up-seconds <n>',
-      'unmeasured load before each measurement',
-      wholeNumber(0, 600),
+      `unmeasured load before each measurement; ${COMPARISON_SLOT.warmUpMs / MILLISECONDS} with --peer valkey`,
+      seconds,
       2,
     )
     .option('--port <n>', 'first port of the servers', wholeNumber(1, 65_000), 29_400)
@@ -246,19 +265,35 @@ function readFlags(): Flags {
     if (command.getOptionValueSource(flag) !== 'cli' || flags[mode] !== undefined) continue;
     command.error(`error: --${flag} requires --${mode}; add --${mode} or remove --${flag}`);
   }
-  if (flags.peer !== 'valkey') return flags;
+  if (flags.peer === 'valkey') return comparisonFlags(command);
+  if (command.getOptionValueSource('only') === 'cli') {
+    command.error('error: --only requires --peer valkey; add --peer valkey or remove --only');
+  }
+  return flags;
+}
+
+/** Rejects the flags that do not apply to --peer valkey, and sets its default durations. */
+function comparisonFlags(command: Command): Flags {
   for (const option of command.options) {
     const name = option.attributeName();
     if (command.getOptionValueSource(name) !== 'cli' || !NOT_WITH_VALKEY.includes(name)) continue;
     command.error(`error: option '${option.flags}' cannot be used with --peer valkey`);
   }
-  return flags;
+  const defaultsMs = {
+    slotSeconds: COMPARISON_SLOT.durationMs,
+    warmUpSeconds: COMPARISON_SLOT.warmUpMs,
+  };
+  for (const [name, ms] of Object.entries(defaultsMs)) {
+    if (command.getOptionValueSource(name) !== 'cli')
+      command.setOptionValue(name, ms / MILLISECONDS);
+  }
+  return command.opts<Flags>();
 }
 
-/** Returns the measurement of key memory or shared counters that the flags select, if any. */
+/** Returns the measurement of key memory or the comparison that the flags select, if any. */
 function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outcome> | undefined {
   const { peer, names, churn, requestIds } = flags;
-  if (peer === 'valkey') return measureSharedCounter(options);
+  if (peer === 'valkey') return measureComparison({ ...options, parts: flags.only });
   if (names !== undefined) return measureNames({ ...options, keys: names });
   if (churn !== undefined) return measureChurn({ ...options, keys: churn });
   if (requestIds === undefined) return undefined;
@@ -294,8 +329,8 @@ async function main(): Promise<void> {
   print(`${machine}; data under ${folder}; ${String(flags.servers)} servers`);
   const { servers, port: firstPort, rounds, peer, json, markdown, svg } = flags;
   const length = {
-    warmUpMs: flags.warmUpSeconds * MILLISECONDS,
-    durationMs: flags.slotSeconds * MILLISECONDS,
+    warmUpMs: Math.round(flags.warmUpSeconds * MILLISECONDS),
+    durationMs: Math.round(flags.slotSeconds * MILLISECONDS),
   };
   const options = {
     servers,

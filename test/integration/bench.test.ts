@@ -20,6 +20,16 @@ it('rejects a workload flag in the comparison with Valkey', async () => {
   expect(stderr).toContain('cannot be used with --peer valkey');
 });
 
+it.each([
+  [['--only=resp'], '--only requires --peer valkey'],
+  [['--peer=valkey', '--only=resp,disk'], 'expected resp, grpc, memory'],
+  [['--slot-seconds=0'], 'expected more than 0 seconds'],
+])('rejects %j', async (flags, message) => {
+  const { code, stderr } = await runProgram('test/bench/main.ts', flags);
+  expect(code).toBe(1);
+  expect(stderr).toContain(message);
+});
+
 it('rejects a size that is out of range', async () => {
   const { code, stderr } = await runProgram('test/bench/main.ts', ['--scale=3,9', '--of=servers']);
   expect(code).toBe(1);

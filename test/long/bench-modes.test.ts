@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Result } from '../bench/report/results.ts';
+import { holds, type Goal } from '../bench/report/verdict.ts';
 import { runProgram } from '../support/cluster-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-bench-'));
@@ -38,6 +39,29 @@ it('measures real servers and writes a flat list of results', async () => {
   }
 });
 
+it('compares with Valkey, etcd and an earlier build, and fails only if a goal is missed', async () => {
+  const json = join(folder, 'comparison.json');
+  const svg = join(folder, 'comparison.svg');
+  const { code, stderr } = await runProgram('test/bench/main.ts', [
+    '--peer=valkey',
+    '--port=25200',
+    '--rounds=1',
+    '--slot-seconds=0.5',
+    '--warm-up-seconds=0',
+    `--json=${json}`,
+    `--svg=${svg}`,
+  ]);
+  expect(stderr).toBe('');
+  const { slots, goals } = JSON.parse(readFileSync(json, 'utf8')) as {
+    readonly slots: unknown;
+    readonly goals: readonly Goal[];
+  };
+  expect(slots).toMatchObject(Array(21).fill({ failures: 0, discrepancy: 0 }));
+  expect(goals).toHaveLength(9);
+  expect(code).toBe(goals.every(holds) ? 0 : 1);
+  expect(readFileSync(svg, 'utf8')).toContain('Valkey, 64 connections, asynchronous');
+});
+
 /** Runs each mode at a small size and checks its JSON output. */
 it.each([
   [
@@ -51,10 +75,6 @@ it.each([
     { goals: [{ measured: expect.any(Number) }, { measured: expect.any(Number) }] },
   ],
   ['--request-ids=1', { samples: Array(12).fill({ keys: 1, requestIds: expect.any(Number) }) }],
-  [
-    '--peer=valkey',
-    { results: Array(6).fill({ opsPerSecond: expect.any(Number), failures: 0, isExact: true }) },
-  ],
   ['--snapshot=1000', { loopDelays: [{}, {}, {}, { during: 'snapshot' }, { during: 'install' }] }],
   [
     '--scale=100,1000',

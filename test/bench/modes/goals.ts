@@ -1,3 +1,5 @@
+import { COMPARISON_SLOT, measureComparison } from '../comparison/rounds.ts';
+import { PARTS } from '../comparison/workloads.ts';
 import { median } from '../report/median.ts';
 import { isSame, ratioOf, resultOf, slotsOf } from '../report/results.ts';
 import type { Spread } from '../report/spread.ts';
@@ -19,13 +21,14 @@ const MILLION = 1_000_000;
 /** Measurements and the goals that they are checked against. */
 type Part = { readonly outcomes: readonly Outcome[]; readonly goals: readonly Goal[] };
 
-/** Measures all release goals, with etcd as the baseline. Each missed goal counts as a failure. */
+/** Measures all release goals. Each missed goal counts as a failure. */
 export async function measureGoals(options: ModeOptions): Promise<Outcome> {
   // Build first, so that a missing Go toolchain is reported immediately.
   await buildPeers(options.print);
   const outcomes: Outcome[] = [];
   const goals: Goal[] = [];
-  for (const measure of [memoryAndRestart, speed, loopDelay, growth, overload, failover]) {
+  const parts = [comparison, memoryAndRestart, speed, loopDelay, growth, overload, failover];
+  for (const measure of parts) {
     const part = await attempt(measure, { ...options, peer: 'etcd' });
     outcomes.push(...part.outcomes);
     goals.push(...part.goals);
@@ -63,6 +66,12 @@ async function attempt(
   }
 }
 
+async function comparison(options: ModeOptions): Promise<Part> {
+  const outcome = await measureComparison({ ...options, parts: PARTS, length: COMPARISON_SLOT });
+  // The outcome's failures are its missed goals, which must not be counted twice.
+  return { outcomes: [{ ...outcome, failures: 0 }], goals: outcome.data.goals };
+}
+
 async function speed(options: ModeOptions): Promise<Part> {
   const cas = (inFlight: number): SlotKind => ({
     system: 'atomicraft',
@@ -70,14 +79,13 @@ async function speed(options: ModeOptions): Promise<Part> {
     inFlight,
   });
   const atEtcd = (kind: SlotKind): SlotKind => ({ ...kind, system: 'etcd' });
-  const unary: SlotKind = { ...cas(64), system: 'atomicraft-unary' };
   const get: SlotKind = { ...cas(64), operation: 'get' };
-  const compared = [cas(1), cas(64), cas(256), unary, get];
-  const selected = [...compared, ...compared.map(atEtcd), cas(512)];
+  const compared = [cas(256), get];
+  const selected = [...compared, ...compared.map(atEtcd), cas(64), cas(512)];
   const outcome = await measureLoad({
     ...options,
     sync: true,
-    inFlight: [1, 64, 256, 512],
+    inFlight: [64, 256, 512],
     operations: ['cas', 'get'],
     isSelected: (kind) => selected.some((one) => isSame(one, kind)),
   });
@@ -87,12 +95,9 @@ async function speed(options: ModeOptions): Promise<Part> {
   const thousands = resultOf(cas(512), slots).opsPerSecond / 1_000;
   const cpuUs = resultOf(cas(64), slots).cpuUsPerOp.all;
   const goals = [
-    { what: 'cas n=1, ops/s / etcd', atLeast: 0.9, aim: 1.5, measured: ratio(cas(1)) },
-    { what: 'cas n=64, ops/s / etcd', atLeast: 8, aim: 14, measured: ratio(cas(64)) },
     { what: 'cas n=256, ops/s / etcd', atLeast: 8, aim: 15, measured: ratio(cas(256)) },
     { what: 'cas n=512, thousand ops/s', atLeast: 150, aim: 300, measured: thousands },
     { what: 'cas n=64, CPU us/op', atMost: 30, aim: 15, measured: cpuUs },
-    { what: 'unary cas n=64, ops/s / etcd', atLeast: 1.5, aim: 2, measured: ratio(unary) },
     { what: 'get n=64, ops/s / etcd', atLeast: 3, aim: 8, measured: ratio(get) },
     {
       what: 'slots with an election',

@@ -1,10 +1,17 @@
-# The stock Go client of braft's service.
+# Generates the stock Go client for the methods that the benchmark calls. Run `buf generate` here.
 version: v2
+inputs:
+  - directory: ../../../proto
+    types:
+      - atomic.v1.AtomicService.Add
+      - atomic.v1.AtomicService.CompareExchange
+      - atomic.v1.AtomicService.Get
 managed:
   enabled: true
   override:
     - file_option: go_package
-      value: atomicraft.dev/test/bench/peers/example
+      path: atomic/v1
+      value: atomicraft.dev/test/bench/peers/atomicv1
 plugins:
   - local: ['go', 'tool', 'protoc-gen-go']
     out: .

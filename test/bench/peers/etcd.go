@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -17,6 +18,10 @@ func connectEtcd(addresses string) (client, error) {
 		return nil, err
 	}
 	return etcdClient{c}, nil
+}
+
+func (etcdClient) add(context.Context, int64) (int64, error) {
+	return 0, errors.New("etcd has no add; use cas")
 }
 
 func (c etcdClient) compareExchange(ctx context.Context, key, expected, next int64) (int64, error) {
@@ -36,17 +41,24 @@ func (c etcdClient) compareExchange(ctx context.Context, key, expected, next int
 	if response.Succeeded {
 		return next, nil
 	}
-	found := response.Responses[0].GetResponseRange().Kvs
-	if len(found) == 0 {
-		return 0, nil
-	}
-	return strconv.ParseInt(string(found[0].Value), 10, 64)
+	return valueOf((*clientv3.GetResponse)(response.Responses[0].GetResponseRange()))
 }
 
-func (c etcdClient) get(ctx context.Context, key int64) error {
+func (c etcdClient) get(ctx context.Context, key int64) (int64, error) {
 	// Linearizable by default.
-	_, err := c.client.Get(ctx, strconv.FormatInt(key, 10))
-	return err
+	response, err := c.client.Get(ctx, strconv.FormatInt(key, 10))
+	if err != nil {
+		return 0, err
+	}
+	return valueOf(response)
+}
+
+// valueOf returns 0 for an absent key.
+func valueOf(response *clientv3.GetResponse) (int64, error) {
+	if len(response.Kvs) == 0 {
+		return 0, nil
+	}
+	return strconv.ParseInt(string(response.Kvs[0].Value), 10, 64)
 }
 
 func (c etcdClient) close() error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -38,7 +37,7 @@ func (p plan) try() time.Duration {
 	return time.Duration(p.TryMs) * time.Millisecond
 }
 
-// A report has the JSON fields of LoadOutcome in systems/target.ts, and the calls per caller.
+// A report has the JSON fields of LoadOutcome in systems/target.ts.
 type report struct {
 	Operations   int64   `json:"operations"`
 	Seconds      float64 `json:"seconds"`
@@ -49,9 +48,6 @@ type report struct {
 	ProcessCPUUs int64   `json:"processCpuUs"`
 	// The longest time that a caller waited for a successful response.
 	LongestGapMs int64 `json:"longestGapMs"`
-	// The number of measured calls of the slowest and the fastest caller.
-	CallsLeast int64 `json:"callsLeast"`
-	CallsMost  int64 `json:"callsMost"`
 }
 
 // An attempt makes one call for a caller, given the result of that caller's previous call.
@@ -69,27 +65,28 @@ func run(c client, p plan) (report, error) {
 func measure(p plan, try attempt) report {
 	var ended atomic.Bool
 	callers := make([]caller, p.InFlight)
-	for key := range callers {
-		callers[key].latencies = hdrhistogram.New(1, latencyMaxUs, 3)
+	// A histogram per caller would take 140 MB with 1,000 callers, and slow down that load.
+	all := hdrhistogram.New(1, latencyMaxUs, 3)
+	var recording sync.Mutex
+	record := func(latency time.Duration) {
+		recording.Lock()
+		defer recording.Unlock()
+		_ = all.RecordValue(min(latencyMaxUs, latency.Microseconds()))
 	}
 	cpu, start := cpuUs(), time.Now()
 	var running sync.WaitGroup
 	for key := range callers {
 		one := &callers[key]
-		running.Go(func() { one.loop(try, int64(key), &ended) })
+		running.Go(func() { one.loop(try, record, int64(key), &ended) })
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
 	ended.Store(true)
 	seconds, used := time.Since(start).Seconds(), cpuUs()-cpu
 	running.Wait()
-	all := hdrhistogram.New(1, latencyMaxUs, 3)
 	var failures int64
 	var longest time.Duration
-	var calls []int64
 	for _, one := range callers {
-		all.Merge(one.latencies)
 		failures += one.failures
-		calls = append(calls, one.latencies.TotalCount())
 		longest = max(longest, one.longestGap)
 	}
 	return report{
@@ -101,19 +98,16 @@ func measure(p plan, try attempt) report {
 		Failures:     failures,
 		ProcessCPUUs: used,
 		LongestGapMs: longest.Milliseconds(),
-		CallsLeast:   slices.Min(calls),
-		CallsMost:    slices.Max(calls),
 	}
 }
 
 // A caller has one call in flight at any time.
 type caller struct {
-	latencies  *hdrhistogram.Histogram
 	failures   int64
 	longestGap time.Duration
 }
 
-func (one *caller) loop(try attempt, key int64, ended *atomic.Bool) {
+func (one *caller) loop(try attempt, record func(time.Duration), key int64, ended *atomic.Bool) {
 	// The first call learns the value that an earlier slot left.
 	held := int64(0)
 	lastSuccess := time.Now()
@@ -129,7 +123,7 @@ func (one *caller) loop(try attempt, key int64, ended *atomic.Bool) {
 		}
 		held = next
 		now := time.Now()
-		_ = one.latencies.RecordValue(min(latencyMaxUs, now.Sub(start).Microseconds()))
+		record(now.Sub(start))
 		one.longestGap = max(one.longestGap, now.Sub(lastSuccess))
 		lastSuccess = now
 	}
@@ -139,10 +133,14 @@ func (one *caller) loop(try attempt, key int64, ended *atomic.Bool) {
 func call(c client, p plan, key, held int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), p.try())
 	defer cancel()
-	if p.Operation == "get" {
-		return held, c.get(ctx, key)
+	switch p.Operation {
+	case "get":
+		return c.get(ctx, key)
+	case "add":
+		return c.add(ctx, key)
+	default:
+		return c.compareExchange(ctx, key, held, held+1)
 	}
-	return c.compareExchange(ctx, key, held, held+1)
 }
 
 // fill writes the keys 0 to keys-1 once each, inFlight at a time.
@@ -182,7 +180,7 @@ func firstRead(connect func() (client, error), every time.Duration) error {
 		tries.Go(func() {
 			one, cancel := context.WithTimeout(all, time.Second)
 			defer cancel()
-			if c.get(one, 0) == nil {
+			if _, err := c.get(one, 0); err == nil {
 				end()
 			}
 			_ = c.close()

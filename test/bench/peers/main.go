@@ -19,7 +19,9 @@ import (
 type client interface {
 	// compareExchange returns the resulting value: next, or the current value on a mismatch.
 	compareExchange(ctx context.Context, key, expected, next int64) (int64, error)
-	get(ctx context.Context, key int64) error
+	// add adds 1 and returns the resulting value.
+	add(ctx context.Context, key int64) (int64, error)
+	get(ctx context.Context, key int64) (int64, error)
 	close() error
 }
 
@@ -59,7 +61,7 @@ func serveClient(connect func(address string) (client, error), address string) e
 		return err
 	}
 	defer func() { _ = c.close() }()
-	return serve(func(o command) (report, error) {
+	return serve(func(o command) (any, error) {
 		return execute(o, c, func() (client, error) { return connect(address) })
 	})
 }
@@ -91,10 +93,14 @@ type command struct {
 	Fill int64 `json:"fill"`
 	// Read once, with a new client for each attempt.
 	FirstRead bool `json:"firstRead"`
+	// Count over this many new connections, and verify the total.
+	Connections int `json:"connections"`
 }
 
-func execute(o command, c client, connect func() (client, error)) (report, error) {
+func execute(o command, c client, connect func() (client, error)) (any, error) {
 	switch {
+	case o.Connections > 0:
+		return count(connect, o.Connections, o.plan)
 	case o.FirstRead:
 		return report{}, firstRead(connect, o.try())
 	case o.Fill > 0:

@@ -7,13 +7,13 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
 const sharedKey = "page-views"
 
 var (
+	getCommand  = encodeCommand("GET", sharedKey)
 	incrCommand = encodeCommand("INCR", sharedKey)
 	// Waits without a timeout until the primary and one replica have synced the write.
 	waitCommand      = encodeCommand("WAITAOF", "1", "1", "0")
@@ -27,52 +27,39 @@ type respPlan struct {
 	Wait string `json:"wait"`
 }
 
-// A respReport has the JSON fields of CountingOutcome in systems/closed-loop.ts.
-type respReport struct {
-	report
-	// The counter's increase minus the number of successful calls.
-	Discrepancy int64 `json:"discrepancy"`
-}
-
 // serveResp increments one key over the Redis protocol. Each caller has its own connection, and the
 // connections are spread over the comma-separated addresses.
 func serveResp(addresses string) error {
-	return serve(func(p respPlan) (respReport, error) {
+	return serve(func(p respPlan) (countingReport, error) {
 		return runResp(strings.Split(addresses, ","), p)
 	})
 }
 
-func runResp(addresses []string, p respPlan) (respReport, error) {
+func runResp(addresses []string, p respPlan) (countingReport, error) {
 	if p.Wait != "none" && p.Wait != "pipelined" && p.Wait != "apart" {
-		return respReport{}, fmt.Errorf("unknown wait mode %q", p.Wait)
+		return countingReport{}, fmt.Errorf("unknown wait mode %q", p.Wait)
 	}
 	deadline := time.Now().Add(time.Duration(p.DurationMs)*time.Millisecond + hangGuard)
 	connections := make([]respConnection, p.InFlight)
 	for i := range connections {
 		socket, err := net.Dial("tcp", addresses[i%len(addresses)])
 		if err != nil {
-			return respReport{}, err
+			return countingReport{}, err
 		}
 		defer func() { _ = socket.Close() }()
 		if err := socket.SetDeadline(deadline); err != nil {
-			return respReport{}, err
+			return countingReport{}, err
 		}
 		connections[i] = respConnection{socket, bufio.NewReader(socket)}
 	}
-	before, err := connections[0].increment("none")
-	if err != nil {
-		return respReport{}, err
-	}
-	var succeeded atomic.Int64
-	measured := measure(p.plan, func(caller, _ int64) (int64, error) {
-		value, err := connections[caller].increment(p.Wait)
-		if err == nil {
-			succeeded.Add(1)
+	// The reads also make the server accept every connection before the measurement starts.
+	for _, connection := range connections {
+		if _, err := connection.get(); err != nil {
+			return countingReport{}, err
 		}
-		return value, err
-	})
-	after, err := connections[0].increment("none")
-	return respReport{measured, after - 1 - before - succeeded.Load()}, err
+	}
+	increment := func(caller int64) error { return connections[caller].increment(p.Wait) }
+	return measureCounting(p.plan, increment, connections[0].get)
 }
 
 type respConnection struct {
@@ -80,34 +67,49 @@ type respConnection struct {
 	replies *bufio.Reader
 }
 
-func (c respConnection) increment(wait string) (int64, error) {
+// get returns 0 for an absent key.
+func (c respConnection) get() (int64, error) {
+	if _, err := c.socket.Write(getCommand); err != nil {
+		return 0, err
+	}
+	length, err := c.readNumber('$')
+	if err != nil || length < 0 {
+		return 0, err
+	}
+	line, err := c.replies.ReadString('\n')
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(strings.TrimSpace(line), 10, 64)
+}
+
+func (c respConnection) increment(wait string) error {
 	request := incrCommand
 	if wait == "pipelined" {
 		request = pipelinedCommand
 	}
 	if _, err := c.socket.Write(request); err != nil {
-		return 0, err
+		return err
 	}
-	value, err := c.readNumber(':')
-	if err != nil || wait == "none" {
-		return value, err
+	if _, err := c.readNumber(':'); err != nil || wait == "none" {
+		return err
 	}
 	if wait == "apart" {
 		if _, err := c.socket.Write(waitCommand); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	// The array's length, then the numbers of local and replica acknowledgements.
 	for _, prefix := range []byte("*::") {
 		count, err := c.readNumber(prefix)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		if count < 1 {
-			return 0, fmt.Errorf("WAITAOF returned before the write was synced")
+			return fmt.Errorf("WAITAOF returned before the write was synced")
 		}
 	}
-	return value, nil
+	return nil
 }
 
 // readNumber reads a reply line that consists of prefix and an integer.

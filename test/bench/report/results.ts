@@ -1,6 +1,6 @@
 import { cpuUsOf, failuresOf, type Slot, type SlotKind } from '../systems/slot.ts';
 import type { System } from '../systems/target.ts';
-import type { Chart } from './chart.ts';
+import type { LineChart } from './chart.ts';
 import { median } from './median.ts';
 import { table } from './table.ts';
 
@@ -146,7 +146,7 @@ export function comparisonOf(slots: readonly Slot[], peer: System): string {
 }
 
 /** Returns a chart of throughput by concurrency, with one line per system and operation. */
-export function throughputChart(results: readonly Result[]): Chart {
+export function throughputChart(results: readonly Result[]): LineChart {
   const steps = [...new Set(results.map(({ inFlight }) => inFlight))];
   const names = new Set(results.map(nameOf));
   return {

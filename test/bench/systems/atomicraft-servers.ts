@@ -13,6 +13,8 @@ export type AtomicraftOptions = {
   /** The server to run. Default: a bundle of the working tree. */
   readonly program?: string;
   readonly flags?: readonly string[];
+  /** More flags for the server with this number. */
+  readonly flagsOf?: (number: number) => readonly string[];
   /** Flags for the Node runtime. */
   readonly nodeFlags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;

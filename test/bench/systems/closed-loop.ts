@@ -6,10 +6,6 @@ export type CountingOutcome = Pick<
   LoadOutcome,
   'operations' | 'seconds' | 'p50Us' | 'p99Us' | 'failures'
 > & {
-  /** Number of measured calls of the slowest caller. */
-  readonly callsLeast: number;
-  /** Number of measured calls of the fastest caller. */
-  readonly callsMost: number;
   /** The increase of the counters minus the number of successful calls. It must be 0. */
   readonly discrepancy: number;
 };
@@ -31,8 +27,7 @@ export async function runClosedLoop(
   const end = performance.now() + durationMs;
   let succeeded = 0;
   let failures = 0;
-  const runCaller = async (caller: number): Promise<number> => {
-    let calls = 0;
+  const runCaller = async (caller: number): Promise<void> => {
     for (let start = performance.now(); start < end;) {
       try {
         await increment(caller);
@@ -45,12 +40,10 @@ export async function runClosedLoop(
       const now = performance.now();
       if (now >= end) break;
       latencies.record(now - start);
-      calls++;
       start = now;
     }
-    return calls;
   };
-  const calls = await Promise.all(Array.from({ length: inFlight }, (_, at) => runCaller(at)));
+  await Promise.all(Array.from({ length: inFlight }, (_, at) => runCaller(at)));
   const { count, p50Us, p99Us } = latencies.summary();
   return {
     operations: count,
@@ -58,8 +51,6 @@ export async function runClosedLoop(
     p50Us,
     p99Us,
     failures,
-    callsLeast: Math.min(...calls),
-    callsMost: Math.max(...calls),
     discrepancy: Number((await total()) - before) - succeeded,
   };
 }

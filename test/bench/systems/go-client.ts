@@ -14,9 +14,18 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly wait: 'none' | 'pipelined' | 'apart';
 };
 
+/** A closed loop of callers that each increment their own counter with unary calls. */
+type CountPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
+  readonly operation: 'add' | 'cas';
+  /** Number of clients that the callers share. Each client has its own connection. */
+  readonly connections: number;
+};
+
 /** One input line of the program; see test/bench/peers/main.go. */
 type Command =
-  IncrPlan | (Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean });
+  | IncrPlan
+  | CountPlan
+  | (Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean });
 
 type Running = {
   readonly address: string;
@@ -43,6 +52,11 @@ export class GoClient implements AsyncDisposable {
   /** Runs a load over the Redis protocol, spread over the comma-separated `addresses`. */
   increment(addresses: string, plan: IncrPlan): Promise<CountingOutcome> {
     return this.#send(addresses, plan);
+  }
+
+  /** Runs a load over gRPC and verifies the counters afterwards. */
+  count(address: string, plan: CountPlan): Promise<CountingOutcome> {
+    return this.#send(address, plan);
   }
 
   /** Writes the keys 0 to `keys` - 1 once each. */

@@ -41,7 +41,7 @@ export async function atomicraft(
   };
 }
 
-/** Returns a target that calls the same servers through braft's unary API, with a Go client. */
+/** Returns a target that calls the same servers with a stock Go gRPC client. */
 export function atomicraftUnary(
   running: AsyncDisposableStack,
   program: string,

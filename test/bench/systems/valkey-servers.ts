@@ -7,10 +7,13 @@ import { join, resolve } from 'node:path';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
-import { HANG_GUARD_MS } from './target.ts';
+import { HANG_GUARD_MS, type ServerPids } from './target.ts';
 
 const PROGRAM = 'valkey-server';
 const REPLICAS = 2;
+
+/** Values of `appendfsync`. `everysec`, Valkey's default, replies before the write is synced. */
+export type FsyncPolicy = 'always' | 'everysec';
 
 /** Returns Valkey 9.1 from the PATH, or installs it from conda-forge. */
 export async function findValkey(print: (line: string) => void): Promise<string> {
@@ -39,6 +42,19 @@ export class ValkeyServers implements AsyncDisposable {
     return `127.0.0.1:${this.#port}`;
   }
 
+  pids(): Promise<ServerPids> {
+    const [leader = 0, ...followers] = this.#children.map(({ pid }) => pid ?? 0);
+    return Promise.resolve({ leader, followers });
+  }
+
+  /** Runs `load` while all servers use `policy`, and then restores `always`. */
+  async withFsync<Result>(policy: FsyncPolicy, load: () => Promise<Result>): Promise<Result> {
+    await this.#setFsync(policy);
+    const result = await load();
+    await this.#setFsync('always');
+    return result;
+  }
+
   /** Resolves when all servers have synced a write. @throws Error if a server has exited. */
   async healthy(): Promise<void> {
     const isHealthy = async (): Promise<boolean> => {
@@ -64,9 +80,17 @@ export class ValkeyServers implements AsyncDisposable {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** Sends inline commands to the primary and returns all replies until it disconnects. */
-  async #send(commands: string): Promise<string> {
-    const socket = createConnection(this.#port, '127.0.0.1').setEncoding('utf8');
+  async #setFsync(policy: FsyncPolicy): Promise<void> {
+    const commands = `CONFIG SET appendfsync ${policy}\r\nQUIT\r\n`;
+    for (const at of this.#children.keys()) {
+      const replies = await this.#send(commands, this.#port + at);
+      if (replies !== '+OK\r\n+OK\r\n') throw new Error(`Valkey rejected appendfsync: ${replies}`);
+    }
+  }
+
+  /** Sends inline commands and returns all replies until the server disconnects. */
+  async #send(commands: string, port = this.#port): Promise<string> {
+    const socket = createConnection(port, '127.0.0.1').setEncoding('utf8');
     socket.write(commands);
     return (await socket.toArray()).join('');
   }
@@ -81,6 +105,8 @@ export class ValkeyServers implements AsyncDisposable {
       save: [''],
       appendonly: ['yes'],
       appendfsync: ['always'],
+      // A rewrite would slow down Valkey's slot, or run on into one of ours.
+      'auto-aof-rewrite-percentage': ['0'],
       'repl-diskless-sync-delay': ['0'],
       ...(at > 0 && { replicaof: ['127.0.0.1', String(this.#port)] }),
     };

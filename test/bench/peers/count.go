@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+)
+
+// A countingReport has the JSON fields of CountingOutcome in systems/closed-loop.ts.
+type countingReport struct {
+	report
+	// The increase of the counters minus the number of successful calls.
+	Discrepancy int64 `json:"discrepancy"`
+}
+
+// measureCounting measures calls that each add 1, and compares their number with the increase of
+// total, which reads the sum of the counters.
+func measureCounting(p plan, increment func(caller int64) error, total func() (int64, error)) (countingReport, error) {
+	before, err := total()
+	if err != nil {
+		return countingReport{}, err
+	}
+	var succeeded atomic.Int64
+	var firstFailure sync.Once
+	measured := measure(p, func(caller, _ int64) (int64, error) {
+		err := increment(caller)
+		if err == nil {
+			succeeded.Add(1)
+		} else {
+			firstFailure.Do(func() { fmt.Fprintf(os.Stderr, "a call failed: %v\n", err) })
+		}
+		return 0, err
+	})
+	after, err := total()
+	return countingReport{measured, after - before - succeeded.Load()}, err
+}
+
+// count increments one counter per caller with "add" or "cas". The callers are spread over the
+// given number of clients, each of which has its own connection.
+func count(connect func() (client, error), connections int, p plan) (countingReport, error) {
+	clients := make([]client, connections)
+	for i := range clients {
+		c, err := connect()
+		if err != nil {
+			return countingReport{}, err
+		}
+		defer func() { _ = c.close() }()
+		clients[i] = c
+	}
+	values := make([]int64, p.InFlight)
+	// The first total also opens every connection before the measurement starts.
+	total := func() (sum int64, err error) {
+		ctx, cancel := context.WithTimeout(context.Background(), hangGuard)
+		defer cancel()
+		for key := range values {
+			if values[key], err = clients[key%connections].get(ctx, int64(key)); err != nil {
+				return 0, err
+			}
+			sum += values[key]
+		}
+		return sum, nil
+	}
+	increment := func(key int64) error {
+		held := values[key]
+		value, err := call(clients[int(key)%connections], p, key, held)
+		if err != nil {
+			return err
+		}
+		values[key] = value
+		if value != held+1 {
+			return fmt.Errorf("counter %d went from %d to %d", key, held, value)
+		}
+		return nil
+	}
+	return measureCounting(p, increment, total)
+}
