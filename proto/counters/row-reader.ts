@@ -1,8 +1,9 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { NAME_BYTES_MAX, TTL_MS_MAX, canonicalKey, type Key, type Operation } from './operation.ts';
+import { NAME_BYTES_MAX, TTL_MS_MAX, canonicalKey, type Key } from './operation.ts';
 import {
   ADD,
   COMPARE_EXCHANGE,
+  COUNT,
   DELETE,
   EXCHANGE,
   EXPECTED,
@@ -13,6 +14,7 @@ import {
   KIND_FLAGS,
   MAX,
   MIN,
+  MODIFIERS,
   NAME,
   NAME_LENGTH_BYTES,
   ROW_HEADER_BYTES,
@@ -20,6 +22,8 @@ import {
   VALUE,
   isOperationKind,
   type OperationKind,
+  type RowFormat,
+  type RowOperation,
   type Rows,
 } from './rows.ts';
 import { compareInt64, readInt64, readUint16, readUnsigned } from './words.ts';
@@ -48,11 +52,26 @@ export class RowReader {
   minAt = NO_FIELD;
   maxAt = NO_FIELD;
   ttlAt = NO_FIELD;
+  /** Offset of the current row. */
+  startAt = 0;
+  readonly #format: RowFormat;
   #at = 0;
   #index = -1;
 
-  constructor(bytes: Uint8Array) {
+  /** @param format - the newest format version whose kinds and flags are accepted. */
+  constructor(bytes: Uint8Array, format: RowFormat = 3) {
     this.bytes = bytes;
+    this.#format = format;
+  }
+
+  /** Offset of the first byte after the current row. */
+  get endAt(): number {
+    return this.#at;
+  }
+
+  /** Whether the row has any of the flags. */
+  has(flags: number): boolean {
+    return (this.flags & flags) !== 0;
   }
 
   get hasName(): boolean {
@@ -67,6 +86,10 @@ export class RowReader {
     return this.ttlAt === NO_FIELD ? undefined : readUnsigned(this.bytes, this.ttlAt);
   }
 
+  get marginMs(): number | undefined {
+    return this.valueAt === NO_FIELD ? undefined : readUnsigned(this.bytes, this.valueAt);
+  }
+
   /**
    * Advances to the next row. Returns false at the end.
    *
@@ -76,6 +99,7 @@ export class RowReader {
     const { bytes } = this;
     if (this.#at === bytes.length) return false;
     this.#index++;
+    this.startAt = this.#at;
     this.#readHeader();
     this.keyLength = FIELD_BYTES;
     if (this.hasName) {
@@ -101,32 +125,37 @@ export class RowReader {
   }
 
   /** Returns the current row as an object. */
-  operation(): Operation {
+  operation(): RowOperation {
     const key = this.key();
     const value = this.#int64(this.valueAt) ?? 0n;
     const expectedValue = this.#int64(this.expectedAt);
     const { ttlMs, ifAbsent } = this;
+    const modifiers = this.has(MODIFIERS) ? this.flags & MODIFIERS : undefined;
     switch (this.kind) {
       case GET:
         return { type: 'get', key };
       case ADD: {
         const min = this.#int64(this.minAt);
         const max = this.#int64(this.maxAt);
-        return { type: 'add', key, delta: value, min, max, ttlMs };
+        return { type: 'add', key, delta: value, min, max, ttlMs, modifiers };
       }
       case EXCHANGE:
-        return { type: 'exchange', key, value, ttlMs, ifAbsent };
+        return { type: 'exchange', key, value, ttlMs, ifAbsent, modifiers };
       case COMPARE_EXCHANGE:
         return {
           type: 'compareExchange',
           key,
           expectedValue: expectedValue ?? 0n,
           newValue: value,
+          ttlMs,
+          modifiers,
         };
       case DELETE:
         return { type: 'delete', key, expectedValue };
       case EXPIRE:
-        return { type: 'expire', key, ttlMs };
+        return { type: 'expire', key, ttlMs, modifiers, marginMs: this.marginMs };
+      case COUNT:
+        return { type: 'count', key: readInt64(this.bytes, this.keyAt) };
     }
   }
 
@@ -137,10 +166,13 @@ export class RowReader {
 
   #readHeader(): void {
     const kind = this.bytes[this.#at] ?? 0;
-    if (!isOperationKind(kind)) throw this.error(`the kind ${kind} is unknown`);
+    const isVersion3 = this.#format === 3;
+    if (!isOperationKind(kind) || (kind === COUNT && !isVersion3)) {
+      throw this.error(`the kind ${kind} is unknown`);
+    }
     const flags = readUint16(this.bytes, this.#at + 1);
-    const { required, optional } = KIND_FLAGS[kind];
-    if ((flags & ~optional) !== required) {
+    const { required, optional, version3 } = KIND_FLAGS[kind];
+    if ((flags & ~(isVersion3 ? optional | version3 : optional)) !== required) {
       throw this.error(`the flags ${flags} are not valid for the kind ${kind}`);
     }
     this.kind = kind;
@@ -162,24 +194,36 @@ export class RowReader {
 /**
  * Validates rows from a client or from the log by the rules of `checkOperation`, and counts them.
  *
+ * @param format - 3 for rows from the log or from another member.
  * @throws RowError for the first invalid row.
  */
-export function parseRows(bytes: Uint8Array): Rows & { readonly hasWrites: boolean } {
-  const row = new RowReader(bytes);
+export function parseRows(
+  bytes: Uint8Array,
+  format: RowFormat = 2,
+): Rows & { readonly hasWrites: boolean } {
+  const row = new RowReader(bytes, format);
   let count = 0;
   let hasWrites = false;
   while (row.next()) {
     count++;
-    hasWrites ||= row.kind !== GET;
+    hasWrites ||= row.kind !== GET && row.kind !== COUNT;
     if (row.hasName) checkName(row);
-    checkFields(row);
+    checkFields(row, format);
   }
   return { bytes, count, hasWrites };
 }
 
+/** Returns the oldest format version that can hold valid rows. */
+export function formatOfRows({ bytes }: Rows): RowFormat {
+  for (const row = new RowReader(bytes); row.next();) {
+    if (row.kind === COUNT || row.has(KIND_FLAGS[row.kind].version3) || row.ttlMs === 0) return 3;
+  }
+  return 2;
+}
+
 /** Decodes valid rows into objects. */
-export function decodeRows({ bytes }: Rows): Operation[] {
-  const operations: Operation[] = [];
+export function decodeRows({ bytes }: Rows): RowOperation[] {
+  const operations: RowOperation[] = [];
   for (const row = new RowReader(bytes); row.next();) operations.push(row.operation());
   return operations;
 }
@@ -203,9 +247,10 @@ function checkName(row: RowReader): void {
   }
 }
 
-function checkFields(row: RowReader): void {
+function checkFields(row: RowReader, format: RowFormat): void {
   const { bytes, minAt, maxAt, ttlMs } = row;
-  if (ttlMs !== undefined && (ttlMs < 1 || ttlMs > TTL_MS_MAX)) {
+  const ttlMsMin = format === 3 ? 0 : 1;
+  if (ttlMs !== undefined && (ttlMs < ttlMsMin || ttlMs > TTL_MS_MAX)) {
     throw row.error('the TTL is not valid; use 1 ms to 100 years');
   }
   if (minAt !== NO_FIELD && maxAt !== NO_FIELD && compareInt64(bytes, minAt, maxAt) > 0) {

@@ -1,8 +1,9 @@
 import { Buffer } from 'node:buffer';
-import { NAME_BYTES_MAX, canonicalKey, type Key, type Operation } from './operation.ts';
+import { NAME_BYTES_MAX, canonicalKey, type Key } from './operation.ts';
 import {
   ADD,
   COMPARE_EXCHANGE,
+  COUNT,
   DELETE,
   EXCHANGE,
   EXPECTED,
@@ -18,6 +19,7 @@ import {
   TTL,
   VALUE,
   type OperationKind,
+  type RowOperation,
   type Rows,
 } from './rows.ts';
 
@@ -31,7 +33,7 @@ class RowWriter {
   #at = 0;
   #flags = 0;
 
-  encode(operations: readonly Operation[]): Rows {
+  encode(operations: readonly RowOperation[]): Rows {
     this.#at = 0;
     for (const operation of operations) this.#writeRow(operation);
     const bytes = Buffer.allocUnsafe(this.#at);
@@ -39,11 +41,11 @@ class RowWriter {
     return { bytes, count: operations.length };
   }
 
-  #writeRow(operation: Operation): void {
+  #writeRow(operation: RowOperation): void {
     if (this.#at + ROW_BYTES_MAX > this.#bytes.length) this.#grow();
     const start = this.#at;
     this.#at += ROW_HEADER_BYTES;
-    this.#flags = 0;
+    this.#flags = operation.modifiers ?? 0;
     this.#writeKey(canonicalKey(operation.key));
     this.#view.setUint8(start, this.#writeFields(operation));
     this.#view.setUint16(start + 1, this.#flags, true);
@@ -60,7 +62,7 @@ class RowWriter {
     this.#flags |= NAME;
   }
 
-  #writeFields(operation: Operation): OperationKind {
+  #writeFields(operation: RowOperation): OperationKind {
     switch (operation.type) {
       case 'get':
         return GET;
@@ -78,13 +80,17 @@ class RowWriter {
       case 'compareExchange':
         this.#writeField(VALUE, operation.newValue);
         this.#writeField(EXPECTED, operation.expectedValue);
+        this.#writeTtl(operation.ttlMs);
         return COMPARE_EXCHANGE;
       case 'delete':
         this.#writeField(EXPECTED, operation.expectedValue);
         return DELETE;
       case 'expire':
+        if (operation.marginMs !== undefined) this.#writeField(VALUE, BigInt(operation.marginMs));
         this.#writeTtl(operation.ttlMs);
         return EXPIRE;
+      case 'count':
+        return COUNT;
     }
   }
 
@@ -109,7 +115,7 @@ class RowWriter {
 
 const writer = new RowWriter();
 
-/** Encodes operations that have passed `checkOperation`. */
-export function encodeRows(operations: readonly Operation[]): Rows {
+/** Encodes operations whose keys and arguments are valid; see `checkOperation`. */
+export function encodeRows(operations: readonly RowOperation[]): Rows {
   return writer.encode(operations);
 }

@@ -7,6 +7,10 @@
 //
 // A member stops at an entry with a kind or a flag that it does not know. The numbers must never
 // change, and a new one requires a new format version. Kinds 1 to 3 are braft's.
+//
+// Format version 3 adds the kind COUNT, the modifiers, and a TTL of 0, which removes the key as soon
+// as the operation has succeeded. Only the Redis protocol port uses them; gRPC clients may not.
+import type { Operation } from './operation.ts';
 
 export const GET = 1;
 export const EXCHANGE = 2;
@@ -14,6 +18,8 @@ export const COMPARE_EXCHANGE = 3;
 export const ADD = 4;
 export const DELETE = 5;
 export const EXPIRE = 6;
+/** Reads the number of keys, including expired ones that have not been swept. Ignores its key. */
+export const COUNT = 7;
 
 export type OperationKind =
   | typeof GET
@@ -21,10 +27,11 @@ export type OperationKind =
   | typeof COMPARE_EXCHANGE
   | typeof ADD
   | typeof DELETE
-  | typeof EXPIRE;
+  | typeof EXPIRE
+  | typeof COUNT;
 
 export const NAME = 1;
-/** The delta of an add, or the value to store. */
+/** The delta of an add, the value to store, or the margin of an expire in milliseconds. */
 export const VALUE = 2;
 export const EXPECTED = 4;
 export const MIN = 8;
@@ -32,25 +39,68 @@ export const MAX = 16;
 export const TTL = 32;
 export const IF_ABSENT = 64;
 
+// The modifiers. If one of the conditions does not hold, the status is NOT_APPLIED.
+
+export const IF_EXISTS = 1 << 7;
+export const IF_TTL = 1 << 8;
+export const IF_NO_TTL = 1 << 9;
+/** The new expiry is later than the current one by more than the margin. No TTL counts as latest. */
+export const IF_LATER = 1 << 10;
+export const IF_EARLIER = 1 << 11;
+/** The row's TTL replaces the key's. If the row has none, the key no longer expires. */
+export const REPLACE_TTL = 1 << 12;
+/** Limits the sum to the bounds and to int64. The status is OVERFLOW if the change exceeds int64. */
+export const SATURATE = 1 << 13;
+/** This row and the next one are applied all or nothing, like the rows of a transaction. */
+export const LINKED = 1 << 14;
+export const MODIFIERS = (LINKED << 1) - IF_EXISTS;
+
 export const ROW_HEADER_BYTES = 3;
 export const NAME_LENGTH_BYTES = 2;
 export const FIELD_BYTES = 8;
 
-/** The flags that each kind must have and may have. */
-export const KIND_FLAGS: Readonly<
-  Record<OperationKind, { readonly required: number; readonly optional: number }>
-> = {
-  [GET]: { required: 0, optional: NAME },
-  [EXCHANGE]: { required: VALUE, optional: NAME | TTL | IF_ABSENT },
-  [COMPARE_EXCHANGE]: { required: VALUE | EXPECTED, optional: NAME },
-  [ADD]: { required: VALUE, optional: NAME | MIN | MAX | TTL },
-  [DELETE]: { required: 0, optional: NAME | EXPECTED },
-  [EXPIRE]: { required: 0, optional: NAME | TTL },
+/** The flags that a kind must have, may have, and may also have in format version 3. */
+type KindFlags = {
+  readonly required: number;
+  readonly optional: number;
+  readonly version3: number;
 };
+
+export const KIND_FLAGS: Readonly<Record<OperationKind, KindFlags>> = {
+  [GET]: { required: 0, optional: NAME, version3: 0 },
+  [EXCHANGE]: {
+    required: VALUE,
+    optional: NAME | TTL | IF_ABSENT,
+    version3: IF_EXISTS | REPLACE_TTL | LINKED,
+  },
+  [COMPARE_EXCHANGE]: {
+    required: VALUE | EXPECTED,
+    optional: NAME,
+    version3: TTL | IF_EXISTS | REPLACE_TTL,
+  },
+  [ADD]: { required: VALUE, optional: NAME | MIN | MAX | TTL, version3: REPLACE_TTL | SATURATE },
+  [DELETE]: { required: 0, optional: NAME | EXPECTED, version3: 0 },
+  [EXPIRE]: {
+    required: 0,
+    optional: NAME | TTL,
+    version3: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER,
+  },
+  [COUNT]: { required: 0, optional: 0, version3: 0 },
+};
+
+/** The format versions that encode operations as rows. */
+export type RowFormat = 2 | 3;
 
 /** Operations encoded as rows. */
 export type Rows = { readonly bytes: Uint8Array; readonly count: number };
 
+/** The content of one row: an `Operation` with the additions of format version 3. */
+export type RowOperation = (Operation | { readonly type: 'count'; readonly key: bigint }) & {
+  readonly modifiers?: number | undefined;
+  readonly ttlMs?: number | undefined;
+  readonly marginMs?: number | undefined;
+};
+
 export function isOperationKind(kind: number): kind is OperationKind {
-  return kind >= GET && kind <= EXPIRE;
+  return kind >= GET && kind <= COUNT;
 }

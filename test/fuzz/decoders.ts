@@ -126,7 +126,7 @@ function rows(): Decoder {
     name: 'rows of operations',
     inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
     decode: (bytes) => {
-      const operations = decodeRows(parseRows(bytes));
+      const operations = decodeRows(parseRows(bytes)).filter((row) => row.type !== 'count');
       assert.deepEqual(operations.map(checkOperation).filter(Boolean), []);
       assert.deepEqual(asBuffer(encodeRows(operations).bytes), asBuffer(bytes));
     },

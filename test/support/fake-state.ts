@@ -17,7 +17,8 @@ type Row = { readonly status: number; readonly value: bigint; readonly ttl: numb
 
 /** Returns the operations of a batch in either encoding. */
 export function operationsOf(batch: OperationBatch): Operation[] {
-  return decodeRows(batch.kinds.length > 0 ? rowsFromColumns(batch) : parseRows(batch.operations));
+  const rows = batch.kinds.length > 0 ? rowsFromColumns(batch) : parseRows(batch.operations);
+  return decodeRows(rows).filter((row) => row.type !== 'count');
 }
 
 /** Replicated state of a fake group. Its time stands still, so no key expires. */

@@ -23,6 +23,11 @@ export class ForwarderSession {
     this.#windowMax = windowMax;
   }
 
+  /** Whether all reservations are released. */
+  get isIdle(): boolean {
+    return this.#lowestPending() === this.#nextSequence;
+  }
+
   /** Reserves `count` numbers, or returns undefined until older batches have completed. */
   reserve(count: number): Reservation | undefined {
     const sequence = this.#nextSequence;

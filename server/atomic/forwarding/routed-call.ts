@@ -1,3 +1,4 @@
+import type { Rows } from '../../../proto/counters/rows.ts';
 import { notProposed, status, type Failure } from '../grpc/failure.ts';
 import type { ActivationPhase } from '../service/activation.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
@@ -24,13 +25,16 @@ export type CallRequest = {
    */
   readonly kind: 'write' | 'repeatable' | 'read' | 'list';
   readonly operations: number;
-  readonly bytes: number;
+  readonly rows?: Rows;
+  /** A write that gets its numbers only after all earlier writes have completed. */
+  readonly isFence?: boolean;
   readonly caller: Pick<Call<never>, 'deadline' | 'failed'>;
   readonly send: (attempt: Attempt) => void;
 };
 
 /** The service that decides whether the group uses format version 2 and executes calls. */
-export type LocalService = CounterService & LeaderService & { activation(): ActivationPhase };
+export type LocalService = CounterService &
+  LeaderService & { activation(): ActivationPhase; checkRows(rows: Rows): Failure | undefined };
 
 /** A call from its arrival at the router until its caller has a result. */
 export class RoutedCall {

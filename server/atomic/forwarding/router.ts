@@ -1,3 +1,5 @@
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
 import {
   DEADLINE_PASSED,
@@ -8,6 +10,7 @@ import {
   type Failure,
 } from '../grpc/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS } from '../limits.ts';
+import type { ActivationPhase } from '../service/activation.ts';
 import type {
   Call,
   CounterService,
@@ -89,6 +92,8 @@ const SESSION_LOST: Failure = notProposed({
   message: "the group no longer stores the results of this member's writes",
 });
 
+const FENCE_ROWS = encodeRows([{ type: 'get', key: 0n }]);
+
 type OpenLink = { readonly link: LeaderLink; owed: number; progressAt: number };
 
 /**
@@ -135,11 +140,25 @@ export class ForwardingRouter implements CounterService {
   }
 
   write(caller: WriteCall): void {
+    this.#write(caller, false);
+  }
+
+  /**
+   * Succeeds once no write that this router has failed with an unknown outcome can be applied any
+   * more. It commits a write whose lowest pending number is above all of theirs, after which the
+   * state machine rejects them. Other new writes wait until it is sent.
+   */
+  fence(caller: Call<ResultColumns>): void {
+    this.#write({ ...caller, batch: { rows: FENCE_ROWS } }, true);
+  }
+
+  #write(caller: WriteCall, isFence: boolean): void {
     const { rows, transaction, writeId, requestId } = caller.batch;
     this.#accept({
       kind: writeId === undefined ? 'write' : 'repeatable',
       operations: rows.count,
-      bytes: rows.bytes.length,
+      rows,
+      isFence,
       caller,
       send: (attempt) => {
         const { deadline, seen, succeeded, failed } = replyTo(caller, attempt);
@@ -154,7 +173,7 @@ export class ForwardingRouter implements CounterService {
     this.#accept({
       kind: 'read',
       operations: rows.count,
-      bytes: rows.bytes.length,
+      rows,
       caller,
       send: (attempt) => {
         const { deadline, seen, succeeded, failed } = replyTo(caller, attempt);
@@ -195,7 +214,7 @@ export class ForwardingRouter implements CounterService {
     caller: CallRequest['caller'],
     send: CallRequest['send'],
   ): void {
-    this.#accept({ kind, operations: 1, bytes: 0, caller, send });
+    this.#accept({ kind, operations: 1, caller, send });
   }
 
   #accept(request: CallRequest): void {
@@ -210,7 +229,9 @@ export class ForwardingRouter implements CounterService {
     if (mustQueue || !this.#route(call)) this.#held.add(call);
   }
 
-  #checkAdmission({ caller, operations, bytes }: CallRequest): Failure | undefined {
+  #checkAdmission(request: CallRequest): Failure | undefined {
+    const { caller, operations } = request;
+    const bytes = bytesOf(request);
     if (this.#isClosed) return STOPPING;
     const rejection = this.#options.availability?.rejection();
     if (rejection !== undefined) return rejection;
@@ -226,7 +247,7 @@ export class ForwardingRouter implements CounterService {
     const call = new RoutedCall(request, this.#arrivals++);
     this.#calls.add(call);
     this.#operations += request.operations;
-    this.#bytes += request.bytes;
+    this.#bytes += bytesOf(request);
     this.#earliestDeadline = Math.min(this.#earliestDeadline, request.caller.deadline);
     this.#scheduleTick();
     return call;
@@ -237,7 +258,7 @@ export class ForwardingRouter implements CounterService {
     if (!this.#calls.delete(call)) return false;
     this.#held.delete(call);
     this.#operations -= call.request.operations;
-    this.#bytes -= call.request.bytes;
+    this.#bytes -= bytesOf(call.request);
     call.attempt = undefined;
     if (call.reservation !== undefined) call.reservation.isReleased = true;
     return true;
@@ -251,8 +272,18 @@ export class ForwardingRouter implements CounterService {
   /** Sends or fails a call. Returns false if it must be held. */
   #route(call: RoutedCall): boolean {
     const { local } = this.#options;
-    const { kind } = call.request;
+    const { rows } = call.request;
     const activation = local.activation();
+    // An older leader could not parse the rows, so the leader's own check is not enough.
+    const rejection = activation === 'active' && rows ? local.checkRows(rows) : undefined;
+    if (rejection === undefined) return this.#routeReadable(call, activation);
+    this.#fail(call, rejection);
+    return true;
+  }
+
+  #routeReadable(call: RoutedCall, activation: ActivationPhase): boolean {
+    const { local } = this.#options;
+    const { kind } = call.request;
     if (activation === 'blocked') return this.#routeUnnumbered(call);
     if (kind === 'list' || (kind === 'read' && call.lastFailure === undefined)) {
       return this.#send(call, local);
@@ -284,6 +315,7 @@ export class ForwardingRouter implements CounterService {
       this.#fail(call, SESSION_LOST);
       return true;
     }
+    if (call.request.isFence === true && this.#session?.isIdle === false) return false;
     call.reservation = this.#session?.reserve(call.request.operations);
     if (call.reservation !== undefined) return this.#send(call, this.#serviceOf(leader));
     if (this.#session === undefined) this.#register();
@@ -315,7 +347,7 @@ export class ForwardingRouter implements CounterService {
     const send = (attempt: Attempt): void => {
       attempt.service.registerForwarder(replyTo(caller, attempt));
     };
-    const call = this.#add({ kind: 'repeatable', operations: 0, bytes: 0, caller, send });
+    const call = this.#add({ kind: 'repeatable', operations: 0, caller, send });
     if (!this.#route(call)) this.#held.add(call);
   }
 
@@ -488,4 +520,8 @@ export class ForwardingRouter implements CounterService {
     }
     link.close();
   }
+}
+
+function bytesOf({ rows }: CallRequest): number {
+  return rows?.bytes.length ?? 0;
 }

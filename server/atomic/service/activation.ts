@@ -1,10 +1,14 @@
+import { formatOfRows } from '../../../proto/counters/row-reader.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
 import type { Clock } from '../../raft/index.ts';
-import { upgradePending, type Failure } from '../grpc/failure.ts';
+import { upgradePending, version3Pending, type Failure } from '../grpc/failure.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** The newest format of entries and snapshots that the counter server reads and writes. */
-export const FORMAT_VERSION_MAX = 2;
+export const FORMAT_VERSION_MAX = 3;
+/** The version that a `configure` entry activates. Version 3 adds operations, but no state. */
+export const STATE_FORMAT_VERSION = 2;
 
 /**
  * Whether format version 2 is in use (`active`), is expected within moments (`imminent`), or waits
@@ -43,17 +47,33 @@ export class Activation {
 
   /** Returns the failure of a request that needs format version 2. Call it at the leader. */
   rejection(): Failure {
-    const { version, older, unknown, unbound } = this.#node.formatStatus();
-    if (version >= FORMAT_VERSION_MAX) return upgradePending([]);
-    return upgradePending([...older, ...unknown.filter((peer) => !unbound.includes(peer))]);
+    const status = this.#node.formatStatus();
+    return upgradePending(status.version >= STATE_FORMAT_VERSION ? [] : oldMembers(status));
+  }
+
+  /** Whether every member can read the operations of format version 3. */
+  hasVersion3(): boolean {
+    return this.#node.formatStatus().version >= 3;
+  }
+
+  /** Returns a failure if the rows need format version 3 and a member cannot read that yet. */
+  checkRows(rows: Rows): Failure | undefined {
+    if (formatOfRows(rows) < 3 || this.hasVersion3()) return undefined;
+    return version3Pending(oldMembers(this.#node.formatStatus()));
   }
 
   #isExpected(): boolean {
     const { version, older, unbound, others } = this.#node.formatStatus();
-    if (version >= FORMAT_VERSION_MAX) return true;
+    if (version >= STATE_FORMAT_VERSION) return true;
     // A leader raises the version at the latest in the entry that binds the last member. If all are
     // bound and the version is still low, then one of them is old, even if this member has not
     // heard from it.
     return older.length === 0 && (unbound.length > 0 || others.length === 0);
   }
+}
+
+/** Returns the members that are older than this one, or may be. */
+function oldMembers(status: ReturnType<ServiceNode['formatStatus']>): string[] {
+  const { older, unknown, unbound } = status;
+  return [...older, ...unknown.filter((peer) => !unbound.includes(peer))];
 }

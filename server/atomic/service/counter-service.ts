@@ -17,7 +17,7 @@ export type Call<Value> = {
 
 export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
 
-/** `rows` holds only gets. */
+/** `rows` holds only gets and counts. */
 export type ReadCall = Call<ResultColumns> & {
   readonly rows: Rows;
   readonly consistency: ReadConsistency;

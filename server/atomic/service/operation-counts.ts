@@ -12,6 +12,7 @@ import { RowReader } from '../../../proto/counters/row-reader.ts';
 import {
   ADD,
   COMPARE_EXCHANGE,
+  COUNT,
   DELETE,
   EXCHANGE,
   EXPIRE,
@@ -28,6 +29,7 @@ const KIND_NAMES: Readonly<Record<OperationKind, string>> = {
   [ADD]: 'add',
   [DELETE]: 'delete',
   [EXPIRE]: 'expire',
+  [COUNT]: 'count',
 };
 
 const STATUS_NAMES: ReadonlyMap<number, string> = new Map([

@@ -1,6 +1,6 @@
-import type { Operation } from '../../../proto/counters/operation.ts';
 import { DONE, SESSION_UNKNOWN, resultAt } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import type { RowOperation } from '../../../proto/counters/rows.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Results } from '../state/results.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
@@ -34,9 +34,10 @@ export function logWrites(
 }
 
 /** Returns the values before and after a successful operation that reported `value`. */
-function valuesOf(operation: Operation, value: bigint): readonly [bigint, bigint] {
+function valuesOf(operation: RowOperation, value: bigint): readonly [bigint, bigint] {
   switch (operation.type) {
     case 'get':
+    case 'count':
     case 'expire':
       return [value, value];
     case 'add':

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { Rows } from '../../../proto/counters/rows.ts';
 import {
   silentLogger,
   type Clock,
@@ -187,6 +188,7 @@ export class AtomicServiceCore implements CounterService {
     const rejection =
       this.#checkLeader(call.deadline) ??
       (columns === undefined ? this.#checkActive() : undefined) ??
+      this.checkRows(batch.rows) ??
       this.#admission.admitWrite(batch, columns);
     if (rejection !== undefined) this.#reject(call, rejection);
     else this.#writes.add(call, columns);
@@ -245,6 +247,16 @@ export class AtomicServiceCore implements CounterService {
 
   activation(): ActivationPhase {
     return this.#activation.phase();
+  }
+
+  /** Whether every member can read the operations of format version 3. */
+  hasVersion3(): boolean {
+    return this.#activation.hasVersion3();
+  }
+
+  /** Returns a failure if the group's format version cannot hold the rows. */
+  checkRows(rows: Rows): Failure | undefined {
+    return this.#activation.checkRows(rows);
   }
 
   /**

@@ -3,7 +3,7 @@ import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeConfigure } from '../state/command.ts';
 import type { Settings } from '../state/settings.ts';
-import { FORMAT_VERSION_MAX } from './activation.ts';
+import { STATE_FORMAT_VERSION } from './activation.ts';
 import { BUDGET_MIB_MIN, MIB } from './desired-settings.ts';
 import type { ServiceNode } from './service-node.ts';
 
@@ -47,7 +47,7 @@ export class SettingsSync {
     const term = stateMachine.leaderTerm;
     if (term === undefined || this.#isRunning) return;
     const { version, others } = node.formatStatus();
-    if (version < FORMAT_VERSION_MAX) return;
+    if (version < STATE_FORMAT_VERSION) return;
     const subject = [term, ...others].join();
     if (subject === this.#refreshedFor && clock.now() < this.#dueAt) return;
     this.#refreshedFor = subject;

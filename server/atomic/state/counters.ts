@@ -1,4 +1,9 @@
-import { NAME_BYTES_MAX, type Key } from '../../../proto/counters/operation.ts';
+import {
+  INT64_MAX,
+  INT64_MIN,
+  NAME_BYTES_MAX,
+  type Key,
+} from '../../../proto/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -15,13 +20,22 @@ import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import {
   ADD,
   COMPARE_EXCHANGE,
+  COUNT,
   DELETE,
   EXCHANGE,
   EXPIRE,
   GET,
+  IF_EARLIER,
+  IF_EXISTS,
+  IF_LATER,
+  IF_NO_TTL,
+  IF_TTL,
+  LINKED,
+  REPLACE_TTL,
+  SATURATE,
   type Rows,
 } from '../../../proto/counters/rows.ts';
-import { readWord } from '../../../proto/counters/words.ts';
+import { readInt64, readWord } from '../../../proto/counters/words.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { KeyTable } from './key-table.ts';
 import {
@@ -54,6 +68,9 @@ export type ReadResult = {
   readonly isDue: boolean;
 };
 
+/** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
+const PAST = -1;
+
 /** The record that a transaction replaced, or only its key if there was none. */
 type Undo = { readonly record: Int32Array; readonly existed: boolean };
 
@@ -83,11 +100,17 @@ export class Counters {
     return this.table.size;
   }
 
-  /** Executes the next `count` rows independently, and writes their results from `at`. */
+  /** Executes the next `count` rows, and writes their results from `at`. */
   execute(row: RowReader, count: number, results: Results, at: number): void {
     for (let index = 0; index < count && row.next(); index++) {
-      this.#find(row);
-      this.#report(results, at + index, this.#apply(row));
+      if (row.has(LINKED)) {
+        const linked = linkedRows(row, count - index);
+        this.executeTransaction(linked, results, at + index);
+        index += linked.count - 1;
+      } else {
+        this.#find(row);
+        this.#report(results, at + index, this.#apply(row));
+      }
     }
   }
 
@@ -116,6 +139,7 @@ export class Counters {
     let isDue = false;
     for (let row = new RowReader(rows.bytes), index = 0; row.next(); index++) {
       this.#find(row);
+      if (row.kind === COUNT) this.#count();
       results.set(index, DONE, this.#low, this.#high);
       results.setTtl(index, this.#ttl(timeMs));
       hasTtl ||= this.#expiresAt !== NEVER;
@@ -142,7 +166,7 @@ export class Counters {
       case GET:
         return DONE;
       case ADD:
-        return this.#add(row);
+        return row.has(SATURATE) ? this.#addSaturating(row) : this.#add(row);
       case EXCHANGE:
         return row.ifAbsent && this.#exists ? NOT_APPLIED : this.#exchange(row);
       case COMPARE_EXCHANGE:
@@ -151,6 +175,8 @@ export class Counters {
         return this.#delete(row);
       case EXPIRE:
         return this.#expire(row);
+      case COUNT:
+        return this.#count();
     }
   }
 
@@ -164,7 +190,24 @@ export class Counters {
     if (((this.#high ^ high) & (deltaHigh ^ high)) < 0) return OVERFLOW;
     if (minAt !== NO_FIELD && compareToField(low, high, bytes, minAt) < 0) return NOT_APPLIED;
     if (maxAt !== NO_FIELD && compareToField(low, high, bytes, maxAt) > 0) return NOT_APPLIED;
-    const expiresAt = this.#expiresAt === NEVER ? this.#expiryFrom(row) : this.#expiresAt;
+    return this.#storeSum(row, low, high);
+  }
+
+  #addSaturating(row: RowReader): number {
+    const { bytes, minAt, maxAt } = row;
+    const min = minAt === NO_FIELD ? INT64_MIN : readInt64(bytes, minAt);
+    const max = maxAt === NO_FIELD ? INT64_MAX : readInt64(bytes, maxAt);
+    const value = (BigInt(this.#high) << 32n) | BigInt(this.#low >>> 0);
+    let sum = value + readInt64(bytes, row.valueAt);
+    if (sum < min) sum = min;
+    if (sum > max) sum = max;
+    if (sum - value < INT64_MIN || sum - value > INT64_MAX) return OVERFLOW;
+    return this.#storeSum(row, Number(BigInt.asIntN(32, sum)), Number(sum >> 32n));
+  }
+
+  #storeSum(row: RowReader, low: number, high: number): number {
+    const keepsTtl = this.#expiresAt !== NEVER && !row.has(REPLACE_TTL);
+    const expiresAt = keepsTtl ? this.#expiresAt : this.#expiryFrom(row);
     if (!this.#store(low, high, expiresAt)) return MEMORY_FULL;
     this.#exists = true;
     this.#low = low;
@@ -174,7 +217,9 @@ export class Counters {
   }
 
   #exchange(row: RowReader): number {
-    const expiresAt = row.ttlAt === NO_FIELD ? this.#expiresAt : this.#expiryFrom(row);
+    if (row.has(IF_EXISTS) && !this.#exists) return NOT_APPLIED;
+    const keepsTtl = row.ttlAt === NO_FIELD && !row.has(REPLACE_TTL);
+    const expiresAt = keepsTtl ? this.#expiresAt : this.#expiryFrom(row);
     const low = readWord(row.bytes, row.valueAt);
     const high = readWord(row.bytes, row.valueAt + 4);
     return this.#store(low, high, expiresAt) ? DONE : MEMORY_FULL;
@@ -182,16 +227,25 @@ export class Counters {
 
   #delete(row: RowReader): number {
     if (row.expectedAt !== NO_FIELD && !this.#matches(row)) return NOT_APPLIED;
-    if (!this.#exists) return DONE;
-    this.table.remove();
-    this.changes++;
+    this.#remove();
     return DONE;
   }
 
   #expire(row: RowReader): number {
     if (!this.#exists) return DONE;
-    this.#expiresAt = this.#expiryFrom(row);
-    this.#store(this.#low, this.#high, this.#expiresAt);
+    const expiresAt = this.#expiryFrom(row);
+    if (!allowsExpiry(row, this.#expiresAt, expiresAt)) return NOT_APPLIED;
+    this.#store(this.#low, this.#high, expiresAt);
+    this.#expiresAt = expiresAt;
+    return DONE;
+  }
+
+  /** Reports the number of keys in place of the current key's value. */
+  #count(): number {
+    this.#exists = true;
+    this.#low = this.table.size | 0;
+    this.#high = 0;
+    this.#expiresAt = NEVER;
     return DONE;
   }
 
@@ -200,7 +254,8 @@ export class Counters {
   }
 
   #expiryFrom({ ttlMs }: RowReader): number {
-    return ttlMs === undefined ? NEVER : this.#environment.timeMs + ttlMs;
+    if (ttlMs === undefined) return NEVER;
+    return ttlMs === 0 ? PAST : this.#environment.timeMs + ttlMs;
   }
 
   /** Makes the row's key the current one. An expired key is absent. */
@@ -226,6 +281,10 @@ export class Counters {
 
   /** Stores the current key. Returns false if it needs a new record that exceeds the budget. */
   #store(low: number, high: number, expiresAt: number): boolean {
+    if (expiresAt === PAST) {
+      this.#remove();
+      return true;
+    }
     const record = this.#record;
     const value = valueAt(record, 0);
     if (this.#storedAt === NO_RECORD) {
@@ -238,6 +297,12 @@ export class Counters {
     this.table.put(record);
     this.changes++;
     return true;
+  }
+
+  #remove(): void {
+    if (!this.#exists) return;
+    this.table.remove();
+    this.changes++;
   }
 
   #report(results: Results, at: number, status: number): void {
@@ -274,6 +339,24 @@ export class Counters {
       this.#report(results, index, CANCELLED);
     }
   }
+}
+
+/** Advances `row` to the last of at most `countMax` linked rows, and returns all of them. */
+function linkedRows(row: RowReader, countMax: number): Rows {
+  const { startAt } = row;
+  let count = 1;
+  while (count < countMax && row.has(LINKED) && row.next()) count++;
+  return { bytes: row.bytes.subarray(startAt, row.endAt), count };
+}
+
+/** Whether the conditions of an expire allow changing the expiry time from `current` to `next`. */
+function allowsExpiry(row: RowReader, current: number, next: number): boolean {
+  if (row.has(current === NEVER ? IF_TTL : IF_NO_TTL)) return false;
+  const from = current === NEVER ? Infinity : current;
+  const to = next === NEVER ? Infinity : next;
+  const marginMs = row.marginMs ?? 0;
+  if (row.has(IF_LATER) && to <= from + marginMs) return false;
+  return !row.has(IF_EARLIER) || to < from - marginMs;
 }
 
 /** Returns -1, 0 or 1, as the int64 with the given halves is to the one at `at`. */

@@ -80,7 +80,10 @@ export class ServiceModel {
     const { rows, forwarderId, writeId, requestId } = batch;
     if (!this.#forwarders.admits(forwarderId) || !this.#sessions.admits(writeId)) return undefined;
     if (requestId !== undefined && !this.#admitsRequest(requestId, rows.count)) return undefined;
-    const write = { operations: decodeRows(rows), transaction: batch.transaction === true };
+    const write = {
+      operations: decodeRows(rows).filter((row) => row.type !== 'count'),
+      transaction: batch.transaction === true,
+    };
     const { results, hasChanged } = this.keys.execute(write);
     return {
       index,

@@ -138,6 +138,7 @@ class Member {
         this.received.push({ at, method, batch, succeed, failed });
       };
     return {
+      checkRows: () => undefined,
       activation: () => this.activation,
       write: record('write', () => RESULTS),
       read: record('read', () => RESULTS),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { Operation } from '../../../../proto/counters/operation.ts';
+import type { RowOperation } from '../../../../proto/counters/rows.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import {
@@ -21,7 +21,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'hex'));
 
 /** Returns the operations of each batch of an entry. */
-function operationsOf(data: Uint8Array): Operation[][] {
+function operationsOf(data: Uint8Array): RowOperation[][] {
   const command = decodeCommand(data);
   return command.type === 'writes' ? command.batches.map(({ rows }) => decodeRows(rows)) : [];
 }
