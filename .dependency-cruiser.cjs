@@ -182,6 +182,19 @@ module.exports = {
       allowed: [RAFT_API, COUNTERS, GENERATED, MODEL],
       packages: GRPC_PACKAGES,
     }),
+    layer({
+      name: 'resp',
+      comment: 'The Redis protocol is an adapter over the counter service.',
+      from: '^server/resp/',
+      allowed: [
+        RAFT_API,
+        COUNTERS,
+        MODEL,
+        SECURITY,
+        '^server/atomic/(?!state/|snapshot/)',
+        '^server/grpc/',
+      ],
+    }),
     forbid(
       'server-uses-the-public-raft-api',
       'Export what the server needs from server/raft/index.ts.',

@@ -37,6 +37,8 @@ import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer/peer-channel-optio
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openSecret } from './config/secret.ts';
+import { openRespPort } from './resp-server.ts';
+import type { RespPort } from './resp/resp-port.ts';
 import { REQUIRED_ROLE } from './grpc/service-roles.ts';
 import { dialingTls, serverTls } from './config/tls.ts';
 
@@ -89,6 +91,7 @@ export class AtomicServer {
   readonly #requestStop: (reason: string) => void;
   #http: MonitoringHttpServer | undefined;
   #healthPort: HealthPort | undefined;
+  #resp: RespPort | undefined;
   #forwarding: ForwardingService | undefined;
   #stopping = false;
 
@@ -171,6 +174,7 @@ export class AtomicServer {
     for (const timer of this.#timers) clearInterval(timer);
     this.#port.stopListening();
     this.#port.dismissClients();
+    this.#resp?.drain();
     for (const group of this.#groups) group.close();
     // Stepping down would leave the outcomes of proposed writes unknown.
     await this.#drain('service', Math.min(graceMs, DRAIN_MAX_MS));
@@ -182,6 +186,7 @@ export class AtomicServer {
     this.#observer.close();
     await this.#transport.close();
     await this.#port.close(graceMs);
+    this.#resp?.close();
     this.#relay.close();
     await this.#http?.close();
     await this.#healthPort?.close();
@@ -228,6 +233,8 @@ export class AtomicServer {
     }
     this.#addServices();
     await this.#port.listen(listenAddress, port);
+    const [firstGroup] = this.#groups;
+    this.#resp = firstGroup && (await openRespPort(this.#options, firstGroup, this.#version));
     await this.#startHttp();
     this.#healthPort?.started();
     this.#every(ACTIVITY_INTERVAL_MS, () => {

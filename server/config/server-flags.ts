@@ -21,6 +21,13 @@ const ADDRESSING_FLAGS = {
     { min: 1, max: 65_535, fallback: 8100 },
     { section: addressing, help: 'Port of the gRPC services: counters, peers, administration.' },
   ),
+  respPort: integer(
+    { min: 0, max: 65_535, fallback: 0 },
+    {
+      section: addressing,
+      help: 'Port for Redis clients (RESP), which serves the first group. 0 disables it.',
+    },
+  ),
   listenAddress: text(
     {
       fallback: '',

@@ -1,0 +1,56 @@
+// Commands that describe the server.
+import { array, bulk, integer, simple, verbatim, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request-parser.ts';
+import { argument, arityError, integerOf } from './arguments.ts';
+import type { Client, Commands } from './command.ts';
+
+/** Clients select their features by this version. Valkey reports the same one. */
+export const REDIS_VERSION = '7.2.4';
+
+export const SERVER_COMMANDS: Commands = {
+  ping: { arity: -1, plan: ping },
+  echo: { arity: 2, plan: (request) => bulk(argument(request, 1)) },
+  info: { arity: -1, plan: info },
+  wait: { arity: 3, plan: syncedReplicas },
+  waitaof: {
+    arity: 4,
+    plan: (request, client) => array([integer(1), syncedReplicas(request, client)]),
+  },
+};
+
+const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything']);
+
+function ping(request: Request): Reply {
+  if (request.length > 2) throw arityError('ping');
+  return request[1] === undefined ? simple('PONG') : bulk(request[1]);
+}
+
+/** Every member accepts writes, so each one reports the role `master`, which clients require. */
+function info(request: Request, { server, protocol }: Client): Reply {
+  const sections = {
+    Server: [
+      `redis_version:${REDIS_VERSION}`,
+      'redis_mode:standalone',
+      'server_name:atomicraft',
+      `atomicraft_version:${server.version}`,
+    ],
+    Persistence: ['loading:0'],
+    Replication: ['role:master'],
+    Cluster: ['cluster_enabled:0'],
+  };
+  const names = request.slice(1).map((name) => name.toLowerCase());
+  const selectsAll = names.length === 0 || names.some((name) => ALL_SECTIONS.has(name));
+  const texts = Object.entries(sections)
+    .filter(([name]) => selectsAll || names.includes(name.toLowerCase()))
+    .map(([name, lines]) => [`# ${name}`, ...lines, ''].join('\r\n'));
+  return verbatim(protocol, texts.join('\r\n'));
+}
+
+/**
+ * A quorum has synced every acknowledged write, so there is nothing to wait for. One of these copies
+ * counts as the primary's.
+ */
+function syncedReplicas(request: Request, { server }: Client): Reply {
+  for (const number of request.slice(1)) integerOf(number);
+  return integer(server.quorumSize() - 1);
+}

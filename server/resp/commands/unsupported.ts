@@ -1,0 +1,80 @@
+import type { Request } from '../protocol/request-parser.ts';
+import { CommandError } from './command.ts';
+
+/** Redis commands that this server lacks, with the reason and the alternative. */
+const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
+  [
+    'eval evalsha eval_ro evalsha_ro script fcall fcall_ro function',
+    'scripts are not supported; use INCREX for limits, SET with IFEQ to compare and set, or MULTI',
+  ],
+  ['watch unwatch', 'WATCH is not supported; use SET with IFEQ to compare and set, or INCREX'],
+  ['expiretime pexpiretime', 'absolute expiry times are not stored; use TTL or PTTL'],
+  ['incrbyfloat', 'only integers are supported; count in a smaller unit with INCRBY'],
+  ['keys randomkey', 'this command is not supported; use SCAN'],
+  ['flushdb flushall', 'this command is not supported; use SCAN and DEL'],
+  ['msetnx msetex', 'this command is not supported; use SET in MULTI'],
+  ['delex', 'DELEX is not supported; use DEL or DELIFEQ'],
+  [
+    'rename renamenx copy move swapdb dump restore',
+    'keys cannot be moved or copied; use GET and SET',
+  ],
+  [
+    'append strlen getrange setrange substr lcs digest setbit getbit bitcount bitpos bitop ' +
+      'bitfield bitfield_ro',
+    'values are integers, not text or bits; use GET, SET and INCRBY',
+  ],
+  [
+    'hset hsetnx hsetex hget hgetex hgetdel hmset hmget hgetall hdel hexists hincrby hincrbyfloat ' +
+      'hkeys hvals hlen hstrlen hscan hrandfield hexpire hpexpire hexpireat hpexpireat hpersist ' +
+      'httl hpttl',
+    'hashes are not supported; use one counter per field, such as INCRBY key:field',
+  ],
+  [
+    'lpush rpush lpushx rpushx lpop rpop blpop brpop llen lrange lindex linsert lset lrem ltrim ' +
+      'lpos lmove blmove lmpop blmpop rpoplpush brpoplpush sort sadd srem scard smembers sismember ' +
+      'smismember spop srandmember smove sscan sinter sunion sdiff sinterstore sunionstore ' +
+      'sdiffstore zadd zrem zcard zcount zscore zmscore zincrby zrank zrevrank zrange zrevrange ' +
+      'zrangebyscore zrevrangebyscore zrangebylex zremrangebyscore zremrangebyrank zpopmin zpopmax ' +
+      'bzpopmin bzpopmax zscan zunion zinter zunionstore zinterstore xadd xdel xlen xrange ' +
+      'xrevrange xread xreadgroup xgroup xack xtrim xinfo pfadd pfcount pfmerge geoadd geodist ' +
+      'geopos geosearch json.set json.get',
+    'other data types are not supported; use INCRBY for counters, and Redis or Valkey for other data',
+  ],
+  [
+    'publish subscribe unsubscribe psubscribe punsubscribe spublish ssubscribe pubsub',
+    'Pub/Sub is not supported; use Redis or Valkey for messages',
+  ],
+  [
+    'cluster readonly readwrite asking sentinel',
+    'This instance has cluster support disabled; connect to any member as a standalone server',
+  ],
+  [
+    'config acl save bgsave bgrewriteaof replicaof slaveof failover shutdown monitor debug',
+    'administration commands are not supported; use the server flags and `atomic admin`',
+  ],
+];
+
+const MESSAGES: ReadonlyMap<string, string> = new Map(
+  UNSUPPORTED.flatMap(([names, message]) => names.split(' ').map((name) => [name, message])),
+);
+
+/** An error quotes at most this many bytes of the name, and about as many of the arguments. */
+const QUOTED_BYTES_MAX = 128;
+
+/** Returns the error for a command that is not in the table. */
+export function unsupportedError([name, ...rest]: Request): CommandError {
+  const message = MESSAGES.get(name.toLowerCase());
+  if (message !== undefined) return new CommandError(`ERR ${message}`);
+  let quoted = '';
+  for (const text of rest) {
+    if (quoted.length >= QUOTED_BYTES_MAX) break;
+    quoted += `'${text.slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
+  }
+  const shown = name.slice(0, QUOTED_BYTES_MAX);
+  return new CommandError(`ERR unknown command '${shown}', with args beginning with: ${quoted}`);
+}
+
+export function unknownSubcommandError(name: string): CommandError {
+  const shown = name.slice(0, QUOTED_BYTES_MAX);
+  return new CommandError(`ERR unknown subcommand '${shown}'. Try CLIENT HELP.`);
+}

@@ -1,0 +1,135 @@
+import type { ResultColumns } from '../../proto/counters/results.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
+import type { RowOperation, Rows } from '../../proto/counters/rows.ts';
+import { DEADLINE_PASSED, type Failure } from '../atomic/grpc/failure.ts';
+import type { Call } from '../atomic/service/counter-service.ts';
+import type { Clock } from '../raft/index.ts';
+
+/** One connection's batch. Either `succeeded` or `failed` is called, exactly once. */
+export type Submission = {
+  readonly operations: readonly RowOperation[];
+  /** Milliseconds on the service's clock. */
+  readonly deadline: number;
+  /** Sends the batch in a call of its own. */
+  readonly isIsolated: boolean;
+  /** The batch's results start at `at`. */
+  readonly succeeded: (results: ResultColumns, at: number) => void;
+  readonly failed: (failure: Failure) => void;
+};
+
+/**
+ * Batches are merged only if their deadlines are this close, because a call has the earliest of
+ * them.
+ */
+export const DEADLINE_SPREAD_MS_MAX = 250;
+/** A larger batch is not split; it gets a call of its own. */
+const CALL_OPERATIONS_MAX = 2_048;
+/** A call has a large fixed cost, so under load it is faster to let the next one grow. */
+const CALLS_IN_FLIGHT_MAX = 2;
+/** How often the deadlines of waiting batches are checked. */
+const SWEEP_INTERVAL_MS = 20;
+
+type Send = (rows: Rows, call: Call<ResultColumns>) => void;
+
+/**
+ * Merges the batches that connections submit within one event loop turn, or while earlier calls are
+ * in flight, into one call. Many connections with one command each then cost as little as one
+ * connection with a pipeline.
+ */
+export class Lane {
+  readonly #clock: Clock;
+  readonly #send: Send;
+  #waiting: Submission[] = [];
+  #inFlight = 0;
+  #isFlushScheduled = false;
+  #isSweepScheduled = false;
+
+  constructor(clock: Clock, send: Send) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  submit(submission: Submission): void {
+    this.#waiting.push(submission);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#waiting.length === 0) return;
+    if (this.#inFlight < CALLS_IN_FLIGHT_MAX) {
+      if (!this.#isFlushScheduled) this.#clock.afterPendingInput(this.#flush);
+      this.#isFlushScheduled = true;
+    } else {
+      if (!this.#isSweepScheduled) this.#clock.after(SWEEP_INTERVAL_MS, this.#sweep);
+      this.#isSweepScheduled = true;
+    }
+  }
+
+  /** Sends one call per turn, so that calls that fail at once cannot occupy the event loop. */
+  readonly #flush = (): void => {
+    const { merged, deadline } = this.#takeMerged();
+    if (merged.length > 0) this.#call(merged, deadline);
+    this.#isFlushScheduled = false;
+    this.#schedule();
+  };
+
+  readonly #sweep = (): void => {
+    const now = this.#clock.now();
+    const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
+    if (expired.length > 0) this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
+    for (const submission of expired) submission.failed(DEADLINE_PASSED);
+    this.#isSweepScheduled = false;
+    this.#schedule();
+  };
+
+  /** Removes the oldest batch and all that can share its call. */
+  #takeMerged(): { merged: Submission[]; deadline: number } {
+    const merged: Submission[] = [];
+    const others: Submission[] = [];
+    let operations = 0;
+    let deadline = Infinity;
+    for (const submission of this.#waiting) {
+      const [first] = merged;
+      const total = operations + submission.operations.length;
+      if (first === undefined || (total <= CALL_OPERATIONS_MAX && canMerge(first, submission))) {
+        merged.push(submission);
+        operations = total;
+        deadline = Math.min(deadline, submission.deadline);
+      } else {
+        others.push(submission);
+      }
+    }
+    this.#waiting = others;
+    return { merged, deadline };
+  }
+
+  #call(merged: readonly Submission[], deadline: number): void {
+    const operations: RowOperation[] = [];
+    for (const submission of merged) {
+      for (const operation of submission.operations) operations.push(operation);
+    }
+    this.#inFlight++;
+    this.#send(encodeRows(operations), {
+      deadline,
+      succeeded: (results) => {
+        this.#inFlight--;
+        let at = 0;
+        for (const submission of merged) {
+          submission.succeeded(results, at);
+          at += submission.operations.length;
+        }
+        this.#schedule();
+      },
+      failed: (failure) => {
+        this.#inFlight--;
+        for (const submission of merged) submission.failed(failure);
+        this.#schedule();
+      },
+    });
+  }
+}
+
+function canMerge(first: Submission, other: Submission): boolean {
+  if (first.isIsolated || other.isIsolated) return false;
+  return Math.abs(first.deadline - other.deadline) <= DEADLINE_SPREAD_MS_MAX;
+}

@@ -1,0 +1,51 @@
+import { Buffer } from 'node:buffer';
+
+/** An encoded reply, as a byte string. */
+export type Reply = string;
+
+/** The version of RESP that a connection uses. */
+export type Protocol = 2 | 3;
+
+export const OK: Reply = '+OK\r\n';
+
+export function simple(text: string): Reply {
+  return `+${text}\r\n`;
+}
+
+/** `text` starts with an error code such as ERR. It may quote input, so line breaks are replaced. */
+export function error(text: string): Reply {
+  return `-${text.replaceAll(/[\r\n]/g, ' ')}\r\n`;
+}
+
+export function integer(value: bigint | number): Reply {
+  return `:${value}\r\n`;
+}
+
+export function bulk(bytes: string): Reply {
+  return `$${bytes.length}\r\n${bytes}\r\n`;
+}
+
+export function nil(protocol: Protocol): Reply {
+  return protocol === 3 ? '_\r\n' : '$-1\r\n';
+}
+
+export function array(elements: readonly Reply[]): Reply {
+  return `*${elements.length}\r\n${elements.join('')}`;
+}
+
+/** RESP2 has no maps, and sends the keys and values as one array. */
+export function map(protocol: Protocol, entries: Readonly<Record<string, Reply>>): Reply {
+  const elements = Object.entries(entries).flatMap(([key, value]) => [bulk(key), value]);
+  return protocol === 3 ? `%${elements.length / 2}\r\n${elements.join('')}` : array(elements);
+}
+
+/** Text that a client should display without quoting. */
+export function verbatim(protocol: Protocol, bytes: string): Reply {
+  const content = `txt:${bytes}`;
+  return protocol === 3 ? `=${content.length}\r\n${content}\r\n` : bulk(bytes);
+}
+
+/** Returns the UTF-8 encoding of text as a byte string. */
+export function utf8Bytes(text: string): string {
+  return Buffer.from(text).toString('latin1');
+}
