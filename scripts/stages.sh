@@ -15,7 +15,20 @@ install_test_tools() {
   if [ -z "${CHROMIUM_PATH:-}" ] && ! command -v chromium chromium-browser google-chrome >/dev/null; then
     packages+=(chromium fonts-dejavu-core=chromium)
   fi
-  scripts/install-packages.sh "${packages[@]}" && install_s3_server
+  scripts/install-packages.sh "${packages[@]}" && install_s3_server && install_resp_servers
+}
+
+# Puts the servers of test/support/resp/reference-programs.ts on the PATH, from conda-forge. Each
+# needs its own prefix, because Valkey also installs a program named redis-server.
+install_resp_servers() {
+  local package prefix
+  for package in redis-server=8.8.0 valkey-server=9.1.0; do
+    prefix=$PWD/.cache/${package/=/-}
+    PATH=$PATH:$prefix/bin
+    [ -x "$prefix/bin/${package%=*}" ] ||
+      micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge "$package" ||
+      return
+  done
 }
 
 # Puts SeaweedFS on the PATH, from conda-forge if the machine lacks it.

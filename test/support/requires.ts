@@ -2,6 +2,7 @@ import { it } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { REFERENCES, referenceFolder, type Reference } from './resp/reference-programs.ts';
 
 /** A prerequisite of some tests that not every machine has. */
 export type Facility =
@@ -16,8 +17,10 @@ export type Facility =
   | 'nginx'
   | 'promtool'
   | 'python3'
+  | 'redis'
   | 'root'
   | 'strace'
+  | 'valkey'
   | 'weed';
 
 type Requirement = { readonly isMet: () => boolean; readonly remedy: string };
@@ -68,10 +71,20 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     remedy: 'apt-get install prometheus, or put promtool of another package on the PATH',
   },
   python3: { isMet: () => isOnPath('python3'), remedy: 'apt-get install python3-venv' },
+  redis: referenceRequirement('redis'),
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
+  valkey: referenceRequirement('valkey'),
   weed: { isMet: () => isOnPath('weed'), remedy: 'install seaweedfs 4.18 from conda-forge' },
 };
+
+function referenceRequirement(reference: Reference): Requirement {
+  const { program, version } = REFERENCES[reference];
+  return {
+    isMet: () => referenceFolder(reference) !== undefined,
+    remedy: `install ${program} ${version} from conda-forge, and put it on the PATH`,
+  };
+}
 
 function isOnPath(program: string): boolean {
   const folders = (process.env['PATH'] ?? '').split(delimiter);

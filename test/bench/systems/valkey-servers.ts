@@ -4,26 +4,27 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
+import { REFERENCES, referenceFolder } from '../../support/resp/reference-programs.ts';
 import { HANG_GUARD_MS, type ServerPids } from './target.ts';
 
-const PROGRAM = 'valkey-server';
 const REPLICAS = 2;
 
 /** Values of `appendfsync`. `everysec`, Valkey's default, replies before the write is synced. */
 export type FsyncPolicy = 'always' | 'everysec';
 
-/** Returns Valkey 9.1 from the PATH, or installs it from conda-forge. */
+/** Returns the pinned Valkey from the PATH, or installs it from conda-forge. */
 export async function findValkey(print: (line: string) => void): Promise<string> {
-  if ((await run(PROGRAM, ['--version']).catch(() => '')).includes(' v=9.1.')) return PROGRAM;
-  const programs = await installCondaPackages([`${PROGRAM}=9.1.0`], {
-    folder: resolve(import.meta.dirname, '../../../.cache/bench'),
-    alternative: `put ${PROGRAM} 9.1 on the PATH`,
-    print,
-  });
-  return join(programs, PROGRAM);
+  const { program, version } = REFERENCES.valkey;
+  const programs =
+    referenceFolder('valkey') ??
+    (await installCondaPackages([`${program}=${version}`], {
+      folder: resolve(import.meta.dirname, '../../../.cache/bench'),
+      alternative: `put ${program} ${version} on the PATH`,
+      print,
+    }));
+  return join(programs, program);
 }
 
 /** A Valkey primary and two replicas with `appendfsync always`, on the same disk as our servers. */
