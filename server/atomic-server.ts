@@ -36,6 +36,7 @@ import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
 import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer/peer-channel-options.ts';
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
+import { openRespPassword } from './config/resp-password.ts';
 import { openSecret } from './config/secret.ts';
 import { openRespPort } from './resp-server.ts';
 import type { RespPort } from './resp/resp-port.ts';
@@ -212,6 +213,7 @@ export class AtomicServer {
 
   async #start(): Promise<void> {
     const { listenAddress, port, peer, healthPort } = this.#options;
+    const acceptsPassword = openRespPassword(this.#options, this.#logger);
     this.#loopDelay.enable();
     if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
     // Quarantine before opening any storage, because the data to discard may be corrupt.
@@ -234,7 +236,9 @@ export class AtomicServer {
     this.#addServices();
     await this.#port.listen(listenAddress, port);
     const [firstGroup] = this.#groups;
-    this.#resp = firstGroup && (await openRespPort(this.#options, firstGroup, this.#version));
+    this.#resp =
+      firstGroup &&
+      (await openRespPort(this.#options, firstGroup, { version: this.#version, acceptsPassword }));
     await this.#startHttp();
     this.#healthPort?.started();
     this.#every(ACTIVITY_INTERVAL_MS, () => {

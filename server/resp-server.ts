@@ -2,6 +2,7 @@ import { UsageError } from './config/command-line.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
 import { systemClock } from './raft/index.ts';
+import type { ServerFacts } from './resp/commands/command.ts';
 import { Dispatcher } from './resp/dispatcher.ts';
 import { RespPort } from './resp/resp-port.ts';
 
@@ -9,7 +10,7 @@ import { RespPort } from './resp/resp-port.ts';
 export async function openRespPort(
   { respPort, listenAddress, tls }: ServerOptions,
   { node, service, router }: GroupServer,
-  version: string,
+  { version, acceptsPassword }: Pick<ServerFacts, 'version' | 'acceptsPassword'>,
 ): Promise<RespPort | undefined> {
   if (respPort === 0) return undefined;
   if (tls !== undefined) throw new UsageError('--resp_port: does not support TLS yet');
@@ -22,7 +23,7 @@ export async function openRespPort(
       version,
       wallTimeMs: Date.now,
       quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
-      acceptsPassword: undefined,
+      acceptsPassword,
     },
   });
   await port.listen(listenAddress, respPort);

@@ -95,6 +95,15 @@ const ADDRESSING_FLAGS = {
         'Reloaded when it changes. If empty, no secret is required.',
     },
   ),
+  respPasswordFile: text(
+    { fallback: '', placeholder: 'file' },
+    {
+      section: addressing,
+      help:
+        'File with the password that clients of --resp_port must send. To rotate it, use two ' +
+        'lines: both are accepted. Reloaded when it changes. If empty, no password is required.',
+    },
+  ),
   config: text(
     { fallback: '', placeholder: 'file' },
     {
@@ -326,6 +335,13 @@ const LIMIT_FLAGS = {
       help:
         'Maximum concurrent connections to --port. A tenth is reserved for peers and ' +
         'administrators. The limit on open files may lower it.',
+    },
+  ),
+  respConnectionsMax: integer(
+    { min: 1, max: 1_000_000, fallback: 10_000 },
+    {
+      section: limits,
+      help: 'Maximum concurrent connections to --resp_port. The limit on open files may lower it.',
     },
   ),
   streamsMax: integer(

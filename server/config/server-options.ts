@@ -78,7 +78,13 @@ function combined(flags: RawServerFlags): ServerOptions {
   const peer = peerOf(flags);
   const httpPort = httpPortOf(flags);
   const listenAddress = listenAddressOf(flags.listenAddress, peer);
-  checkHealthPort(flags, httpPort);
+  checkDistinctPorts(flags, httpPort);
+  if (flags.respPasswordFile !== '' && flags.respPort === 0) {
+    throw new UsageError(
+      '--resp_password_file: protects only --resp_port, which is disabled; give a port, or remove ' +
+        'this flag',
+    );
+  }
   return {
     ...flags,
     peer,
@@ -146,16 +152,24 @@ function httpPortOf(flags: RawServerFlags): number {
       `--http_port: --port + ${HTTP_PORT_OFFSET} is above 65535; give a port, or 0 for none`,
     );
   }
-  if (port === flags.port) {
-    throw new UsageError('--http_port: must differ from --port; give another one, or 0 for none');
-  }
   return port;
 }
 
-function checkHealthPort({ healthPort, port }: RawServerFlags, httpPort: number): void {
-  if (healthPort === 0 || (healthPort !== port && healthPort !== httpPort)) return;
-  const other = healthPort === port ? '--port' : '--http_port';
-  throw new UsageError(`--health_port: must differ from ${other}; give another one, or 0 for none`);
+function checkDistinctPorts(
+  { port, healthPort, respPort }: RawServerFlags,
+  httpPort: number,
+): void {
+  const ports = { port, http_port: httpPort, health_port: healthPort, resp_port: respPort };
+  const flagOfPort = new Map<number, string>();
+  for (const [flag, number] of Object.entries(ports)) {
+    const other = flagOfPort.get(number);
+    if (other !== undefined) {
+      throw new UsageError(
+        `--${flag}: must differ from --${other}; give another one, or 0 for none`,
+      );
+    }
+    if (number !== 0) flagOfPort.set(number, flag);
+  }
 }
 
 function withoutBrackets(address: string): string {

@@ -16,6 +16,8 @@ export type ServerProcess = {
   readonly number: number;
   readonly port: number;
   readonly httpPort: number;
+  /** Open only if the cluster has the option `resp`. */
+  readonly respPort: number;
   readonly peer: string;
   readonly dataPath: string;
   readonly log: string;
@@ -26,6 +28,8 @@ export type ClusterProcessOptions = {
   readonly size: number;
   /** Server n uses `firstPort + n` for gRPC and `firstPort + n + 100` for HTTP. */
   readonly firstPort: number;
+  /** Server n also serves Redis clients, at `firstPort + n + 50`. */
+  readonly resp?: boolean;
   /** 1000 by default, as with `npm start`. */
   readonly electionTimeoutMs?: number;
   readonly flags?: readonly string[];
@@ -194,6 +198,7 @@ export class ClusterProcess {
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {
     const port = this.#options.firstPort + number;
     const httpPort = port + 100;
+    const respPort = port + 50;
     const dataPath = this.#options.dataPathOf?.(number) ?? join(this.folder, String(number));
     const log = join(this.folder, `${String(number)}.log`);
     const output = openSync(log, 'a');
@@ -208,6 +213,7 @@ export class ClusterProcess {
       `--data_path=${dataPath}`,
       `--election_timeout_ms=${String(this.#options.electionTimeoutMs ?? 1_000)}`,
       `--stop_with_parent=${String(process.pid)}`,
+      ...(this.#options.resp === true ? [`--resp_port=${String(respPort)}`] : []),
       ...extra,
       ...(this.#options.flags ?? []),
       ...(this.#options.flagsOf?.(number) ?? []),
@@ -218,7 +224,7 @@ export class ClusterProcess {
     const detached = this.#options.ownProcessGroup ?? false;
     const child = spawn(program, args, { stdio: ['ignore', output, output], env, detached });
     closeSync(output);
-    return { number, port, httpPort, peer, dataPath, log, child };
+    return { number, port, httpPort, respPort, peer, dataPath, log, child };
   }
 }
 
