@@ -228,7 +228,7 @@ module.exports = {
         BACKUP,
         GENERATED,
         '^proto/model/problem\\.ts$',
-        '^server/(version|log-output)\\.ts$',
+        '^server/(version|log-output|log-transport)\\.ts$',
         CLIENT,
         'node_modules/',
       ],

@@ -1,6 +1,6 @@
-import { Writable } from 'node:stream';
-import { createLogger, format, transports, type LoggerOptions } from 'winston';
+import { createLogger, format } from 'winston';
 import type { LogOutput } from '../server/log-output.ts';
+import { transportTo } from '../server/log-transport.ts';
 import type { LogFields, Logger } from './controller/logger.ts';
 
 /** Creates the operator's logger, which writes JSON or human-readable lines to `output`. */
@@ -16,7 +16,9 @@ export function createOperatorLogger(options: {
   const winston = createLogger({
     level: options.level,
     format: line,
-    transports: transportTo(options.output),
+    transports: transportTo((text) => {
+      options.output.write(text);
+    }),
   });
   const at =
     (level: string) =>
@@ -24,19 +26,6 @@ export function createOperatorLogger(options: {
       winston.log(level, message, fields);
     };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
-}
-
-function transportTo(output: Pick<LogOutput, 'write'>): NonNullable<LoggerOptions['transports']> {
-  const stream = new Writable({
-    decodeStrings: false,
-    write(line: string, _encoding, done) {
-      output.write(line.trimEnd());
-      done();
-    },
-  });
-  // winston's types give instances of transports a constructor, which confuses this rule.
-  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
-  return new transports.Stream({ stream });
 }
 
 function humanLine(info: Readonly<Record<string, unknown>>): string {

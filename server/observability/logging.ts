@@ -1,18 +1,9 @@
-import { Writable } from 'node:stream';
-import {
-  createLogger,
-  format,
-  transports,
-  type Logger as WinstonLogger,
-  type LoggerOptions,
-} from 'winston';
+import { createLogger, format, type Logger as WinstonLogger } from 'winston';
+import { transportTo, type LogSink } from '../log-transport.ts';
 import type { LogFields, Logger } from '../raft/index.ts';
 
 /** The levels, most severe first. */
 export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
-
-/** Receives each formatted line, without its line terminator. */
-export type LogSink = (line: string) => void;
 
 export type LoggingOptions = {
   readonly level: LogLevel;
@@ -45,22 +36,6 @@ export function chosenFormat(
 ): 'human' | 'json' {
   if (given !== 'auto') return given;
   return isTerminal ? 'human' : 'json';
-}
-
-function transportTo(sink: LogSink): NonNullable<LoggerOptions['transports']> {
-  // winston's types give instances of transports a constructor, which confuses this rule.
-  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
-  return new transports.Stream({ stream: streamTo(sink) });
-}
-
-function streamTo(sink: LogSink): Writable {
-  return new Writable({
-    decodeStrings: false,
-    write(line: string, _encoding, done) {
-      sink(line.trimEnd());
-      done();
-    },
-  });
 }
 
 /**
