@@ -2,8 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { conditionOf } from '../api/condition.ts';
+import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
-import { byAge, isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
+import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
 

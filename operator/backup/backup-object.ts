@@ -30,12 +30,6 @@ export function belongsTo({ status }: AtomicBackupObject, clusterId: string | un
   return status?.clusterID === undefined || status.clusterID === clusterId;
 }
 
-/** Orders backups by creation, which is also the order in which they run. */
-export function byAge(a: KubernetesObject, b: KubernetesObject): number {
-  const createdAt = ({ metadata }: KubernetesObject): string => metadata.creationTimestamp ?? '';
-  return createdAt(a).localeCompare(createdAt(b)) || a.metadata.name.localeCompare(b.metadata.name);
-}
-
 /** Returns the Complete condition of a backup, or undefined if it has no status yet. */
 export function completionOf({ status }: AtomicBackupObject): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === 'Complete');

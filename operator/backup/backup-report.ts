@@ -1,11 +1,12 @@
 // Computes `status.backup` and the BackedUp condition of a cluster.
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import type { BackupSummary } from '../api/backup-spec.ts';
+import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { BackupReport } from '../observation/observed.ts';
 import { locationRejection } from '../resources/backup-location.ts';
 import { obstacleOf } from './admission.ts';
-import { belongsTo, byAge, completionOf, isUnfinished } from './backup-object.ts';
+import { belongsTo, completionOf, isUnfinished } from './backup-object.ts';
 import type { ClusterBackups } from './backup-view.ts';
 import { lastScheduleTime, scheduleOf } from './due-backup.ts';
 import type { ParsedSchedule, Schedule } from './schedule.ts';

@@ -1,12 +1,12 @@
 // Derives the next state of a running backup from its Job.
 import type { JobResult } from '../../proto/backup/job-result.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { KubernetesObject } from '../controller/kubernetes-object.ts';
+import { byAge, type KubernetesObject } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { JobObject, JobOutcome } from '../observation/job-outcome.ts';
 import { locationText, reportedLocation } from '../resources/backup-location.ts';
 import { integrityProblemOf } from './admission.ts';
-import { byAge, completionOf } from './backup-object.ts';
+import { completionOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import type { BackupView } from './backup-view.ts';
 

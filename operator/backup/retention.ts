@@ -1,7 +1,8 @@
 // Keeps the AtomicBackups in line with the storage. Only Jobs delete stored backups.
 import { posix } from 'node:path';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import { belongsTo, byAge, scheduledTimeOf } from './backup-object.ts';
+import { byAge } from '../controller/kubernetes-object.ts';
+import { belongsTo, scheduledTimeOf } from './backup-object.ts';
 import type { Transition } from './backup-status.ts';
 import type { ClusterBackups } from './backup-view.ts';
 

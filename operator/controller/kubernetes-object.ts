@@ -56,3 +56,12 @@ export function pathOf(type: ResourceType, namespace?: string, name?: string): s
   const ofName = name === undefined ? '' : `/${encodeURIComponent(name)}`;
   return `${base}${inNamespace}/${type.plural}${ofName}`;
 }
+
+/** Orders objects from oldest to newest. Creation times are in seconds, so names break ties. */
+export function byAge(a: KubernetesObject, b: KubernetesObject): number {
+  const createdAt = ({ metadata }: KubernetesObject): string => metadata.creationTimestamp ?? '';
+  return (
+    createdAt(a).localeCompare(createdAt(b)) ||
+    a.metadata.name.localeCompare(b.metadata.name, 'en', { numeric: true })
+  );
+}

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import type { KubernetesObject } from '../controller/kubernetes-object.ts';
+import { byAge, type KubernetesObject } from '../controller/kubernetes-object.ts';
 import { CONTAINERS, LABELS } from '../resources/names.ts';
 import { JOBS, PODS } from '../resources/resource-types.ts';
 import { isOutOfMemory, waitOf } from './container-problems.ts';
@@ -71,7 +71,7 @@ function outcomeOf(job: JobObject, pods: readonly PodObject[]): JobOutcome {
   // The Job's status is not needed here: an injected sidecar can keep it from ever completing.
   const success = pods.map(resultOf).find((result) => result?.ok);
   if (success !== undefined) return { type: 'finished', result: success };
-  const last = pods.filter(hasEnded).toSorted(byCreation).at(-1);
+  const last = pods.filter(hasEnded).toSorted(byAge).at(-1);
   const end = job.status?.conditions?.find(
     ({ type, status }) => (type === 'Failed' || type === 'Complete') && status === 'True',
   );
@@ -113,10 +113,6 @@ function hasEnded(pod: PodObject): boolean {
 
 function isRunning(pod: PodObject): boolean {
   return containerStatusOf(pod, CONTAINERS.job)?.state?.running !== undefined;
-}
-
-function byCreation(a: PodObject, b: PodObject): number {
-  return (a.metadata.creationTimestamp ?? '').localeCompare(b.metadata.creationTimestamp ?? '');
 }
 
 /** Returns the result in a pod's termination message, unless the exit code contradicts it. */

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { Gauge, type Registry } from 'prom-client';
 import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
+import { byAge } from '../controller/kubernetes-object.ts';
 import type { Worker } from '../controller/manager.ts';
 import type { GuardCheck } from '../recovery/guard-check.ts';
-import { byAge } from '../recovery/recovery-object.ts';
 import type { ClusterStores } from './cluster-stores.ts';
 import type { AtomicClusterObject } from '../observation/kubernetes-objects.ts';
 

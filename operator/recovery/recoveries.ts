@@ -10,6 +10,7 @@ import { invalidSpecText } from '../api/invalid-spec.ts';
 import { limiterFor } from '../api/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
+import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { writeStatus } from '../controller/status-writer.ts';
 import { StaleObservation } from '../observation/stale-observation.ts';
@@ -28,7 +29,6 @@ import { executeCall } from './recovery-actions.ts';
 import { recoveryConditions } from './recovery-conditions.ts';
 import type { LastCall, RecoveryObservation, RecoveryStep } from './recovery-observation.ts';
 import {
-  byAge,
   isFinished,
   newRecovery,
   nextName,

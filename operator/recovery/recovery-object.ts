@@ -3,6 +3,7 @@ import type { recoverySpecSchema, RecoveryStatus } from '../api/atomic-cluster-r
 import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
 import type { RecoveryView } from '../observation/observed.ts';
 import {
+  byAge,
   apiVersionOf,
   type KubernetesObject,
   type OwnerReference,
@@ -18,15 +19,6 @@ export type RecoveryObject = KubernetesObject & {
 
 export function isFinished({ status }: RecoveryObject): boolean {
   return isFinal(status?.state);
-}
-
-/** Orders recoveries oldest first. Only the oldest unfinished one proceeds. */
-export function byAge(a: RecoveryObject, b: RecoveryObject): number {
-  const createdAt = ({ metadata }: RecoveryObject): string => metadata.creationTimestamp ?? '';
-  return (
-    createdAt(a).localeCompare(createdAt(b)) ||
-    a.metadata.name.localeCompare(b.metadata.name, 'en', { numeric: true })
-  );
 }
 
 /** Returns the recovery in progress, or else the latest one. */

@@ -1,6 +1,7 @@
 import { ATOMIC_CLUSTER_RECOVERY, type RecoveryStatus } from '../../api/atomic-cluster-recovery.ts';
 import { ApiError } from '../../controller/api-error.ts';
-import { byAge, isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
+import { byAge } from '../../controller/kubernetes-object.ts';
+import { isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { ClusterName } from '../../resources/names.ts';
 import { PluginError } from '../io/failure.ts';
 import type { PluginDependencies } from '../dependencies.ts';
