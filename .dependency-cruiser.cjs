@@ -227,7 +227,7 @@ module.exports = {
       allowed: [
         BACKUP,
         GENERATED,
-        '^proto/model/problem\\.ts$',
+        '^proto/model/(problem|shortened)\\.ts$',
         '^server/(version|log-output|log-transport)\\.ts$',
         CLIENT,
         'node_modules/',

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { shortened } from '../../proto/model/shortened.ts';
 import { structuralSchema } from './structural-schema.ts';
 
 type Limits = {
@@ -7,8 +8,6 @@ type Limits = {
   readonly items?: Limits;
   readonly properties?: Readonly<Record<string, Limits>>;
 };
-
-const ELLIPSIS = ' ... ';
 
 /**
  * Returns a function that shortens every string and list of a value to the limits in `schema`. A
@@ -20,7 +19,7 @@ export function limiterFor<T>(schema: z.ZodType<T>): (value: T) => T {
 }
 
 function limited(value: unknown, limits: Limits = {}): unknown {
-  if (typeof value === 'string') return shortened(value, limits.maxLength ?? Infinity);
+  if (typeof value === 'string') return wellFormed(shortened(value, limits.maxLength ?? Infinity));
   if (Array.isArray(value)) {
     return value.slice(0, limits.maxItems).map((item) => limited(item, limits.items));
   }
@@ -28,13 +27,6 @@ function limited(value: unknown, limits: Limits = {}): unknown {
   return Object.fromEntries(
     Object.entries(value).map(([key, field]) => [key, limited(field, limits.properties?.[key])]),
   );
-}
-
-/** Cuts out the middle, because a message begins with the cause and ends with the remedy. */
-function shortened(text: string, lengthMax: number): string {
-  if (text.length <= lengthMax) return wellFormed(text);
-  const half = Math.floor((lengthMax - ELLIPSIS.length) / 2);
-  return wellFormed(`${text.slice(0, half)}${ELLIPSIS}${text.slice(-half)}`);
 }
 
 /** The API server replaces unpaired surrogates, after which a status would never compare equal. */

@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { Option } from 'commander';
 import type { JobResult } from '../../../proto/backup/job-result.ts';
 import { messageOf } from '../../../proto/model/error.ts';
+import { shortened } from '../../../proto/model/shortened.ts';
 import { reasonOf } from '../../backup/backup-error.ts';
 import { sizeOf, type VerifiedManifest } from '../../backup/backup.ts';
 
@@ -67,11 +68,4 @@ function resultText(result: JobResult): string {
     );
     if (Buffer.byteLength(text) <= RESULT_BYTES_MAX || length === 0) return text;
   }
-}
-
-/** Keeps both ends, because a message starts with the cause and ends with the remedy. */
-function shortened(text: string, length: number): string {
-  if (text.length <= length) return text;
-  const half = Math.floor(length / 2);
-  return `${text.slice(0, half)} ... ${text.slice(text.length - half)}`;
 }
