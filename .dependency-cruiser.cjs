@@ -5,6 +5,7 @@ const ENCODING = '^server/raft/encoding/';
 const BACKUP = '^proto/backup/';
 const COUNTERS = '^proto/counters/';
 const GENERATED = '^proto/gen/';
+const GRPC_CALLS = '^proto/grpc/';
 const MODEL = '^proto/model/';
 const SECURITY = '^proto/security/';
 const RAFT = '^server/raft/';
@@ -119,6 +120,14 @@ module.exports = {
       packages: ['@grpc/grpc-js'],
     }),
     layer({
+      name: 'grpc-calls',
+      comment:
+        'Clients and servers share these parts of calling a server, which depend on neither.',
+      from: GRPC_CALLS,
+      allowed: [],
+      packages: ['@grpc/grpc-js'],
+    }),
+    layer({
       name: 'encoding',
       comment: 'Encoding converts between values and bytes.',
       from: ENCODING,
@@ -205,7 +214,7 @@ module.exports = {
       name: 'client',
       comment: 'The client shares only proto/ with the server.',
       from: '^client/',
-      allowed: [BACKUP, COUNTERS, GENERATED, MODEL, SECURITY, 'node_modules/'],
+      allowed: [BACKUP, COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, 'node_modules/'],
     }),
     forbid(
       'client-package-is-small',
@@ -267,6 +276,7 @@ module.exports = {
       { pathNot: ['^operator/plugin/what-if/', '^operator/(api|cluster|observation)/'] },
     ),
     onlyIn('@grpc/grpc-js', [
+      GRPC_CALLS,
       SECURITY,
       '^server/grpc/',
       '^server/raft/(transport|admin)/',

@@ -8,11 +8,11 @@ import {
   type ServerUnaryCall,
   type ServerWritableStream,
   type ServiceDefinition,
-  type ServiceError,
   type StatusObject,
   type UntypedServiceImplementation,
   type sendUnaryData,
 } from '@grpc/grpc-js';
+import { isServiceError } from '../proto/grpc/service-error.ts';
 import { RELAY_METADATA } from '../proto/model/relay.ts';
 import { SECRET_METADATA } from '../proto/security/secret-file.ts';
 import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
@@ -219,8 +219,4 @@ function statusOf(error: unknown): StatusObject {
   }
   const message = `the relayed call failed: ${details}`;
   return grpcErrorOf(new RaftError('EHOSTUNREACH', message, { outcome: 'unknown' }));
-}
-
-function isServiceError(error: unknown): error is ServiceError {
-  return typeof error === 'object' && error !== null && 'details' in error && 'metadata' in error;
 }

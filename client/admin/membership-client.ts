@@ -10,6 +10,7 @@ import type {
   GetStatusResponse,
   ListPeersResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
+import { isServiceError } from '../../proto/grpc/service-error.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../proto/model/peer-id.ts';
 import { RELAY_METADATA } from '../../proto/model/relay.ts';
@@ -436,10 +437,6 @@ function isTransient(error: unknown): boolean {
 function isNotRelayed(error: unknown): boolean {
   if (!(error instanceof MembershipError) || error.outcome === 'unknown') return false;
   return error.code === 'ENOENT' || error.code === 'EHOSTDOWN';
-}
-
-function isServiceError(error: unknown): error is ServiceError {
-  return typeof error === 'object' && error !== null && 'details' in error && 'metadata' in error;
 }
 
 function errorOf(error: ServiceError, address: string): MembershipError {
