@@ -188,7 +188,7 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL],
+      allowed: [RAFT_API, COUNTERS, GENERATED, GRPC_CALLS, MODEL],
       packages: GRPC_PACKAGES,
     }),
     layer({

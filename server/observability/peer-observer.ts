@@ -9,6 +9,7 @@ import {
   type GetActivityResponse,
 } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceClient, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
+import { ChannelPool } from '../../proto/grpc/channel-pool.ts';
 import type { MemberResponse } from '../http/cluster-view.ts';
 import type { MemberActivityView, MemberStatusView } from '../http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
@@ -30,20 +31,22 @@ type Clients = { readonly cli: CliServiceClient; readonly monitoring: Monitoring
  * Queries the status of other members, so that one server's status page can show the whole group.
  */
 export class PeerObserver {
-  readonly #clients = new Map<string, Clients>();
+  readonly #clients: ChannelPool<Clients>;
   readonly #secret: SharedSecret | undefined;
-  readonly #credentials: ChannelCredentials;
 
   constructor(auth: {
     readonly secret: SharedSecret | undefined;
     readonly credentials: ChannelCredentials;
   }) {
     this.#secret = auth.secret;
-    this.#credentials = auth.credentials;
+    this.#clients = new ChannelPool(auth.credentials, CHANNEL_OPTIONS, (...args) => ({
+      cli: new CliServiceClient(...args),
+      monitoring: new MonitoringServiceClient(...args),
+    }));
   }
 
   async query(group: string, peer: PeerId, samplesMax: number): Promise<MemberResponse> {
-    const { cli, monitoring } = this.#clientsOf(peerAddress(peer));
+    const { cli, monitoring } = this.#clients.to(peerAddress(peer));
     try {
       const status = await call<GetStatusResponse>((done) =>
         cli.getStatus(
@@ -63,22 +66,7 @@ export class PeerObserver {
   }
 
   close(): void {
-    for (const { cli, monitoring } of this.#clients.values()) {
-      cli.close();
-      monitoring.close();
-    }
-    this.#clients.clear();
-  }
-
-  #clientsOf(address: string): Clients {
-    const known = this.#clients.get(address);
-    if (known !== undefined) return known;
-    const clients = {
-      cli: new CliServiceClient(address, this.#credentials, CHANNEL_OPTIONS),
-      monitoring: new MonitoringServiceClient(address, this.#credentials, CHANNEL_OPTIONS),
-    };
-    this.#clients.set(address, clients);
-    return clients;
+    this.#clients[Symbol.dispose]();
   }
 }
 

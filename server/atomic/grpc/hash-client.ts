@@ -3,6 +3,7 @@ import {
   MaintenanceServiceClient,
   type GetStateHashResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { ChannelPool } from '../../../proto/grpc/channel-pool.ts';
 import { peerAddress, type PeerId } from '../../raft/index.ts';
 import type { Settings } from '../state/settings.ts';
 
@@ -17,19 +18,22 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 /** Calls the maintenance service of other members, for the self-check and the settings. */
 export class HashClient implements Disposable {
   readonly #group: string;
-  readonly #credentials: ChannelCredentials;
-  readonly #clients = new Map<PeerId, MaintenanceServiceClient>();
+  readonly #clients: ChannelPool<MaintenanceServiceClient>;
 
   constructor(group: string, credentials: ChannelCredentials) {
     this.#group = group;
-    this.#credentials = credentials;
+    this.#clients = new ChannelPool(
+      credentials,
+      CHANNEL_OPTIONS,
+      (...args) => new MaintenanceServiceClient(...args),
+    );
   }
 
   /**
    * Resolves to undefined if the member has no hash for `index`; rejects if it does not respond.
    */
   fetchHash(peer: PeerId, index: number): Promise<bigint | undefined> {
-    const client = this.#clientOf(peer);
+    const client = this.#clients.to(peerAddress(peer));
     const deadline = Date.now() + TIMEOUT_MS;
     return new Promise((resolve, reject) => {
       const received = (error: Error | null, response?: GetStateHashResponse) => {
@@ -43,7 +47,7 @@ export class HashClient implements Disposable {
 
   /** Resolves to the settings that the member desires; rejects if it does not respond. */
   fetchSettings(peer: PeerId): Promise<Settings> {
-    const client = this.#clientOf(peer);
+    const client = this.#clients.to(peerAddress(peer));
     const deadline = Date.now() + TIMEOUT_MS;
     return new Promise((resolve, reject) => {
       const request = { group: this.#group };
@@ -55,16 +59,6 @@ export class HashClient implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const client of this.#clients.values()) client.close();
-    this.#clients.clear();
-  }
-
-  #clientOf(peer: PeerId): MaintenanceServiceClient {
-    const known = this.#clients.get(peer);
-    if (known !== undefined) return known;
-    const address = peerAddress(peer);
-    const client = new MaintenanceServiceClient(address, this.#credentials, CHANNEL_OPTIONS);
-    this.#clients.set(peer, client);
-    return client;
+    this.#clients[Symbol.dispose]();
   }
 }

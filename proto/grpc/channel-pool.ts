@@ -1,0 +1,97 @@
+import { performance } from 'node:perf_hooks';
+import {
+  Channel,
+  connectivityState,
+  type ChannelCredentials,
+  type ChannelOptions,
+} from '@grpc/grpc-js';
+
+/** Timeout of a connection attempt. It doubles after each timeout, from `first` up to `last`. */
+const ATTEMPT_TIMEOUT_MS = { first: 1_000, last: 16_000 };
+
+/** After a failed attempt, a channel stays in TRANSIENT_FAILURE during all further attempts. */
+const ATTEMPTING_STATES: ReadonlySet<connectivityState> = new Set([
+  connectivityState.CONNECTING,
+  connectivityState.TRANSIENT_FAILURE,
+]);
+
+/** The arguments with which a generated service client uses a pooled channel. */
+type ClientArguments = [
+  address: string,
+  credentials: ChannelCredentials,
+  options: { readonly channelOverride: Channel },
+];
+
+type Pooled<Clients> = {
+  readonly channel: Channel;
+  readonly clients: Clients;
+  /** Timeout of the current connection attempt. */
+  attemptTimeoutMs: number;
+  /** When the channel was first observed to be connecting, in `performance.now()` milliseconds. */
+  connectingSince: number | undefined;
+};
+
+/** Owns one channel per address, which is opened on first use, and the service clients on it. */
+export class ChannelPool<Clients> implements Disposable {
+  readonly #pooled = new Map<string, Pooled<Clients>>();
+  readonly #credentials: ChannelCredentials;
+  readonly #options: ChannelOptions;
+  readonly #createClients: (...args: ClientArguments) => Clients;
+
+  constructor(
+    credentials: ChannelCredentials,
+    options: ChannelOptions,
+    createClients: (...args: ClientArguments) => Clients,
+  ) {
+    this.#credentials = credentials;
+    // With the global pool, a new channel would share a stuck connection attempt with the old one.
+    this.#options = { ...options, 'grpc.use_local_subchannel_pool': 1 };
+    this.#createClients = createClients;
+  }
+
+  /**
+   * Returns the clients for `host:port`, which may not be connected yet. Call this for every
+   * request, because it replaces a connection attempt that has timed out. grpc-js has no such
+   * timeout, and an attempt can hang forever: if a Kubernetes node does not know a Service yet, the
+   * first packet leaves untranslated, and connection tracking routes the retransmissions the same
+   * way.
+   */
+  to(address: string): Clients {
+    const known = this.#pooled.get(address);
+    if (known !== undefined && !isStuck(known)) return known.clients;
+    known?.channel.close();
+    const channel = new Channel(address, this.#credentials, this.#options);
+    const clients = this.#createClients(address, this.#credentials, { channelOverride: channel });
+    const { first, last } = ATTEMPT_TIMEOUT_MS;
+    const attemptTimeoutMs =
+      known === undefined ? first : Math.min(known.attemptTimeoutMs * 2, last);
+    this.#pooled.set(address, { channel, clients, attemptTimeoutMs, connectingSince: undefined });
+    return clients;
+  }
+
+  /** Returns the state of the channel to an address, if there is one. Does not connect. */
+  stateOf(address: string): connectivityState | undefined {
+    return this.#pooled.get(address)?.channel.getConnectivityState(false);
+  }
+
+  /** Closes the connection once its calls have ended, and stops reconnecting. */
+  drop(address: string): void {
+    this.#pooled.get(address)?.channel.close();
+    this.#pooled.delete(address);
+  }
+
+  [Symbol.dispose](): void {
+    for (const { channel } of this.#pooled.values()) channel.close();
+    this.#pooled.clear();
+  }
+}
+
+/** Records the channel's state and returns whether it has been connecting for too long. */
+function isStuck(pooled: Pooled<unknown>): boolean {
+  const state = pooled.channel.getConnectivityState(false);
+  if (state === connectivityState.READY) pooled.attemptTimeoutMs = ATTEMPT_TIMEOUT_MS.first;
+  if (!ATTEMPTING_STATES.has(state)) pooled.connectingSince = undefined;
+  else pooled.connectingSince ??= performance.now();
+  const { connectingSince, attemptTimeoutMs } = pooled;
+  return connectingSince !== undefined && performance.now() - connectingSince > attemptTimeoutMs;
+}
