@@ -15,7 +15,7 @@ const RAFT_API = '^server/raft/index\\.ts$';
 const NODE_INTERFACES =
   '^server/raft/node/(clock|logger|node-api|node-options|node-status|state-machine)\\.ts$';
 const STORAGE_INTERFACES =
-  '^server/raft/storage/[a-z/]*(disk-content|file-system|identity-storage|log-storage|meta-storage|file-name|snapshot-storage|storage-scrub)\\.ts$';
+  '^server/raft/storage/[a-z/]*(disk-content|file-system|identity-storage|log-storage|meta-storage|file-name|snapshot-storage|storage-error|storage-scrub)\\.ts$';
 const TRANSPORT_INTERFACES = '^server/raft/transport/transport\\.ts$';
 
 const NODE_BUILTIN = ['core'];

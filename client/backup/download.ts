@@ -90,8 +90,7 @@ async function download(
 
 /** A member saves a snapshot on its own volume before it sends it. */
 function withFullVolumeRemedy(error: unknown, peer: PeerId): unknown {
-  if (!(error instanceof MembershipError)) return error;
-  if (error.code !== 'ENOSPC' && !error.message.includes('ENOSPC')) return error;
+  if (!(error instanceof MembershipError) || error.code !== 'ENOSPC') return error;
   const cause = `the data volume of ${peer} has no space for a snapshot (${error.message})`;
   const remedy =
     'free space on it, back up another member with --peer, or stop a member and back up its ' +

@@ -110,6 +110,16 @@ describe('snapshot', () => {
     expect(leader.node.status()).toMatchObject({ snapshotActivity: 'idle', snapshotIndex: 2 });
   });
 
+  it('fails with ENOSPC if the state machine finds the volume full, and keeps the node running', async () => {
+    const nodes = await started('a');
+    const leader = await nodes.leader();
+    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+    Object.assign(leader.machine, { onSnapshotSave: () => Promise.reject(full) });
+    await nodes.apply(leader, 'x');
+    await expect(nodes.during(leader.node.snapshot())).rejects.toMatchObject({ code: 'ENOSPC' });
+    await nodes.apply(leader, 'y');
+  });
+
   it('reports a state machine failure and allows a retry', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();

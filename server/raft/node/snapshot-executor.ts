@@ -8,6 +8,7 @@ import type {
 } from '../core/message.ts';
 import { asRaftError, RaftError, messageOf } from '../../../proto/model/error.ts';
 import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
+import { isOutOfSpace } from '../storage/storage-error.ts';
 import type { SnapshotCopySource, SnapshotCopyClient } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 import type { FsmCaller } from './fsm-caller.ts';
@@ -301,5 +302,5 @@ function failedDownload({ meta, copyId }: SnapshotOffer): Event {
 function stateMachineError(error: unknown): RaftError {
   if (error instanceof RaftError && error.code !== 'EIO') return error;
   const message = `the state machine could not write its snapshot: ${messageOf(error)}`;
-  return new RaftError('ESTATEMACHINE', message, { cause: error });
+  return new RaftError(isOutOfSpace(error) ? 'ENOSPC' : 'ESTATEMACHINE', message, { cause: error });
 }
