@@ -246,6 +246,27 @@ describe('numbering', () => {
   });
 });
 
+describe('fence', () => {
+  it('waits for older writes, so that its lowest pending number is above an abandoned one', async () => {
+    const member = await Member.registered();
+    member.write();
+    const abandoned = member.write({}, 100);
+    const older = member.next('write');
+    member.next('write');
+    await member.clock.advance(RETRY_MS);
+    expect(abandoned.result).toMatchObject({ outcome: 'unknown' });
+    member.call((call) => {
+      member.router.fence(call);
+    });
+    await member.clock.advance(RETRY_MS);
+    expect(member.received).toEqual([]);
+    older.succeed();
+    await member.clock.advance(RETRY_MS);
+    const { batch } = member.next('write');
+    expect(batch?.forwarderId).toEqual({ sessionId: 7, sequence: 4, lowestPending: 4 });
+  });
+});
+
 describe('resending', () => {
   it.each<[string, Failure]>([
     ['an unknown outcome', STEPPED_DOWN],

@@ -1,0 +1,324 @@
+import { describe, expect, it } from '@jest/globals';
+import { Duplex } from 'node:stream';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
+import { DEADLINE_PASSED, WRITE_TIMED_OUT } from '../../../server/atomic/grpc/failure.ts';
+import type { Call } from '../../../server/atomic/service/counter-service.ts';
+import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
+import { Results } from '../../../server/atomic/state/results.ts';
+import { Connection, type ConnectionContext } from '../../../server/resp/connection.ts';
+import { Dispatcher } from '../../../server/resp/dispatcher.ts';
+import { ManualClock, settled } from '../../support/manual-clock.ts';
+
+const SETTINGS = { memoryBudgetBytes: 1 << 30, requestWindowMs: 1, requestBytesMax: 1 };
+
+type RouterCall = Call<ResultColumns> & { readonly kind: string; readonly rows: Rows };
+
+/** Connections to a router whose calls complete only when the test says so. */
+class Server {
+  readonly clock = new ManualClock();
+  readonly calls: RouterCall[] = [];
+  readonly context: ConnectionContext;
+  hasVersion3 = true;
+  readonly #state = new AtomicState();
+
+  constructor() {
+    const { clock } = this;
+    this.#state.configureNow({ low: 1, high: 2 }, SETTINGS);
+    const dispatcher = new Dispatcher({
+      clock,
+      hasVersion3: () => this.hasVersion3,
+      router: {
+        write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
+        read: (call) => this.calls.push({ ...call, kind: 'read' }),
+        fence: (call) => this.calls.push({ ...call, kind: 'fence', rows: encodeRows([]) }),
+        list: (call) => {
+          call.succeeded(this.#state.list(call));
+        },
+      },
+    });
+    const server = {
+      version: '0',
+      wallTimeMs: () => 0,
+      quorumSize: () => 2,
+      acceptsPassword: undefined,
+    };
+    this.context = { dispatcher, clock, server, unsent: { bytes: 0 } };
+  }
+
+  /** Describes the calls in flight, such as `write add get`. */
+  inFlight(): string[] {
+    return this.calls.map(({ kind, rows }) =>
+      [kind, ...decodeRows(rows).map(({ type }) => type)].join(' '),
+    );
+  }
+
+  /** Executes the oldest call. */
+  async commit(): Promise<void> {
+    const { rows, succeeded } = this.#oldest();
+    const results = new Results(rows.count);
+    this.#state.applyWrites([{ rows }], 1, results);
+    succeeded(results);
+    await settled();
+  }
+
+  async commitAll(): Promise<void> {
+    while (this.calls.length > 0) await this.commit();
+  }
+
+  async fail(failure: typeof WRITE_TIMED_OUT): Promise<void> {
+    this.#oldest().failed(failure);
+    await settled();
+  }
+
+  #oldest(): RouterCall {
+    const call = this.calls.shift();
+    if (call === undefined) throw new Error('no call is in flight');
+    return call;
+  }
+}
+
+/** The client's end of a connection. */
+class Client {
+  readonly socket: Duplex;
+  readonly connection: Connection;
+  #received = '';
+  #isReading = true;
+  #finishWrite: (() => void) | undefined;
+
+  constructor(server: Server) {
+    this.socket = new Duplex({
+      read: () => undefined,
+      write: (chunk: Buffer, _encoding, done) => {
+        this.#received += chunk.toString('latin1');
+        if (this.#isReading) done();
+        else this.#finishWrite = done;
+      },
+    });
+    this.connection = new Connection(this.socket, 1, server.context);
+  }
+
+  write(...commands: string[]): void {
+    this.socket.push(commands.map((command) => `${command}\r\n`).join(''));
+  }
+
+  async send(...commands: string[]): Promise<void> {
+    this.write(...commands);
+    await settled();
+  }
+
+  /** Returns the lines that have arrived since the last call. */
+  lines(): string[] {
+    const lines = this.#received.split('\r\n').slice(0, -1);
+    this.#received = '';
+    return lines;
+  }
+
+  stopReading(): void {
+    this.#isReading = false;
+  }
+
+  async resumeReading(): Promise<void> {
+    this.#isReading = true;
+    this.#finishWrite?.();
+    await settled();
+  }
+}
+
+function connected(): { server: Server; client: Client } {
+  const server = new Server();
+  return { server, client: new Client(server) };
+}
+
+const NOT_APPLIED = expect.stringMatching(/^-ERR not applied: /);
+const UNKNOWN = expect.stringMatching(/^-ERR outcome unknown: /);
+
+describe('order', () => {
+  it('sends the reads of a pipeline with writes through the log', async () => {
+    const { server, client } = connected();
+    await client.send('GET k', 'INCR k', 'PING', 'GET k');
+    expect(server.inFlight()).toEqual(['write get add get']);
+    await server.commit();
+    expect(client.lines()).toEqual(['$-1', ':1', '+PONG', '$1', '1']);
+  });
+
+  it('keeps one batch of a connection in flight', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('PING', 'GET k');
+    expect([server.inFlight(), client.lines()]).toEqual([['write add'], []]);
+    await server.commit();
+    expect([server.inFlight(), client.lines()]).toEqual([['read get'], [':1', '+PONG']]);
+  });
+
+  it('starts a scan only after the earlier writes', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k', 'SCAN 0', 'DEL k');
+    await server.commitAll();
+    expect(client.lines()).toEqual([':1', '*2', '$1', '0', '*1', '$1', 'k', ':1']);
+  });
+
+  it('replies to MULTI and the queued commands before the commit', async () => {
+    const { server, client } = connected();
+    await client.send('MULTI', 'INCR k', 'EXEC');
+    expect(client.lines()).toEqual(['+OK', '+QUEUED']);
+    await server.commit();
+    expect(client.lines()).toEqual(['*1', ':1']);
+  });
+
+  it('encodes each reply in the protocol that applied to its command', async () => {
+    const { server, client } = connected();
+    await client.send('GET k', 'HELLO 3', 'GET k');
+    await server.commit();
+    const lines = client.lines();
+    expect([lines[0], lines.at(-1)]).toEqual(['$-1', '_']);
+  });
+
+  it('replies to the commands before malformed input, and then closes', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k', '*x', 'INCR k');
+    await server.commit();
+    expect(client.lines()).toEqual([':1', '-ERR Protocol error: invalid multibulk length']);
+    expect([server.inFlight(), client.socket.writableEnded]).toEqual([[], true]);
+  });
+});
+
+describe('timeouts', () => {
+  it.each(['SET k 5', 'GET k', 'SCAN 0'])(
+    'commits a fence between an unknown outcome and %s',
+    async (command) => {
+      const { server, client } = connected();
+      await client.send('INCR k');
+      await server.fail(WRITE_TIMED_OUT);
+      await client.send(command);
+      expect([server.inFlight(), client.lines()]).toEqual([['fence'], [UNKNOWN]]);
+      await server.commitAll();
+      expect(client.lines()).not.toEqual([]);
+      await client.send('INCR k');
+      expect(server.inFlight()).toEqual(['write add']);
+    },
+  );
+
+  it('reports commands as not applied until a fence succeeds', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await server.fail(WRITE_TIMED_OUT);
+    await client.send('INCR k');
+    await server.fail(WRITE_TIMED_OUT);
+    await client.send('INCR k');
+    expect([server.inFlight(), client.lines()]).toEqual([['fence'], [UNKNOWN, NOT_APPLIED]]);
+  });
+
+  it('needs no fence after a write that was not proposed', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await server.fail(DEADLINE_PASSED);
+    await client.send('INCR k');
+    expect([server.inFlight(), client.lines()]).toEqual([['write add'], [NOT_APPLIED]]);
+  });
+
+  it('counts the timeout from the arrival of each command', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await server.clock.advance(1_000, 1_000);
+    await client.send('INCR k');
+    await server.clock.advance(2_000, 2_000);
+    await client.send('INCR k');
+    await server.commit();
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([4_800]);
+    await server.commit();
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([6_800]);
+  });
+
+  it('fails a batch that is still waiting for other calls at its deadline', async () => {
+    const { server, client } = connected();
+    for (let count = 0; count < 10; count++) await new Client(server).send('INCR k');
+    await client.send('INCR k');
+    await server.clock.advance(3_900, 100);
+    expect(client.lines()).toEqual([NOT_APPLIED]);
+  });
+});
+
+describe('merging', () => {
+  it('sends the writes of one turn in one call, and the reads in another', async () => {
+    const { server, client: reader } = connected();
+    const writers = [new Client(server), new Client(server)];
+    for (const writer of writers) writer.write('INCR k', 'INCR k');
+    await reader.send('GET k');
+    expect(server.inFlight().toSorted()).toEqual(['read get', 'write add add add add']);
+    await server.commitAll();
+    expect(writers.map((writer) => writer.lines().join())).toEqual([':1,:2', ':3,:4']);
+  });
+
+  it('isolates a command that the group may not support', async () => {
+    const { server, client } = connected();
+    server.hasVersion3 = false;
+    new Client(server).write('INCR j');
+    await client.send('SET k 1 XX', 'INCR k', 'SET k 1 XX');
+    expect(server.inFlight().toSorted()).toEqual(['write add', 'write exchange']);
+    await server.commit();
+    await server.commit();
+    expect(server.inFlight()).toEqual(['write add']);
+  });
+});
+
+describe('backpressure', () => {
+  it('stops reading while much input waits, and loses none of it', async () => {
+    const { server, client } = connected();
+    const commands = Array.from({ length: 100 }, () => `INCR ${'k'.repeat(500)}`);
+    for (let count = 0; count < 50; count++) await client.send(...commands);
+    expect(client.socket.isPaused()).toBe(true);
+    await server.commitAll();
+    expect(client.lines()).toEqual(Array.from({ length: 5_000 }, (_, index) => `:${index + 1}`));
+  });
+
+  it('stops executing for a client that does not read, without timing its commands out', async () => {
+    const { server, client } = connected();
+    client.stopReading();
+    const text = 'x'.repeat(1_000_000);
+    for (let count = 0; count < 40; count++) {
+      await client.send('*2', '$4', 'ECHO', `$${text.length}`, text);
+    }
+    await client.send('INCR k');
+    await server.clock.advance(10_000, 10_000);
+    expect(server.inFlight()).toEqual([]);
+    await client.resumeReading();
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([13_800]);
+  });
+});
+
+describe('closing', () => {
+  it('replies to a client that has ended its input', async () => {
+    const { server, client } = connected();
+    client.write('INCR k');
+    client.socket.push(null);
+    await settled();
+    await server.commit();
+    expect([client.lines(), client.socket.writableEnded]).toEqual([[':1'], true]);
+  });
+
+  it('drains only after an open transaction has its reply', async () => {
+    const { server, client } = connected();
+    await client.send('MULTI', 'INCR k');
+    client.connection.drain();
+    await client.send('EXEC');
+    expect(client.socket.writableEnded).toBe(false);
+    await server.commit();
+    expect([client.lines().at(-1), client.socket.writableEnded]).toEqual([':1', true]);
+  });
+
+  it('finishes the batch in flight and executes nothing after it', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('INCR k');
+    client.connection.finish();
+    await server.commit();
+    expect([client.lines(), server.inFlight(), client.socket.writableEnded]).toEqual([
+      [':1'],
+      [],
+      true,
+    ]);
+  });
+});
