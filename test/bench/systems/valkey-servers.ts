@@ -64,7 +64,9 @@ export class ValkeyServers implements AsyncDisposable {
         const log = readFileSync(join(this.#folder, String(exited), 'valkey.log'), 'utf8');
         throw new Error(`Valkey has exited:\n${log}`);
       }
-      const commands = `INCR probe\r\nWAITAOF 1 ${REPLICAS} 2000\r\nQUIT\r\n`;
+      // A single WAITAOF can stall for a second. The second one asks the replicas again.
+      const wait = `WAITAOF 1 ${REPLICAS}`;
+      const commands = `INCR probe\r\n${wait} 20\r\n${wait} 2000\r\nQUIT\r\n`;
       const replies = await this.#send(commands).catch(() => '');
       return replies.includes(`*2\r\n:1\r\n:${REPLICAS}\r\n`);
     };
