@@ -39,8 +39,11 @@ import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openRespPassword } from './config/resp-password.ts';
 import { openSecret } from './config/secret.ts';
 import { openRespPort } from './resp-server.ts';
+import { watchMember } from './resp/member-watch.ts';
 import type { RespPort } from './resp/resp-port.ts';
+import { newRespStats } from './resp/stats.ts';
 import { REQUIRED_ROLE } from './grpc/service-roles.ts';
+import type { ServerTls } from './grpc/tls-acceptor.ts';
 import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
@@ -59,6 +62,8 @@ const MESSAGE_HEADROOM_BYTES = 65_536;
 const DRAIN_MAX_MS = 1_000;
 /** Maximum wait for forwarded and held calls after the node has stopped. It covers an election. */
 const ROUTER_DRAIN_MAX_MS = 4_000;
+/** Maximum wait for Redis clients to read their last replies. */
+const RESP_CLOSE_MAX_MS = 2_000;
 const DRAIN_POLL_MS = 2;
 const NANOSECONDS_PER_MILLISECOND = 1_000_000;
 
@@ -82,6 +87,9 @@ export class AtomicServer {
   readonly #observer: PeerObserver;
   readonly #relay: AdminRelay;
   readonly #secret: SharedSecret | undefined;
+  readonly #tls: ServerTls | undefined;
+  readonly #acceptsPassword: ((password: string) => boolean) | undefined;
+  readonly #respStats = newRespStats();
   readonly #health = new HealthImplementation({ '': 'NOT_SERVING' });
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });
   readonly #timers: NodeJS.Timeout[] = [];
@@ -100,12 +108,10 @@ export class AtomicServer {
     this.#options = options;
     this.#logger = logger;
     this.#version = version;
-    this.#metrics = createServerMetrics(
-      version,
-      options.groups,
-      () => measurements(this.#groups),
-      () => logOutput.droppedLines,
-    );
+    this.#metrics = createServerMetrics(version, options.groups, () => measurements(this.#groups), {
+      droppedLogLines: () => logOutput.droppedLines,
+      resp: options.respPort === 0 ? undefined : this.#respStats,
+    });
     this.#resources = new ResourceProblems({
       clock: systemClock,
       logger,
@@ -115,6 +121,8 @@ export class AtomicServer {
     const secret = openSecret(options, logger);
     this.#secret = secret;
     const tls = serverTls(options.tls, logger);
+    this.#tls = tls;
+    this.#acceptsPassword = openRespPassword(options, logger);
     const dialing = dialingTls(tls);
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
     const { credentials } = this.#transport;
@@ -176,18 +184,23 @@ export class AtomicServer {
     this.#port.stopListening();
     this.#port.dismissClients();
     this.#resp?.drain();
+    // Redis clients cannot move a command to another member, so they finish while this one serves.
+    await waitWhile(() => this.#resp?.isExecuting === true, Math.min(graceMs, DRAIN_MAX_MS));
     for (const group of this.#groups) group.close();
     // Stepping down would leave the outcomes of proposed writes unknown.
-    await this.#drain('service', Math.min(graceMs, DRAIN_MAX_MS));
+    await waitWhile(() => this.#isBusy('service'), Math.min(graceMs, DRAIN_MAX_MS));
     for (const { availability } of this.#groups) availability.stop();
     await this.#closeGroups();
     this.#forwarding?.close();
-    await this.#drain('router', Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
+    const isRouting = () => this.#isBusy('router') || this.#resp?.isExecuting === true;
+    await waitWhile(isRouting, Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
     for (const { router } of this.#groups) router.close();
     this.#observer.close();
     await this.#transport.close();
-    await this.#port.close(graceMs);
-    this.#resp?.close();
+    await Promise.all([
+      this.#port.close(graceMs),
+      this.#resp?.close(Math.min(graceMs, RESP_CLOSE_MAX_MS)),
+    ]);
     this.#relay.close();
     await this.#http?.close();
     await this.#healthPort?.close();
@@ -204,16 +217,13 @@ export class AtomicServer {
     await Promise.all(shutdowns);
   }
 
-  /** Waits until one layer of every group has no operations in flight. */
-  async #drain(layer: 'service' | 'router', waitMs: number): Promise<void> {
-    const end = performance.now() + waitMs;
-    const busy = () => this.#groups.some((group) => group[layer].operationsInFlight > 0);
-    while (busy() && performance.now() < end) await setTimeout(DRAIN_POLL_MS);
+  /** Whether one layer of any group has operations in flight. */
+  #isBusy(layer: 'service' | 'router'): boolean {
+    return this.#groups.some((group) => group[layer].operationsInFlight > 0);
   }
 
   async #start(): Promise<void> {
-    const { listenAddress, port, peer, healthPort } = this.#options;
-    const acceptsPassword = openRespPassword(this.#options, this.#logger);
+    const { listenAddress, port, peer, healthPort, respPort } = this.#options;
     this.#loopDelay.enable();
     if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
     // Quarantine before opening any storage, because the data to discard may be corrupt.
@@ -235,10 +245,7 @@ export class AtomicServer {
     }
     this.#addServices();
     await this.#port.listen(listenAddress, port);
-    const [firstGroup] = this.#groups;
-    this.#resp =
-      firstGroup &&
-      (await openRespPort(this.#options, firstGroup, { version: this.#version, acceptsPassword }));
+    await this.#startResp();
     await this.#startHttp();
     this.#healthPort?.started();
     this.#every(ACTIVITY_INTERVAL_MS, () => {
@@ -252,7 +259,12 @@ export class AtomicServer {
       const rejects = ({ availability }: GroupServer) => availability.rejection() !== undefined;
       if (this.#groups.some(rejects)) this.#port.dismissClients();
     });
-    this.#logger.info('serving', { peer, address: listenAddress, port });
+    this.#logger.info('serving', {
+      peer,
+      address: listenAddress,
+      port,
+      ...(respPort !== 0 && { respPort }),
+    });
   }
 
   #addServices(): void {
@@ -292,6 +304,28 @@ export class AtomicServer {
   async #joinFresh(group: string, old: Incarnation): Promise<void> {
     await requestFreshStart(this.#options, group, old);
     this.#requestStop(`an administrator requested that group ${group} restart with an empty disk`);
+  }
+
+  async #startResp(): Promise<void> {
+    const [group] = this.#groups;
+    if (group === undefined) return;
+    const resp = await openRespPort(this.#options, group, {
+      logger: this.#logger,
+      version: this.#version,
+      tls: this.#tls,
+      acceptsPassword: this.#acceptsPassword,
+      stats: this.#respStats,
+      onConnectionLimit: (reason) => {
+        this.#resources.connectionLimited(reason);
+      },
+    });
+    if (resp === undefined) return;
+    this.#resp = resp;
+    const checkMember = watchMember(group.availability, resp, systemClock);
+    this.#every(HEALTH_INTERVAL_MS, () => {
+      checkMember();
+      resp.enforceLimits();
+    });
   }
 
   async #startHttp(): Promise<void> {
@@ -335,6 +369,11 @@ export class AtomicServer {
     timer.unref();
     this.#timers.push(timer);
   }
+}
+
+async function waitWhile(isBusy: () => boolean, waitMs: number): Promise<void> {
+  const end = performance.now() + waitMs;
+  while (isBusy() && performance.now() < end) await setTimeout(DRAIN_POLL_MS);
 }
 
 /**

@@ -1,31 +1,103 @@
-import { UsageError } from './config/command-line.ts';
+import { messageOf, systemErrorCode } from '../proto/model/error.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
-import { systemClock } from './raft/index.ts';
+import { DescriptorBudget } from './grpc/descriptors.ts';
+import { DEFAULT_GRPC_PORT_LIMITS } from './grpc/role-server.ts';
+import type { ServerTls } from './grpc/tls-acceptor.ts';
+import { RaftError, systemClock, type Logger } from './raft/index.ts';
+import { TrafficLog } from './raft/transport/peer/traffic-log.ts';
 import type { ServerFacts } from './resp/commands/command.ts';
 import { Dispatcher } from './resp/dispatcher.ts';
-import { RespPort } from './resp/resp-port.ts';
+import { RespPort, type RespPortOptions } from './resp/resp-port.ts';
+import type { RespStats } from './resp/stats.ts';
 
-/** Opens the port for Redis clients on a group, or returns undefined if it is disabled. */
+const BUG_LOG_INTERVAL_MS = 10_000;
+
+type RespDependencies = Pick<ServerFacts, 'version' | 'acceptsPassword'> & {
+  readonly logger: Logger;
+  readonly tls: ServerTls | undefined;
+  readonly stats: RespStats;
+  /** Called for each connection that a connection limit closes or rejects. */
+  readonly onConnectionLimit: (reason: string) => void;
+};
+
+/**
+ * Opens the port for Redis clients on a group, or returns undefined if it is disabled.
+ *
+ * @throws RaftError EBUSY if the server cannot listen on it.
+ */
 export async function openRespPort(
-  { respPort, listenAddress, tls }: ServerOptions,
-  { node, service, router }: GroupServer,
-  { version, acceptsPassword }: Pick<ServerFacts, 'version' | 'acceptsPassword'>,
+  { respPort, respConnectionsMax, listenAddress }: ServerOptions,
+  group: GroupServer,
+  deps: RespDependencies,
 ): Promise<RespPort | undefined> {
   if (respPort === 0) return undefined;
-  if (tls !== undefined) throw new UsageError('--resp_port: does not support TLS yet');
+  const { service, router } = group;
   const clock = systemClock;
+  const descriptors = new DescriptorBudget(clock);
   const port = new RespPort({
     clock,
     dispatcher: new Dispatcher({ router, clock, hasVersion3: () => service.hasVersion3() }),
-    unsent: { bytes: 0 },
-    server: {
-      version,
-      wallTimeMs: Date.now,
-      quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
-      acceptsPassword,
+    server: serverFacts(group, deps),
+    tls: deps.tls,
+    stats: deps.stats,
+    limits: {
+      connectionsMax: respConnectionsMax,
+      affordable: (open) => descriptors.connectionsMax(open),
+      heldBytesMax: DEFAULT_GRPC_PORT_LIMITS.unfinishedBytesMax,
+      authenticationTimeoutMs: DEFAULT_GRPC_PORT_LIMITS.handshakeTimeoutMs,
     },
+    ...reporters(deps),
   });
-  await port.listen(listenAddress, respPort);
+  try {
+    await port.listen(listenAddress, respPort);
+  } catch (cause) {
+    const reason =
+      systemErrorCode(cause) === 'EADDRINUSE' ? 'the port is in use' : messageOf(cause);
+    const host = listenAddress.includes(':') ? `[${listenAddress}]` : listenAddress;
+    const advice = 'choose another port with --resp_port, or 0 for none';
+    const message = `cannot listen at ${host}:${respPort}: ${reason}; ${advice}`;
+    throw new RaftError('EBUSY', message, { cause });
+  }
   return port;
+}
+
+function serverFacts({ node }: GroupServer, deps: RespDependencies): ServerFacts {
+  const { version, acceptsPassword, stats } = deps;
+  return {
+    version,
+    wallTimeMs: Date.now,
+    quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
+    acceptsPassword:
+      acceptsPassword &&
+      ((password) => {
+        const isAccepted = acceptsPassword(password);
+        if (!isAccepted) stats.wrongPasswords++;
+        return isAccepted;
+      }),
+  };
+}
+
+/** Returns the functions that log the port's events. Clients cause them, so the rate is limited. */
+function reporters({
+  logger,
+  onConnectionLimit,
+}: RespDependencies): Pick<RespPortOptions, 'onRejected' | 'onUnencrypted'> {
+  const traffic = new TrafficLog(systemClock, logger);
+  let bugLoggedAt = -Infinity;
+  return {
+    onRejected: (reason, peer, detail) => {
+      if (reason === 'limit') onConnectionLimit(detail);
+      if (reason !== 'bug') {
+        traffic.warn('denied', 'rejected a RESP connection', peer, detail);
+      } else if (systemClock.now() - bugLoggedAt >= BUG_LOG_INTERVAL_MS) {
+        bugLoggedAt = systemClock.now();
+        logger.error('closed a RESP connection after an exception', { peer, error: detail });
+      }
+    },
+    onUnencrypted: (peer) => {
+      const why = 'it would be rejected with --tls_mode=require';
+      traffic.warn('unencrypted', 'accepted a RESP connection without TLS', peer, why);
+    },
+  };
 }

@@ -1,6 +1,9 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../raft/node/clock.ts';
 
+/** The first byte of a TLS handshake. Plaintext HTTP/2 and RESP start with a printable character. */
+export const TLS_HANDSHAKE = 22;
+
 /**
  * Passes a connection's first byte to `onByte` without consuming it. Closes the connection if it
  * ends or sends nothing within `timeoutMs`.

@@ -8,7 +8,7 @@ import { silentLogger, type Logger } from '../raft/node/logger.ts';
 import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
 import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from './descriptors.ts';
-import { peekFirstByte } from './first-byte.ts';
+import { TLS_HANDSHAKE, peekFirstByte } from './first-byte.ts';
 import { HeldBytes } from './held-bytes.ts';
 import { CALLER_ROLES, type RequiredRole, type CallerRole } from './caller-role.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, RoleServer, type GrpcPortLimits } from './role-server.ts';
@@ -32,9 +32,6 @@ export type GrpcPortOptions = {
   /** Returns the status for the calls of a client above the limit. Default: EAGAIN. */
   readonly limitStatus?: (reason: string) => StatusObject;
 };
-
-/** The first byte of a TLS handshake. Plaintext HTTP/2 starts with a letter. */
-const HANDSHAKE = 22;
 
 /**
  * One port for all gRPC services. With TLS, the certificate of a connection selects the grpc-js server
@@ -184,9 +181,10 @@ export class GrpcPort {
 
   /** Returns the connection handler, which detects TLS or plaintext as the mode requires. */
   #connectionHandler(tls: ServerTls | undefined, timeoutMs: number): (socket: Socket) => void {
+    const handshake = { timeoutMs, protocol: 'h2' };
     const acceptor =
       tls &&
-      new TlsAcceptor(tls, timeoutMs, {
+      new TlsAcceptor(tls, handshake, {
         admitted: (socket, role, connection) => {
           if (role === 'peer') this.#connections.identify(connection, 'peer');
           this.#admit(socket, role, connection);
@@ -202,7 +200,7 @@ export class GrpcPort {
     }
     return (socket) => {
       peekFirstByte(socket, { clock: this.#clock, timeoutMs }, (byte) => {
-        if (acceptor !== undefined && byte === HANDSHAKE) acceptor.accept(socket);
+        if (acceptor !== undefined && byte === TLS_HANDSHAKE) acceptor.accept(socket);
         else this.#admitPlain(socket, { isExpected: acceptor === undefined });
       });
     };

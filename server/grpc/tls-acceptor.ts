@@ -13,6 +13,12 @@ export type ServerTls = {
   readonly mode: 'prefer' | 'require';
 };
 
+type HandshakeOptions = {
+  readonly timeoutMs: number;
+  /** The protocol to negotiate with ALPN. If absent, a client's offer is ignored. */
+  readonly protocol?: string;
+};
+
 export type AcceptorEvents = {
   /** `connection` is the socket that was passed to `accept`. */
   readonly admitted: (socket: TLSSocket, role: CallerRole, connection: Socket) => void;
@@ -31,7 +37,7 @@ export class TlsAcceptor {
   readonly #connections = new Map<string, Socket>();
   #identity: TlsIdentity;
 
-  constructor(tls: ServerTls, timeoutMs: number, events: AcceptorEvents) {
+  constructor(tls: ServerTls, { timeoutMs, protocol }: HandshakeOptions, events: AcceptorEvents) {
     this.#tls = tls;
     this.#events = events;
     this.#identity = tls.identity.current();
@@ -41,7 +47,7 @@ export class TlsAcceptor {
         requestCert: true,
         // `#admit` rejects untrusted certificates, where the caller's address can be logged.
         rejectUnauthorized: false,
-        ALPNProtocols: ['h2'],
+        ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
         handshakeTimeout: timeoutMs,
       },
       (socket) => {

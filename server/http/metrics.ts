@@ -1,10 +1,12 @@
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
+import type { RespStats } from '../resp/stats.ts';
 import { addCounterMetrics, type CounterMeasurements } from './counter-metrics.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
 import { addForwardingMetrics } from './forwarding-metrics.ts';
 import { addProblemMetrics } from './problem-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
+import { addRespMetrics } from './resp-metrics.ts';
 import { addStatusMetrics, type GroupMeasurements } from './status-metrics.ts';
 
 /**
@@ -14,12 +16,18 @@ export type ServerMetrics = Recorder & {
   readonly text: () => Promise<{ readonly contentType: string; readonly body: string }>;
 };
 
+type ProcessMeasurements = {
+  readonly droppedLogLines?: () => number;
+  /** Undefined if the port for Redis clients is disabled. */
+  readonly resp?: RespStats | undefined;
+};
+
 /** Creates the metrics registry. `measure` is called at each scrape. */
 export function createServerMetrics(
   version: string,
   groups: readonly ServerGroup[],
   measure: () => readonly (GroupMeasurements & CounterMeasurements)[],
-  droppedLogLines: () => number = () => 0,
+  { droppedLogLines = () => 0, resp }: ProcessMeasurements = {},
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
@@ -48,6 +56,7 @@ export function createServerMetrics(
   addCounterMetrics(registry, measure);
   addProblemMetrics(registry, measure);
   addDiskMetrics(registry, groups);
+  if (resp !== undefined) addRespMetrics(registry, resp);
   return {
     ...addRecordedMetrics(
       registry,

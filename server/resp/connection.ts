@@ -10,6 +10,7 @@ import { DEADLINE_SPREAD_MS_MAX } from './lane.ts';
 import { PlanReader } from './plan-reader.ts';
 import type { Reply } from './protocol/reply.ts';
 import { ReplyWriter, type UnsentReplies } from './reply-writer.ts';
+import type { OperationOutcome, RespStats } from './stats.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
@@ -17,6 +18,15 @@ export type ConnectionContext = {
   readonly clock: Clock;
   readonly server: ServerFacts;
   readonly unsent: UnsentReplies;
+  readonly owner?: ConnectionOwner;
+};
+
+/** The limits and the monitoring of the port. */
+type ConnectionOwner = {
+  readonly memory: { readonly isTight: boolean; received(bytes: number): void };
+  readonly operations: RespStats['operations'];
+  /** Called just before a connection is closed because of an unexpected exception. */
+  readonly crashed: (connection: Connection, thrown: unknown) => void;
 };
 
 /** redis-py and go-redis resend a command after 5 s, so every reply is due within 4 s. */
@@ -25,7 +35,9 @@ const COMMAND_TIMEOUT_MS = 3_800;
 const BATCH_SIZE_MAX = 1_024;
 /** The socket is not read while more input than this waits. */
 const QUEUED_BYTES_MAX = 1 << 20;
-/** How long a closing connection waits for the client to read the last replies. */
+/** How long a closing connection waits for room in the socket for its last replies. */
+const FLUSH_TIMEOUT_MS = 30_000;
+/** How long it then waits for the client to read them. */
 const LINGER_MS = 2_000;
 
 /**
@@ -35,8 +47,9 @@ const LINGER_MS = 2_000;
 export class Connection {
   readonly #socket: Duplex;
   readonly #context: ConnectionContext;
-  readonly #plans: PlanReader;
   readonly #replies: ReplyWriter;
+  #plans: PlanReader;
+  #hasAuthenticated = false;
   #isBusy = false;
   /** A write has failed with an unknown outcome, and could still apply after a later command. */
   #needsFence = false;
@@ -66,6 +79,21 @@ export class Connection {
     });
   }
 
+  /** Whether the client has sent the password, or needs none. */
+  get isAuthenticated(): boolean {
+    return this.#hasAuthenticated || this.#plans.isAuthenticated;
+  }
+
+  /** Whether the connection has written its last reply. */
+  get isClosing(): boolean {
+    return this.#state === 'closed';
+  }
+
+  /** An estimate of the memory of the input that waits and of the unsent replies. */
+  get heldBytes(): number {
+    return this.#socket.destroyed ? 0 : this.#plans.heldBytes + this.#replies.unsentBytes;
+  }
+
   /**
    * Closes the connection as soon as every command that has arrived has its reply. A client that
    * resends a whole pipeline or transaction then finds none of them half done.
@@ -78,21 +106,38 @@ export class Connection {
   /** Closes the connection after the replies of the batch in flight, and starts no other. */
   finish(): void {
     if (this.#state !== 'closed') this.#state = 'finishing';
+    this.#discardInput();
     this.#advance();
   }
 
+  /** Releases `heldBytes` at once. Replies are lost only if the client is not reading them. */
+  evict(): void {
+    if (this.#replies.unsentBytes > 0) this.#destroy();
+    else this.finish();
+  }
+
   #receive(chunk: Buffer): void {
-    if (this.#state === 'closed') return;
+    if (this.#state === 'closed' || this.#state === 'finishing') return;
     this.#plans.push(chunk.toString('latin1'), this.#context.clock.now());
-    if (this.#plans.queuedBytes > QUEUED_BYTES_MAX) this.#socket.pause();
     this.#advance();
+    if (!this.#hasRoom()) this.#socket.pause();
+    this.#context.owner?.memory.received(chunk.length);
+  }
+
+  #hasRoom(): boolean {
+    const isTight = this.#context.owner?.memory.isTight === true;
+    return this.#plans.queuedBytes <= (isTight ? 0 : QUEUED_BYTES_MAX);
   }
 
   /** Starts the next commands, unless the connection is waiting for something. */
   #advance(): void {
     if (this.#isBusy || this.#state === 'closed') return;
-    if (this.#state === 'finishing') this.#close();
-    else if (!this.#replies.isBlocked) this.#startNext();
+    try {
+      if (this.#state === 'finishing') this.#close();
+      else if (!this.#replies.isBlocked) this.#startNext();
+    } catch (thrown) {
+      this.#crash(thrown);
+    }
   }
 
   #startNext(): void {
@@ -106,8 +151,7 @@ export class Connection {
       else if ('query' in plan) this.#scan(plan);
       else this.#execute(plan);
     }
-    const hasRoom = this.#plans.queuedBytes <= QUEUED_BYTES_MAX;
-    if (hasRoom && this.#socket.isPaused()) this.#socket.resume();
+    if (this.#socket.isPaused() && this.#hasRoom()) this.#socket.resume();
   }
 
   readonly #continue = (): void => {
@@ -115,9 +159,19 @@ export class Connection {
     this.#advance();
   };
 
-  #complete(replies: Reply): void {
-    this.#replies.write(replies);
+  /** The caller also completes the batches of other connections, so this must not throw. */
+  #complete(replies: () => Reply): void {
+    try {
+      this.#replies.write(replies());
+    } catch (thrown) {
+      this.#crash(thrown);
+    }
     this.#continue();
+  }
+
+  #count({ operations }: Batch, outcome: OperationOutcome): void {
+    const { owner } = this.#context;
+    if (owner !== undefined) owner.operations[outcome] += operations.length;
   }
 
   /**
@@ -145,7 +199,8 @@ export class Connection {
     if (!isIsolated) this.#fill(batch, deadline);
     const failed = (failure: Failure): void => {
       this.#needsFence ||= failure.outcome === 'unknown';
-      this.#complete(batch.failureReplies(failure));
+      this.#count(batch, failure.outcome === 'unknown' ? 'unknown' : 'not_applied');
+      this.#complete(() => batch.failureReplies(failure));
     };
     this.#afterFence(deadline, failed, () => {
       dispatcher.submit(batch.hasWrites ? 'write' : 'read', {
@@ -153,7 +208,8 @@ export class Connection {
         deadline,
         isIsolated,
         succeeded: (results, at) => {
-          this.#complete(batch.replies(results, at));
+          this.#count(batch, 'succeeded');
+          this.#complete(() => batch.replies(results, at));
         },
         failed,
       });
@@ -177,14 +233,14 @@ export class Connection {
     const deadline = this.#deadline();
     this.#plans.advance();
     const failed = (failure: Failure): void => {
-      this.#complete(failureReply(failure));
+      this.#complete(() => failureReply(failure));
     };
     this.#afterFence(deadline, failed, () => {
       this.#context.dispatcher.list({
         ...query,
         deadline,
         succeeded: (page) => {
-          this.#complete(reply(page));
+          this.#complete(() => reply(page));
         },
         failed,
       });
@@ -228,10 +284,35 @@ export class Connection {
   /** Keeps reading, because closing with unread input would reset the connection and lose replies. */
   #close(): void {
     this.#state = 'closed';
+    this.#discardInput();
     this.#socket.resume();
+    this.#destroyAfter(FLUSH_TIMEOUT_MS);
     this.#socket.end(() => {
-      const cancel = this.#context.clock.after(LINGER_MS, () => this.#socket.destroy());
-      this.#socket.once('close', cancel);
+      this.#destroyAfter(LINGER_MS);
     });
+  }
+
+  #discardInput(): void {
+    this.#hasAuthenticated = this.isAuthenticated;
+    this.#plans = new PlanReader(new Interpreter(0, this.#context.server));
+  }
+
+  #destroyAfter(delayMs: number): void {
+    if (this.#socket.destroyed) return;
+    const cancel = this.#context.clock.after(delayMs, () => this.#socket.destroy());
+    this.#socket.once('close', cancel);
+  }
+
+  #destroy(): void {
+    this.#state = 'closed';
+    this.#socket.destroy();
+  }
+
+  /** A connection's code shares no state with the group, so the server can continue without it. */
+  #crash(thrown: unknown): void {
+    const { owner } = this.#context;
+    if (owner === undefined) throw thrown;
+    owner.crashed(this, thrown);
+    this.#destroy();
   }
 }

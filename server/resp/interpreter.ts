@@ -30,6 +30,15 @@ export class Interpreter {
     return this.#client.isAuthenticated ? LIMITS : UNAUTHENTICATED_LIMITS;
   }
 
+  get isAuthenticated(): boolean {
+    return this.#client.isAuthenticated;
+  }
+
+  /** The memory of the open transaction and of the client's name. */
+  get heldBytes(): number {
+    return (this.#transaction?.bytes ?? 0) + (this.#client.name?.length ?? 0);
+  }
+
   get isInTransaction(): boolean {
     return this.#transaction !== undefined;
   }

@@ -6,6 +6,7 @@ import { RequestParser } from './protocol/request-parser.ts';
 
 /** The memory that a chunk takes in addition to its content. */
 const CHUNK_OVERHEAD_BYTES = 256;
+const ARGUMENT_OVERHEAD_BYTES = 32;
 
 type Chunk = { readonly bytes: string; readonly arrivedAt: number };
 
@@ -18,6 +19,9 @@ export class PlanReader {
   readonly #parser = new RequestParser();
   readonly #chunks: Chunk[] = [];
   #queuedBytes = 0;
+  /** The chunks of the current request or transaction. An argument keeps its whole chunk in memory. */
+  #retainedBytes = 0;
+  #lastChunkBytes = 0;
   #arrivedAt = 0;
   #next: Plan | undefined;
   #hasFailed = false;
@@ -29,6 +33,17 @@ export class PlanReader {
   /** The memory of the input that the parser has not received yet. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** An estimate of all the memory that the connection's commands hold before they are executed. */
+  get heldBytes(): number {
+    const retained = this.expectsMore ? this.#retainedBytes : 0;
+    const overhead = this.#parser.pendingArguments * ARGUMENT_OVERHEAD_BYTES;
+    return this.#queuedBytes + retained + overhead + this.#interpreter.heldBytes;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#interpreter.isAuthenticated;
   }
 
   /** When the last byte of the command that `peek` has returned arrived. */
@@ -72,11 +87,16 @@ export class PlanReader {
   #read(): Plan | undefined {
     for (;;) {
       const request = this.#parser.next(this.#interpreter.limits);
-      if (request !== undefined) return this.#interpreter.plan(request);
+      if (request !== undefined) {
+        if (!this.#interpreter.isInTransaction) this.#retainedBytes = this.#lastChunkBytes;
+        return this.#interpreter.plan(request);
+      }
       const chunk = this.#chunks.shift();
       if (chunk === undefined) return undefined;
       this.#queuedBytes -= chunk.bytes.length + CHUNK_OVERHEAD_BYTES;
       this.#arrivedAt = chunk.arrivedAt;
+      this.#lastChunkBytes = chunk.bytes.length;
+      this.#retainedBytes = (this.expectsMore ? this.#retainedBytes : 0) + chunk.bytes.length;
       this.#parser.push(chunk.bytes);
     }
   }

@@ -36,6 +36,11 @@ export class ReplyWriter {
     return this.#counted > CONNECTION_BYTES_MAX || this.#total.bytes > TOTAL_BYTES_MAX;
   }
 
+  /** The replies that are buffered because the client does not read them fast enough. */
+  get unsentBytes(): number {
+    return this.#counted;
+  }
+
   write(replies: Reply): void {
     if (replies === '' || !this.#socket.writable) return;
     if (!this.#socket.write(replies, 'latin1')) this.#count(this.#socket.writableLength);

@@ -24,6 +24,11 @@ export class Transaction {
   #bytes = 0;
   #isAborted = false;
 
+  /** The memory of the queued commands. */
+  get bytes(): number {
+    return this.#isAborted ? 0 : this.#bytes;
+  }
+
   /** @throws CommandError if the transaction becomes too large. */
   queue(command: Command, request: Request): Reply {
     if (this.#isAborted) return simple('QUEUED');

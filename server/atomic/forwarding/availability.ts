@@ -55,6 +55,12 @@ export class Availability {
     return this.#candidates;
   }
 
+  /** Whether the member rejects calls for a reason that an election cannot remove. */
+  hasLeft(): boolean {
+    const rejection = this.rejection();
+    return rejection !== undefined && rejection !== CUT_OFF;
+  }
+
   /** Whether the member has had a leader so recently that it holds calls for the next one. */
   expectsLeader(): boolean {
     this.update();

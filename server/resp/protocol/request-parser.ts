@@ -22,6 +22,8 @@ const INLINE_BYTES_MAX = 64 * 1024;
 const HEADER_BYTES_MAX = 23;
 const LENGTH = /^(?:0|-?[1-9]\d*)$/;
 const CRLF = '\r\n';
+/** Never modified, because each request gets a new array. */
+const NO_ARGUMENTS: string[] = [];
 
 /** Splits a byte stream into requests: arrays of bulk strings, or inline commands. */
 export class RequestParser {
@@ -37,6 +39,11 @@ export class RequestParser {
   /** Whether all input has been returned as requests. */
   get isEmpty(): boolean {
     return this.#at === this.#input.length && this.#missing === 0;
+  }
+
+  /** The number of arguments that have been read of an incomplete request. */
+  get pendingArguments(): number {
+    return this.#missing === 0 ? 0 : this.#arguments.length;
   }
 
   push(bytes: string): void {
@@ -55,6 +62,10 @@ export class RequestParser {
       const words = isArray ? this.#readArray(limits) : this.#readInline(limits);
       if (words === undefined || isRequest(words)) return words;
     }
+    // An idle connection must not keep its last request in memory.
+    this.#input = '';
+    this.#at = 0;
+    this.#arguments = NO_ARGUMENTS;
     return undefined;
   }
 

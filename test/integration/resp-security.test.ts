@@ -1,0 +1,124 @@
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { connect as connectTls, type ConnectionOptions } from 'node:tls';
+import { Redis } from 'ioredis';
+import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
+
+const FIRST_PORT = 21_300;
+const PASSWORD = ' ä b ';
+
+const folder = mkdtempSync(join(tmpdir(), 'atomicraft-resp-'));
+const passwordFile = join(folder, 'password');
+const authority = await TestAuthority.create('trusted');
+const ca = authority.cert;
+const certify = async (name: string, by = authority) => ({
+  ...(await by.issue({ names: [name, '127.0.0.1'] })),
+  ca,
+});
+const app = await certify('app.test');
+writeTlsFolder(join(folder, 'tls'), await certify('server.test'));
+writeFileSync(passwordFile, `${PASSWORD}\n`);
+
+const cluster = new ClusterProcess({
+  size: 1,
+  firstPort: FIRST_PORT,
+  resp: true,
+  flags: [
+    `--tls_path=${join(folder, 'tls')}`,
+    '--tls_peer_names=server.test',
+    '--tls_client_names=app.test',
+    `--resp_password_file=${passwordFile}`,
+  ],
+});
+const clients: Redis[] = [];
+
+beforeAll(() => cluster.start());
+afterEach(() => {
+  for (const client of clients.splice(0)) client.disconnect();
+});
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(folder, { recursive: true });
+});
+
+/** Sends commands, ends the input and returns all replies. A reset connection has none. */
+async function exchange(commands: string, tls?: ConnectionOptions): Promise<string> {
+  const address = { host: '127.0.0.1', port: cluster.server(0).respPort };
+  const socket = tls === undefined ? connect(address) : connectTls({ ...address, ...tls });
+  return text(socket.end(commands)).catch(() => '');
+}
+
+const login = `AUTH "${PASSWORD}"\r\n`;
+
+describe('the RESP port with TLS and a password', () => {
+  it('serves a client that has a certificate and the password', async () => {
+    const { respPort } = cluster.server(0);
+    const client = new Redis(respPort, '127.0.0.1', { tls: app, password: PASSWORD });
+    clients.push(client);
+    expect(await client.incr('a')).toBe(1);
+    const offering = { ...app, ALPNProtocols: ['other'] };
+    expect(await exchange(`${login}INCR a\r\n`, offering)).toBe('+OK\r\n:2\r\n');
+  });
+
+  it('executes nothing without both', async () => {
+    const commands = `${login}INCR b\r\n`;
+    const foreign = await certify('app.test', await TestAuthority.create('foreign'));
+    expect(await exchange(commands)).toMatch(/^-ERR this port requires TLS.*\r\n$/);
+    expect(await exchange(commands, { ca })).toBe('');
+    expect(await exchange(commands, foreign)).toBe('');
+    expect(await exchange(commands, await certify('other.test'))).toMatch(/^-NOPERM .*\r\n$/);
+    expect(await exchange('AUTH "ä b"\r\nINCR b\r\n', app)).toMatch(/^-WRONGPASS.*\r\n-NOAUTH/);
+    expect(await exchange(`${login}EXISTS b\r\n`, app)).toBe('+OK\r\n:0\r\n');
+    const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
+    expect(metrics).toContain('atomic_resp_rejected_connections_total{reason="tls"} 4\n');
+    expect(metrics).toContain('atomic_resp_wrong_passwords_total 1\n');
+    expect(metrics).toMatch(/^atomic_resp_operations_total{outcome="succeeded"} [1-9]/m);
+  });
+
+  it('reloads the passwords and the certificate, and logs no password', async () => {
+    const next = await TestAuthority.create('next');
+    writeTlsFolder(join(folder, 'tls'), { ...(await certify('server.test')), ca: ca + next.cert });
+    writeFileSync(passwordFile, `newer\r\n${PASSWORD}`);
+    const renewed = await certify('app.test', next);
+    await cluster.until('both are accepted', async () => {
+      return (await exchange(`AUTH newer\r\n${login}`, renewed)) === '+OK\r\n+OK\r\n';
+    });
+    expect(readFileSync(cluster.server(0).log, 'utf8')).not.toMatch(/newer|ä b/);
+  });
+
+  it('also accepts plaintext with --tls_mode=prefer', async () => {
+    const server = cluster.server(0);
+    await cluster.kill(server);
+    cluster.restart(server, ['--tls_mode=prefer']);
+    await cluster.serving(server);
+    expect(await exchange(`GET c\r\n${login}INCR c\r\n`)).toMatch(/^-NOAUTH.*\r\n\+OK\r\n:1\r\n$/);
+    expect(await exchange(`${login}INCR c\r\n`, app)).toBe('+OK\r\n:2\r\n');
+  });
+});
+
+describe('a server with an unusable RESP setting', () => {
+  const start = (...flags: string[]) =>
+    runProgram('server/main.ts', [
+      `--port=${FIRST_PORT + 10}`,
+      `--data_path=${join(folder, 'data')}`,
+      `--resp_port=${cluster.server(0).respPort}`,
+      ...flags,
+    ]);
+
+  it('exits with 69 if the port is in use', async () => {
+    const stderr = expect.stringMatching(/the port is in use.*--resp_port/);
+    expect(await start()).toMatchObject({ code: 69, stderr });
+  });
+
+  it('exits with 64 if the password file is blank', async () => {
+    writeFileSync(join(folder, 'blank'), ' \n');
+    const stderr = expect.stringMatching(/--resp_password_file: .*it is empty; provide/);
+    const end = await start(`--resp_password_file=${join(folder, 'blank')}`);
+    expect(end).toMatchObject({ code: 64, stderr });
+  });
+});
