@@ -8,7 +8,7 @@ import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
-import { terminationsOf, withCauses, withForeignData, withUnknownFlag } from './pod-causes.ts';
+import { terminationsOf, withCauses, withForeignData, withOldImage } from './pod-causes.ts';
 import { desiredTls, transportOf } from './pod-tls.ts';
 import { problemViews, type ProblemReport } from './problems.ts';
 import type { InspectedReplica, Replicas } from './replicas.ts';
@@ -174,7 +174,7 @@ function podViews(
         detected,
         diskFull: status && (status.diskFull || detected.some(isDiskFull)),
       };
-      return [withForeignData(withCauses(withUnknownFlag(reported, pod), pod, spec), pod)];
+      return [withForeignData(withCauses(withOldImage(reported, pod), pod, spec), pod)];
     })
     .sort((a, b) => a.ordinal - b.ordinal);
 }

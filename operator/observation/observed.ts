@@ -150,8 +150,8 @@ export type PodView = {
   readonly violatesSpread?: boolean;
   /** The server's error, if it exits because its data directory was made for another server. */
   readonly foreignData?: string;
-  /** True if the server exits because its image does not know a flag of the pod. */
-  readonly rejectsFlag?: boolean;
+  /** True if the server exits because its image is older than a flag of the pod or than its data. */
+  readonly hasOldImage?: boolean;
   /** Kubernetes' reason for terminating the pod, such as an eviction. */
   readonly disruption?: string | undefined;
 };

@@ -18,6 +18,10 @@ export const FOREIGN_DATA =
 /** The error of a server that is older than one of its flags. */
 const UNKNOWN_FLAG = /unknown flag '(--\w+)/;
 
+/** The error of a server that is older than the format of its group. */
+export const NEWER_FORMAT =
+  /the group writes format version (\d+); this program supports up to (\d+)/;
+
 export const DISK_FULL = 'its disk is full: increase spec.storage.size';
 
 /** Adds the causes that Kubernetes' own reason, such as CrashLoopBackOff, does not reveal. */
@@ -41,15 +45,28 @@ export function withForeignData(view: PodView, pod: PodObject): PodView {
   return foreignData === undefined ? view : { ...view, foreignData };
 }
 
-/** Reports a server that exits because its image is older than a setting of the spec. */
-export function withUnknownFlag(view: PodView, pod: PodObject): PodView {
+/** Reports a server that exits because its image is older than a setting of the spec or its data. */
+export function withOldImage(view: PodView, pod: PodObject): PodView {
   if (view.report !== undefined || view.ready || view.deleting) return view;
   const { message = '' } = lastExitOf(containerStatusOf(pod, CONTAINERS.server)) ?? {};
+  const problem = flagProblem(message) ?? formatProblem(message);
+  return problem === undefined ? view : { ...view, problem, hasOldImage: true };
+}
+
+function flagProblem(message: string): string | undefined {
   const [, flag] = UNKNOWN_FLAG.exec(message) ?? [];
-  if (flag === undefined) return view;
+  if (flag === undefined) return undefined;
   const setting = flag.startsWith('--resp_') ? 'spec.resp' : 'the setting';
-  const problem = `its image does not support ${flag}: set a newer spec.version, or remove ${setting}`;
-  return { ...view, problem, rejectsFlag: true };
+  return `its image does not support ${flag}: set a newer spec.version, or remove ${setting}`;
+}
+
+function formatProblem(message: string): string | undefined {
+  const [, active, supported] = NEWER_FORMAT.exec(message) ?? [];
+  if (active === undefined || supported === undefined) return undefined;
+  return (
+    `its image supports format version ${supported}, but the group uses version ${active}, which ` +
+    'prevents a downgrade; the data is intact: set the newer spec.version again'
+  );
 }
 
 function spreadRemedy(pod: PodObject, { disruption }: AtomicClusterSpec): string | undefined {

@@ -58,16 +58,16 @@ function hasFailed(observed: Observed, revision: string): boolean {
   const isSingle = pods.length === 1 || status.voters === 1;
   const firstOnly = isSingle || outdatedPods(observed).length > 0;
   const isLate = isOverdue(observed, canaryFact(revision));
-  return firstOnly && (isLate || podRejectingFlag(observed, revision) !== undefined);
+  return firstOnly && (isLate || podWithOldImage(observed, revision) !== undefined);
 }
 
 /** Such a pod can never start, so waiting for the deadline would only prolong an outage. */
-function podRejectingFlag({ pods }: Observed, revision: string): PodView | undefined {
-  return pods.find((pod) => pod.revision === revision && pod.rejectsFlag === true);
+function podWithOldImage({ pods }: Observed, revision: string): PodView | undefined {
+  return pods.find((pod) => pod.revision === revision && pod.hasOldImage === true);
 }
 
 function failureOf(observed: Observed, revision: string): string {
-  const pod = podRejectingFlag(observed, revision);
+  const pod = podWithOldImage(observed, revision);
   if (pod?.problem !== undefined) return `pod ${observed.name}-${pod.ordinal}: ${pod.problem}`;
   const { canaryDeadline } = observed.spec.updateStrategy;
   const summary = `a member with the new template was not ready within ${canaryDeadline}`;

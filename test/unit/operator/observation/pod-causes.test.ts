@@ -3,7 +3,7 @@ import type { PodObject } from '../../../../operator/observation/kubernetes-obje
 import {
   terminationsOf,
   withCauses,
-  withUnknownFlag,
+  withOldImage,
 } from '../../../../operator/observation/pod-causes.ts';
 import { ClusterStores } from '../../../../operator/reconciler/cluster-stores.ts';
 import { commonLabels } from '../../../../operator/resources/names.ts';
@@ -64,10 +64,19 @@ it('names the flag that an older server rejects, only while the server is down',
     message = messageOf(error);
   }
   const object = exited('server', { message });
-  expect(withUnknownFlag(brokenPod(0, { problem: undefined }), object)).toMatchObject({
-    rejectsFlag: true,
+  expect(withOldImage(brokenPod(0, { problem: undefined }), object)).toMatchObject({
+    hasOldImage: true,
     problem:
       'its image does not support --resp_future: set a newer spec.version, or remove spec.resp',
   });
-  expect(withUnknownFlag(pod(0), object)).toEqual(pod(0));
+  expect(withOldImage(pod(0), object)).toEqual(pod(0));
+});
+
+it('explains that an image is older than the format of the group', () => {
+  const message = 'the group writes format version 3; this program supports up to 2: upgrade it';
+  const down = brokenPod(0, { problem: undefined });
+  expect(withOldImage(down, exited('server', { message }))).toMatchObject({
+    hasOldImage: true,
+    problem: expect.stringMatching(/supports format version 2.*uses version 3.*spec\.version/),
+  });
 });
