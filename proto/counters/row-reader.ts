@@ -253,6 +253,9 @@ function checkFields(row: RowReader, format: RowFormat): void {
   if (ttlMs !== undefined && (ttlMs < ttlMsMin || ttlMs > TTL_MS_MAX)) {
     throw row.error('the TTL is not valid; use 1 ms to 100 years');
   }
+  if (row.kind === EXPIRE && (row.marginMs ?? 0) > TTL_MS_MAX) {
+    throw row.error('the margin is not valid; use at most 100 years');
+  }
   if (minAt !== NO_FIELD && maxAt !== NO_FIELD && compareInt64(bytes, minAt, maxAt) > 0) {
     throw row.error('min is greater than max; lower min or raise max');
   }

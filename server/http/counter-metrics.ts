@@ -19,7 +19,7 @@ const STATE_GAUGES: readonly (readonly [
 ])[] = [
   [
     'atomic_format_version',
-    '2 once all operations are enabled; 1 while the group waits for members to be upgraded.',
+    'Format version of the state: 2 once all gRPC operations are enabled; 1 while the group waits for members to be upgraded.',
     (state) => state.formatVersion,
   ],
   [

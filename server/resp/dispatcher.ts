@@ -26,10 +26,17 @@ export class Dispatcher {
     const lane = (send: (rows: Rows, call: Call<ResultColumns>) => void) => new Lane(clock, send);
     this.#lanes = {
       write: lane((rows, { deadline, succeeded, failed }) => {
-        router.write({ deadline, succeeded, failed, batch: { rows } });
+        router.write({ deadline, succeeded, failed, batch: { rows }, needsActivation: true });
       }),
       read: lane((rows, { deadline, succeeded, failed }) => {
-        router.read({ deadline, succeeded, failed, rows, consistency: 'linearizable' });
+        router.read({
+          deadline,
+          succeeded,
+          failed,
+          rows,
+          consistency: 'linearizable',
+          needsActivation: true,
+        });
       }),
       fence: lane((_rows, call) => {
         router.fence(call);

@@ -1,8 +1,10 @@
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/atomic-client.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
+import { RawClient } from '../support/resp/raw-client.ts';
 
 const FIRST_PORT = 27_640;
+const FIRST_RESP_PORT = 22_760;
 const MIB = 1 << 20;
 const CONF = [0, 1, 2].map((number) => `127.0.0.1:${FIRST_PORT + number}`).join(',');
 
@@ -10,7 +12,11 @@ const CONF = [0, 1, 2].map((number) => `127.0.0.1:${FIRST_PORT + number}`).join(
 const cluster = new ClusterProcess({
   size: 2,
   firstPort: FIRST_PORT,
-  flagsOf: (number) => [`--conf=${CONF}`, `--memory_budget_mib=${number + 1}`],
+  flagsOf: (number) => [
+    `--conf=${CONF}`,
+    `--memory_budget_mib=${number + 1}`,
+    `--resp_port=${FIRST_RESP_PORT + number}`,
+  ],
 });
 
 async function budgetBecomes(bytes: number): Promise<void> {
@@ -27,8 +33,13 @@ afterAll(async () => {
 });
 
 describe('a new group with a voter that was never started', () => {
-  it('serves an add as its first call', async () => {
+  it('serves operations of the newest format as its first calls', async () => {
     await cluster.start();
+    const replies = cluster.servers.map(async ({ number }) => {
+      using redis = await RawClient.connect(FIRST_RESP_PORT + number);
+      return await redis.call('MSET', 'a', '1', 'b', '2');
+    });
+    expect(await Promise.all(replies)).toEqual(['+OK\r\n', '+OK\r\n']);
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     expect(await client.add('views', 1n)).toMatchObject({ value: 1n });
   });

@@ -11,6 +11,7 @@ import {
   ExchangeRequest,
   type AddResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
+import { FORMAT_VERSION_MAX } from '../../server/atomic/service/activation.ts';
 import { called, failureOf } from '../support/atomic-grpc.ts';
 import { baselineBuild, type BaselineBuild } from '../support/baseline-build.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
@@ -135,9 +136,9 @@ it('allows a downgrade before the last member is upgraded', async () => {
 it('serves new operations at every member once the last one is upgraded', async () => {
   await stop(2);
   await start(2, 'new');
-  await cluster.until('every member uses format version 2', async () => {
+  await cluster.until('every member uses the newest format version', async () => {
     const all = await Promise.all(MEMBERS.map(statusOf));
-    return all.every(({ formatVersion }) => formatVersion === 2);
+    return all.every(({ formatVersion }) => formatVersion === FORMAT_VERSION_MAX);
   });
   await writesContinue();
   expect(await client.add('visits', 1n)).toMatchObject({ value: 1n });
@@ -159,7 +160,7 @@ it('does not start the old build on an upgraded directory, and says why', async 
     await cluster.until('the old build exits', () => Promise.resolve(!isRunning(1)));
     expect(server.child.exitCode).not.toBe(0);
     expect(readFileSync(server.log, 'utf8').slice(logged)).toContain(
-      'the group writes format version 2; this program supports up to 1: upgrade it',
+      `the group writes format version ${FORMAT_VERSION_MAX}; this program supports up to 1: upgrade it`,
     );
     await start(1, 'new');
   }

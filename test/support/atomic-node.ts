@@ -105,6 +105,8 @@ export class FakeAtomicNode implements Pick<
   };
   /** By default, an old member keeps the group at format version 1. */
   formats: FormatStatus = { version: 1, older: [OTHER], unknown: [], unbound: [], others: [OTHER] };
+  /** Members that are older only with respect to format version 3. */
+  version2Members: PeerId[] = [];
   /** If set, `apply` throws this instead of proposing. */
   applyError: unknown;
   readError: unknown;
@@ -142,8 +144,9 @@ export class FakeAtomicNode implements Pick<
     return lineage === this.currentOrigin.lineage && (term !== 1 || index > this.#index);
   }
 
-  formatStatus(): FormatStatus {
-    return this.formats;
+  formatStatus(desired = 3): FormatStatus {
+    if (desired < 3) return this.formats;
+    return { ...this.formats, older: [...this.formats.older, ...this.version2Members] };
   }
 
   async apply(task: Task<Proposal>): Promise<{ index: LogIndex; term: Term }> {

@@ -1,6 +1,6 @@
-import type { Operation } from '../../proto/counters/operation.ts';
 import { resultAt, type Result, type ResultColumns } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
+import type { RowOperation } from '../../proto/counters/rows.ts';
 import type { Failure } from '../../server/atomic/grpc/failure.ts';
 import type { Call, ReadCall } from '../../server/atomic/service/counter-service.ts';
 import {
@@ -44,7 +44,7 @@ export class ServiceRig {
   }
 
   write(
-    operations: readonly Operation[],
+    operations: readonly RowOperation[],
     options: Omit<WriteBatch, 'rows'> = {},
   ): Promise<readonly Result[] | Failure> {
     const batch = { ...options, rows: encodeRows(operations) };

@@ -1,6 +1,7 @@
 import type { Operation } from '../../proto/counters/operation.ts';
 import { resultAt, type Result } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
+import type { RowOperation } from '../../proto/counters/rows.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import { encodeConfigure, encodeTick, encodeWrites } from '../../server/atomic/state/command.ts';
@@ -51,7 +52,7 @@ export class StateLog {
     return this;
   }
 
-  write(operations: readonly Operation[], options: BatchOptions = {}): Result[] {
+  write(operations: readonly RowOperation[], options: BatchOptions = {}): Result[] {
     const results = new Results(operations.length);
     const data = encodeWrites(this.nowMs, [{ rows: encodeRows(operations), ...options }]);
     this.apply(data, { results, applied: false });

@@ -15,6 +15,15 @@ export type Attempt = {
   readonly failed: (failure: Failure) => void;
 };
 
+/** What a caller of the router requires of the group. */
+export type Requirements = {
+  /**
+   * Fails the call in format version 1, where a follower redirects instead of forwarding, and the
+   * result of a write does not say whether its key existed.
+   */
+  readonly needsActivation?: boolean;
+};
+
 /** The constant description of a call. */
 export type CallRequest = {
   /**
@@ -28,13 +37,17 @@ export type CallRequest = {
   readonly rows?: Rows;
   /** A write that gets its numbers only after all earlier writes have completed. */
   readonly isFence?: boolean;
-  readonly caller: Pick<Call<never>, 'deadline' | 'failed'>;
+  readonly caller: Pick<Call<never>, 'deadline' | 'failed'> & Requirements;
   readonly send: (attempt: Attempt) => void;
 };
 
 /** The service that decides whether the group uses format version 2 and executes calls. */
 export type LocalService = CounterService &
-  LeaderService & { activation(): ActivationPhase; checkRows(rows: Rows): Failure | undefined };
+  LeaderService & {
+    activation(): ActivationPhase;
+    checkActive(): Failure | undefined;
+    checkRows(rows: Rows): Failure | undefined;
+  };
 
 /** A call from its arrival at the router until its caller has a result. */
 export class RoutedCall {

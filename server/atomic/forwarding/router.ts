@@ -27,6 +27,7 @@ import {
   type Attempt,
   type CallRequest,
   type LocalService,
+  type Requirements,
 } from './routed-call.ts';
 import type { ForwardingTransport, LeaderLink, LeaderService } from './transport.ts';
 
@@ -139,14 +140,15 @@ export class ForwardingRouter implements CounterService {
     return { forwarded: this.#forwarded, resent: this.#resent, held: this.#held.size };
   }
 
-  write(caller: WriteCall): void {
+  write(caller: WriteCall & Requirements): void {
     this.#write(caller, false);
   }
 
   /**
-   * Succeeds once no write that this router has failed with an unknown outcome can be applied any
-   * more. It commits a write whose lowest pending number is above all of theirs, after which the
-   * state machine rejects them. Other new writes wait until it is sent.
+   * Succeeds once no write that this router has so far failed with an unknown outcome can be applied
+   * any more. It commits a write whose lowest pending number is above all of theirs, after which the
+   * state machine rejects them. Other new writes wait until it is sent. It does not cover writes with
+   * a `writeId`, which the router does not number.
    */
   fence(caller: Call<ResultColumns>): void {
     this.#write({ ...caller, batch: { rows: FENCE_ROWS } }, true);
@@ -168,7 +170,7 @@ export class ForwardingRouter implements CounterService {
     });
   }
 
-  read(caller: ReadCall): void {
+  read(caller: ReadCall & Requirements): void {
     const { rows, consistency } = caller;
     this.#accept({
       kind: 'read',
@@ -271,14 +273,25 @@ export class ForwardingRouter implements CounterService {
 
   /** Sends or fails a call. Returns false if it must be held. */
   #route(call: RoutedCall): boolean {
-    const { local } = this.#options;
-    const { rows } = call.request;
-    const activation = local.activation();
-    // An older leader could not parse the rows, so the leader's own check is not enough.
-    const rejection = activation === 'active' && rows ? local.checkRows(rows) : undefined;
+    const activation = this.#options.local.activation();
+    const rejection = this.#checkFormat(call.request, activation);
     if (rejection === undefined) return this.#routeReadable(call, activation);
     this.#fail(call, rejection);
     return true;
+  }
+
+  /** An older leader could not parse the rows, so the leader's own check is not enough. */
+  #checkFormat({ rows, caller }: CallRequest, activation: ActivationPhase): Failure | undefined {
+    const { local } = this.#options;
+    switch (activation) {
+      case 'blocked':
+        return caller.needsActivation === true ? local.checkActive() : undefined;
+      case 'imminent':
+        return undefined;
+      case 'active':
+        // Without a leader, the call is held. The first leader of a restored group raises the version.
+        return rows === undefined || this.#leader === undefined ? undefined : local.checkRows(rows);
+    }
   }
 
   #routeReadable(call: RoutedCall, activation: ActivationPhase): boolean {

@@ -1,7 +1,7 @@
 import { formatOfRows } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { Clock } from '../../raft/index.ts';
-import { upgradePending, version3Pending, type Failure } from '../grpc/failure.ts';
+import { notActivated, upgradePending, version3Pending, type Failure } from '../grpc/failure.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import type { ServiceNode } from './service-node.ts';
 
@@ -45,10 +45,13 @@ export class Activation {
     return now - this.#expectedSince < IMMINENT_MS_MAX ? 'imminent' : 'blocked';
   }
 
-  /** Returns the failure of a request that needs format version 2. Call it at the leader. */
+  /** Returns the failure of a request that needs format version 2. */
   rejection(): Failure {
-    const status = this.#node.formatStatus();
-    return upgradePending(status.version >= STATE_FORMAT_VERSION ? [] : oldMembers(status));
+    const status = this.#node.formatStatus(STATE_FORMAT_VERSION);
+    if (status.version < STATE_FORMAT_VERSION) return upgradePending(oldMembers(status));
+    if (this.#node.isLeader()) return upgradePending([]);
+    // Only the leader knows whether it waits for more memory.
+    return notActivated("the leader has activated them: try again, and then see the leader's log");
   }
 
   /** Whether every member can read the operations of format version 3. */
@@ -58,12 +61,12 @@ export class Activation {
 
   /** Returns a failure if the rows need format version 3 and a member cannot read that yet. */
   checkRows(rows: Rows): Failure | undefined {
-    if (formatOfRows(rows) < 3 || this.hasVersion3()) return undefined;
+    if (this.hasVersion3() || formatOfRows(rows) < 3) return undefined;
     return version3Pending(oldMembers(this.#node.formatStatus()));
   }
 
   #isExpected(): boolean {
-    const { version, older, unbound, others } = this.#node.formatStatus();
+    const { version, older, unbound, others } = this.#node.formatStatus(STATE_FORMAT_VERSION);
     if (version >= STATE_FORMAT_VERSION) return true;
     // A leader raises the version at the latest in the entry that binds the last member. If all are
     // bound and the version is still low, then one of them is old, even if this member has not
@@ -72,7 +75,7 @@ export class Activation {
   }
 }
 
-/** Returns the members that are older than this one, or may be. */
+/** Returns the members that lack the desired version, or may lack it. */
 function oldMembers(status: ReturnType<ServiceNode['formatStatus']>): string[] {
   const { older, unknown, unbound } = status;
   return [...older, ...unknown.filter((peer) => !unbound.includes(peer))];

@@ -187,7 +187,7 @@ export class AtomicServiceCore implements CounterService {
     const columns = this.#isActive() ? undefined : columnsOf(batch);
     const rejection =
       this.#checkLeader(call.deadline) ??
-      (columns === undefined ? this.#checkActive() : undefined) ??
+      (columns === undefined ? this.checkActive() : undefined) ??
       this.checkRows(batch.rows) ??
       this.#admission.admitWrite(batch, columns);
     if (rejection !== undefined) this.#reject(call, rejection);
@@ -240,13 +240,20 @@ export class AtomicServiceCore implements CounterService {
 
   /** Opens a session for the writes that a member forwards, and returns its ID. */
   registerForwarder(call: Call<number>): void {
-    const rejection = this.#checkLeader(call.deadline) ?? this.#checkActive();
+    const rejection = this.#checkLeader(call.deadline) ?? this.checkActive();
     if (rejection !== undefined) this.#reject(call, rejection);
     else this.#propose(call, encodeRegisterForwarder());
   }
 
   activation(): ActivationPhase {
     return this.#activation.phase();
+  }
+
+  /** Returns a failure until format version 2 is active. */
+  checkActive(): Failure | undefined {
+    if (this.#isActive()) return undefined;
+    const condition = this.#settings.awaitedCondition;
+    return condition === undefined ? this.#activation.rejection() : notActivated(condition);
   }
 
   /** Whether every member can read the operations of format version 3. */
@@ -349,12 +356,6 @@ export class AtomicServiceCore implements CounterService {
 
   #isActive(): boolean {
     return this.#options.stateMachine.state.formatVersion > 1;
-  }
-
-  #checkActive(): Failure | undefined {
-    if (this.#isActive()) return undefined;
-    const condition = this.#settings.awaitedCondition;
-    return condition === undefined ? this.#activation.rejection() : notActivated(condition);
   }
 
   #checkLeader(deadline: number): Failure | undefined {

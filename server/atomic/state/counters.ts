@@ -233,8 +233,10 @@ export class Counters {
 
   #expire(row: RowReader): number {
     if (!this.#exists) return DONE;
+    const { timeMs } = this.#environment;
+    const remainingMs = this.#expiresAt === NEVER ? Infinity : this.#expiresAt - timeMs;
+    if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
     const expiresAt = this.#expiryFrom(row);
-    if (!allowsExpiry(row, this.#expiresAt, expiresAt)) return NOT_APPLIED;
     this.#store(this.#low, this.#high, expiresAt);
     this.#expiresAt = expiresAt;
     return DONE;
@@ -349,14 +351,12 @@ function linkedRows(row: RowReader, countMax: number): Rows {
   return { bytes: row.bytes.subarray(startAt, row.endAt), count };
 }
 
-/** Whether the conditions of an expire allow changing the expiry time from `current` to `next`. */
-function allowsExpiry(row: RowReader, current: number, next: number): boolean {
-  if (row.has(current === NEVER ? IF_TTL : IF_NO_TTL)) return false;
-  const from = current === NEVER ? Infinity : current;
-  const to = next === NEVER ? Infinity : next;
-  const marginMs = row.marginMs ?? 0;
-  if (row.has(IF_LATER) && to <= from + marginMs) return false;
-  return !row.has(IF_EARLIER) || to < from - marginMs;
+/** Whether the conditions of an expire hold. `remainingMs` is Infinity for a key without a TTL. */
+function allowsExpiry(row: RowReader, remainingMs: number): boolean {
+  if (row.has(remainingMs === Infinity ? IF_TTL : IF_NO_TTL)) return false;
+  const { ttlMs = Infinity, marginMs = 0 } = row;
+  if (row.has(IF_LATER) && ttlMs <= remainingMs + marginMs) return false;
+  return !row.has(IF_EARLIER) || ttlMs < remainingMs - marginMs;
 }
 
 /** Returns -1, 0 or 1, as the int64 with the given halves is to the one at `at`. */

@@ -11,7 +11,7 @@ export const ANNOUNCEMENT_GRACE_MS = 1_000;
 export type FormatStatus = {
   /** The version in the latest configuration. Entries proposed from now on may use it. */
   readonly version: number;
-  /** Members that have announced a lower `formatVersionMax` than this node's. */
+  /** Members that have announced a `formatVersionMax` below the desired version. */
   readonly older: readonly PeerId[];
   /** Members that have announced no version to this node since it started. */
   readonly unknown: readonly PeerId[];
@@ -21,13 +21,15 @@ export type FormatStatus = {
   readonly others: readonly PeerId[];
 };
 
-/** Describes the latest configuration's format version and the members that hold it back. */
-export function formatStatus(state: RaftState): FormatStatus {
+/** Describes the latest configuration's format version and the members that keep it below `desired`. */
+export function formatStatus(
+  state: RaftState,
+  desired = state.options.formatVersionMax,
+): FormatStatus {
   const { options, announcedFormats } = state;
   const { configuration, formatVersion } = state.configurations.latest();
   const others = [...membersOf(configuration)].filter((peer) => peer !== options.id);
-  const isOlder = (peer: PeerId): boolean =>
-    (announcedFormats.get(peer) ?? Infinity) < options.formatVersionMax;
+  const isOlder = (peer: PeerId): boolean => (announcedFormats.get(peer) ?? Infinity) < desired;
   return {
     version: formatVersion,
     older: others.filter(isOlder),

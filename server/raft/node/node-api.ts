@@ -134,8 +134,11 @@ export type NodeApi<Context> = {
   /** Returns the first applied data entry at or after `index`. */
   readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }>;
   status(): NodeStatus;
-  /** Returns the group's format version and the members that prevent a higher one. */
-  formatStatus(): FormatStatus;
+  /**
+   * Returns the group's format version and the members that keep it below `desired`, which is this
+   * node's `formatVersionMax` by default.
+   */
+  formatStatus(desired?: number): FormatStatus;
   /**
    * Returns the cluster, lineage and incarnation of this disk. A superseded disk reports the
    * lineage that replaced it, and its incarnation in `superseded`.

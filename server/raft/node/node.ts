@@ -305,9 +305,9 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     });
   }
 
-  formatStatus(): FormatStatus {
+  formatStatus(desired?: number): FormatStatus {
     if (this.#engine === undefined) throw new RaftError('EPERM', 'Node is down');
-    return formatStatus(this.#engine.state);
+    return formatStatus(this.#engine.state, desired);
   }
 
   origin(): Origin & { readonly incarnation: string; readonly superseded?: string } {

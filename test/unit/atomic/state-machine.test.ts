@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { SATURATE } from '../../../proto/counters/rows.ts';
 import fc from 'fast-check';
 import { encodeBatch, encodeRegisterSession } from '../../../server/atomic/state/command.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
@@ -156,6 +157,19 @@ describe('logAppliedTask', () => {
       'Handled operation cas on id=5 at log_index=3 success=0 old_value=9 new_value=9',
       'Handled operation exchange on id=-6 at log_index=3 success=1 old_value=0 new_value=4',
       'Handled operation get on id=5 at log_index=4 success=1 old_value=9 new_value=9',
+    ]);
+  });
+
+  it('logs no old value for an add that may have stopped at its bound', () => {
+    const lines: string[] = [];
+    const logger = { ...silentLogger, info: (line: string) => void lines.push(line) };
+    const log = new StateLog(new AtomicStateMachine({ logAppliedTask: true, logger })).configure();
+    const add = { type: 'add', key: 1n, delta: 3n, max: 5n, modifiers: SATURATE } as const;
+    log.write([add, add, { type: 'count', key: 0n }]);
+    expect(lines).toEqual([
+      'Handled operation add on id=1 at log_index=2 success=1 old_value=0 new_value=3',
+      'Handled operation add on id=1 at log_index=2 success=1 old_value=unknown new_value=5',
+      'Handled operation count on all keys at log_index=2 success=1 old_value=1 new_value=1',
     ]);
   });
 

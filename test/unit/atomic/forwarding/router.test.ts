@@ -14,6 +14,7 @@ import {
   exhausted,
   failureOfWrite,
   notLeader,
+  upgradePending,
   type Failure,
 } from '../../../../server/atomic/grpc/failure.ts';
 import type { Call } from '../../../../server/atomic/service/counter-service.ts';
@@ -54,6 +55,7 @@ class Member {
   lineage = 'first';
   activation: ReturnType<LocalService['activation']> = 'active';
   rejection: Failure | undefined;
+  formatRejection: Failure | undefined;
   candidates: PeerId[] = [];
 
   constructor(limits: Partial<RouterLimits> = {}) {
@@ -138,7 +140,8 @@ class Member {
         this.received.push({ at, method, batch, succeed, failed });
       };
     return {
-      checkRows: () => undefined,
+      checkActive: () => this.formatRejection,
+      checkRows: () => this.formatRejection,
       activation: () => this.activation,
       write: record('write', () => RESULTS),
       read: record('read', () => RESULTS),
@@ -149,6 +152,44 @@ class Member {
     };
   }
 }
+
+describe('a call that needs a newer format', () => {
+  const PENDING = upgradePending([A]);
+
+  it('is not forwarded to a leader that may be old', async () => {
+    const member = await Member.registered();
+    member.formatRejection = PENDING;
+    expect(member.write().result).toBe(PENDING);
+    expect(member.received).toEqual([]);
+  });
+
+  it('waits for a leader, which may raise the version', async () => {
+    const member = await Member.registered();
+    member.formatRejection = PENDING;
+    member.leader = undefined;
+    const outcome = member.write();
+    member.formatRejection = undefined;
+    member.leader = A;
+    await member.clock.advance(RETRY_MS);
+    member.next('write').succeed();
+    expect(outcome.result).toBe('succeeded');
+  });
+
+  it('is not executed in format version 1 after it has waited for activation', async () => {
+    const member = new Member();
+    member.formatRejection = PENDING;
+    member.activation = 'imminent';
+    const batch = { rows: encodeRows([{ type: 'exchange', key: 1n, value: 1n }]) };
+    const outcome = member.call((call) => {
+      member.router.write({ ...call, batch, needsActivation: true });
+    });
+    expect(outcome.result).toBeUndefined();
+    member.activation = 'blocked';
+    await member.clock.advance(RETRY_MS);
+    expect(outcome.result).toBe(PENDING);
+    expect(member.received).toEqual([]);
+  });
+});
 
 describe('numbering', () => {
   it('registers one session at the first write and numbers writes in order', async () => {

@@ -6,6 +6,7 @@ import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-sett
 import { RaftError } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/atomic-node.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
+import { VERSION_3_ROWS } from '../../../support/version-3-rows.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 const EXCHANGE = { type: 'exchange', key: 7n, value: 5n } as const;
@@ -37,6 +38,29 @@ describe('while an old member remains', () => {
       rig.core.list({ ...call, prefix: '', position: 0, pageSize: 10 });
     });
     expect(page).toMatchObject({ counters: [{ name: '7', value: 5n }] });
+  });
+});
+
+describe('while a member supports only format version 2', () => {
+  it('activation is imminent in a new group, and a rejection does not blame that member', () => {
+    const rig = new ServiceRig();
+    rig.node.formats = { ...rig.node.formats, older: [], unbound: [OTHER] };
+    rig.node.version2Members = [OTHER];
+    expect(rig.core.activation()).toBe('imminent');
+    expect(rig.core.checkActive()?.message).not.toContain(OTHER);
+  });
+
+  it.each(Object.entries(VERSION_3_ROWS))('a row waits for its upgrade: %s', async (_name, row) => {
+    const rig = await ServiceRig.activated();
+    rig.node.version2Members = [OTHER];
+    expect(await rig.write([ADD, row])).toMatchObject({
+      outcome: 'notProposed',
+      reason: 'UPGRADE_PENDING',
+      message: expect.stringContaining(OTHER),
+    });
+    expect(rig.node.proposed).toHaveLength(1);
+    rig.node.formats = { ...rig.node.formats, version: 3 };
+    expect(await rig.write([ADD, row])).toHaveLength(2);
   });
 });
 

@@ -8,9 +8,15 @@ import {
   canonicalKey,
   type Operation,
 } from '../../../../proto/counters/operation.ts';
-import { RowError, decodeRows, parseRows } from '../../../../proto/counters/row-reader.ts';
+import {
+  RowError,
+  decodeRows,
+  formatOfRows,
+  parseRows,
+} from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { checkOperation } from '../../../../proto/counters/validation.ts';
+import { VERSION_3_ROWS } from '../../../support/version-3-rows.ts';
 
 const int64 = fc.bigInt({ min: INT64_MIN, max: INT64_MAX });
 const optional = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined });
@@ -84,6 +90,62 @@ describe('rows', () => {
     ['an ID that is encoded as a name', [1, 1, 0, 1, 0, 0x37], 'decimal'],
   ])('are rejected with %s', (_, bytes, text) => {
     expect(() => parseRows(Uint8Array.from(bytes))).toThrow(text);
+  });
+});
+
+describe('rows of format version 3', () => {
+  // Members of different builds must agree on these bytes.
+  it.each<[keyof typeof VERSION_3_ROWS, string]>([
+    ['count', '07 0000 0000000000000000'],
+    ['exchange if it exists', '02 8300 010061 0200000000000000'],
+    ['exchange that replaces the TTL', '02 0310 010061 0200000000000000'],
+    ['linked exchange', '02 0340 010061 0200000000000000'],
+    [
+      'compare-exchange with a TTL',
+      '03 2700 010061 0300000000000000 0200000000000000 0900000000000000',
+    ],
+    ['compare-exchange with modifiers', '03 8710 010061 0300000000000000 0200000000000000'],
+    ['add that replaces the TTL', '04 0310 010061 0200000000000000'],
+    ['saturating add', '04 0320 010061 0200000000000000'],
+    ['expire if it has a TTL', '06 2101 010061 0900000000000000'],
+    ['expire if it has no TTL', '06 2102 010061 0900000000000000'],
+    ['expire if later', '06 2104 010061 0900000000000000'],
+    ['expire if earlier, with a margin', '06 2308 010061 0500000000000000 0900000000000000'],
+    ['TTL of 0', '06 2100 010061 0000000000000000'],
+  ])('have a stable encoding that version 2 rejects: %s', (name, hex) => {
+    const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex');
+    expect(encodeRows([VERSION_3_ROWS[name]]).bytes).toEqual(bytes);
+    expect(decodeRows(parseRows(bytes, 3))).toMatchObject([VERSION_3_ROWS[name]]);
+    expect(() => parseRows(bytes, 2)).toThrow(RowError);
+  });
+
+  it('are exactly the valid rows that version 2 rejects', () => {
+    const accepts = (bytes: Uint8Array, format: 2 | 3): boolean => {
+      try {
+        return parseRows(bytes, format).count === 1;
+      } catch {
+        return false;
+      }
+    };
+    const flagSets = fc.uniqueArray(fc.nat(15), { maxLength: 4 });
+    const property = fc.property(fc.nat(8), flagSets, fc.nat(1), (kind, bits, field) => {
+      const flags = bits.reduce((all, bit) => all | (1 << bit), 0) & ~1;
+      const fields = 1 + bits.filter((bit) => bit >= 1 && bit <= 5).length;
+      const bytes = Buffer.alloc(3 + 8 * fields);
+      bytes.writeUInt8(kind);
+      bytes.writeUInt16LE(flags, 1);
+      for (let at = 3; at < bytes.length; at += 8) bytes.writeUInt8(field, at);
+      const isValid = accepts(bytes, 3);
+      const rows = { bytes, count: 1 };
+      expect(accepts(bytes, 2)).toBe(isValid && formatOfRows(rows) === 2);
+      if (isValid) expect(encodeRows(decodeRows(rows)).bytes).toEqual(bytes);
+    });
+    fc.assert(property, { numRuns: 2_000 });
+  });
+
+  it.each([-1, TTL_MS_MAX + 1])('are rejected with a margin of %d ms', (marginMs) => {
+    const { bytes } = encodeRows([{ type: 'expire', key: 'a', marginMs }]);
+    expect(() => parseRows(bytes, 3)).toThrow('margin');
   });
 });
 

@@ -44,6 +44,19 @@ describe('the format version', () => {
     expect(versionOf(cluster)).toBe(2);
   });
 
+  it('rises step by step, and names only the members that lack a desired version', () => {
+    const cluster = electedWith(
+      { b: 2, c: 1 },
+      new CoreCluster('abc', { core: { formatVersionMax: 3 } }),
+    );
+    expect(formatStatus(cluster.state('a'), 2).older).toEqual([peer('c')]);
+    expect(formatStatus(cluster.state('a')).older).toEqual([peer('b'), peer('c')]);
+    announce(cluster, { c: 3 });
+    expect(formatStatus(cluster.state('a'))).toMatchObject({ version: 2, older: [peer('b')] });
+    announce(cluster, { b: 3 });
+    expect(versionOf(cluster)).toBe(3);
+  });
+
   it('waits for an old learner', () => {
     const cluster = electedWith({ b: 2, c: 1, d: 1 });
     cluster.change('a', { target: { type: 'addLearner', peer: peer('d') } });
