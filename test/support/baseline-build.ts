@@ -6,6 +6,8 @@ import { run } from '../../scripts/local-kubernetes/command.ts';
 
 /** The last commit whose server supports only format version 1. */
 export const BASELINE_COMMIT = 'eef321195a139d2f522cb65a2a3194d65324fa3a';
+/** The last commit before the Redis protocol port. Its server supports format version 2. */
+export const FORMAT_2_COMMIT = 'a003db4a181db51a49b0f1e515358c8d2e8f2b73';
 
 const PROJECT = resolve(import.meta.dirname, '../..');
 const BUILDS_FOLDER = join(PROJECT, '.cache/builds');
