@@ -14,6 +14,7 @@ const FAST = [
   'applies a forwarded write twice',
   'expires keys by its local clock',
   'applies half of a transaction',
+  'fences with a read',
   'omits request IDs from its snapshots',
   'uses the voters of a reset before its lineage is durable',
   'counts a responsive member whose sync is stalled in the fault tolerance',

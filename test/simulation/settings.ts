@@ -79,8 +79,14 @@ export type Settings = {
   readonly otherTimeouts: boolean;
   /** The share of calls that use names, adds, expiry, transactions or list. */
   readonly namedShare: number;
-  /** The share of the run after which servers begin to be upgraded from format version 1. */
+  /** The share of the run after which servers begin to be upgraded. */
   readonly upgradeAfter: number | undefined;
+  /** The newest format versions that the servers support before their upgrade, in rotation. */
+  readonly oldFormats: readonly number[];
+  /** The share of the calls in `namedShare` that use the operations of format version 3. */
+  readonly version3Share: number;
+  /** Whether servers give some writes a short timeout, and commit a fence after an unknown outcome. */
+  readonly fences: boolean;
   readonly memoryBudgetBytes: number;
   readonly requestWindowMs: number;
   readonly requestBytesMax: number;
@@ -177,6 +183,15 @@ export function drawSteadySettings(seed: number): Settings {
     syncMs: random.between(0.1, 3),
     turnMs: new SimulationRandom(seed, 'turns').pick(TURNS_MS) ?? 0,
     ...drawCounterSettings(new SimulationRandom(seed, 'counters')),
+    ...drawVersion3Settings(new SimulationRandom(seed, 'version 3')),
+  };
+}
+
+function drawVersion3Settings(random: SimulationRandom) {
+  return {
+    oldFormats: random.pick([[1], [2], [1, 2]]) ?? [1],
+    version3Share: random.pick([0, 0.3, 0.6]) ?? 0,
+    fences: random.chance(0.5),
   };
 }
 

@@ -92,6 +92,8 @@ const HASH_FETCH_MS = 100;
 const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
 const BLACK_BOX_EVERY = 5;
+/** The search knows only the operations of the gRPC API, and each unknown outcome slows it down. */
+const BLACK_BOX_LIMITS: Partial<Settings> = { version3Share: 0, fences: false };
 const RETRIES = ['none', 'session', 'requestId'] as const;
 /** The workload of the client that checks whether writes succeed. Every format supports it. */
 const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;
@@ -141,9 +143,10 @@ class Simulation {
   constructor(options: SimulationOptions) {
     const { seed } = options;
     this.#options = options;
-    this.#settings = { ...drawSettings(seed), ...options.settings };
+    const settings = { ...drawSettings(seed), ...options.settings };
+    this.#blackBox = blackBoxFor(settings);
+    this.#settings = this.#blackBox === undefined ? settings : { ...settings, ...BLACK_BOX_LIMITS };
     this.#random = new SimulationRandom(seed, 'processes');
-    this.#blackBox = blackBoxFor(this.#settings);
     this.#scheduler = new Scheduler(new SimulationRandom(seed, 'order'));
     this.#timers = new FaultTimers(this.#scheduler);
     this.#toleranceOf = options.bug?.faultTolerance ?? faultTolerance;
@@ -303,6 +306,7 @@ class Simulation {
         memberReads,
         hugeValues,
         namedShare: this.#settings.namedShare,
+        version3Share: this.#settings.version3Share,
         retries: RETRIES[number % RETRIES.length] ?? 'none',
         anyMember: (seed + number) % 2 === 1,
         writesCanary: number === 0 && this.#settings.faultKinds.has('memoryFlip'),
@@ -340,7 +344,7 @@ class Simulation {
         });
         return this.#serverOf(peer)?.node()?.machine.checkpoints.hashAt(index);
       },
-      isOld: this.#upgrade.isOld(server),
+      formatVersionMax: this.#upgrade.formatVersionMaxOf(server),
       transport: this.#network.attach(server.peer, gate),
       initialVoters: this.#initialVoters,
       drawSeed: () => this.#random.bits(),

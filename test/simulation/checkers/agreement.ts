@@ -1,3 +1,4 @@
+import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { ReportedTolerance } from '../mutants/bug.ts';
 import { missingTolerance } from './fault-tolerance.ts';
@@ -24,7 +25,11 @@ export function disagreement(
     if (problem !== undefined) return `${peer} ${problem}`;
   }
   const status = leader.node()?.node.status();
-  return status && missingTolerance(status, toleranceOf);
+  if (status === undefined) return undefined;
+  const { formatVersion } = status.configuration;
+  if (formatVersion < FORMAT_VERSION_MAX)
+    return `the configuration has format version ${formatVersion}`;
+  return missingTolerance(status, toleranceOf);
 }
 
 /** Returns how a member lags, if it does. `StateMachineSafety` compares the states. */

@@ -6,6 +6,7 @@ import { describe, identityOf, isUnique, type Write } from '../clients/write-ide
 import { ServiceModel, type Execution } from '../model/service-model.ts';
 import { AtMostOnce } from './at-most-once.ts';
 import { CANARY } from './canary.ts';
+import { FencedWrites } from './fenced-writes.ts';
 import { GroupTime, type RealTime } from './group-time.ts';
 import { check } from './violation.ts';
 
@@ -33,6 +34,9 @@ const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
 export class CounterHistory {
   readonly #model = new ServiceModel();
   readonly #atMostOnce = new AtMostOnce();
+  readonly #fenced = new FencedWrites();
+  /** The number of keys from each log index on at which it changed. */
+  readonly #sizes = [{ from: 0, size: 0 }];
   readonly #time: GroupTime;
   readonly #versions = new Map<Key, Version[]>();
   /** Executions that have not been acknowledged to a client, by the identity of their write. */
@@ -65,7 +69,8 @@ export class CounterHistory {
     if (isTick) this.#ticks.add(index);
     if (stampMs !== undefined) this.#time.stamped(index, stampMs);
     for (const execution of executions) this.#executed(execution);
-    const { timeMs } = this.#model.keys;
+    const { timeMs, size } = this.#model.keys;
+    if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
     for (const [key, state] of this.#model.keys.takeChanges()) {
       append(this.#versions, key, { from: index, timeMs, state });
     }
@@ -85,6 +90,11 @@ export class CounterHistory {
       () => `${describe(write.operations)} was rejected as not proposed, but was already committed`,
     );
     this.#attempts.rejected.add(identity);
+  }
+
+  /** Records that a fence has succeeded after a write had failed with an unknown outcome. */
+  writeFenced(write: Write): void {
+    this.#fenced.fenced(identityOf(write));
   }
 
   writeCompleted(write: Write, results: readonly Result[], span: Span): void {
@@ -117,6 +127,19 @@ export class CounterHistory {
       () =>
         `a read of ${key} between ${span.calledAfter} and ${span.returnedAt} returned ` +
         `${describe(result ?? 'nothing')}; the model has ${describe(versions)}`,
+    );
+  }
+
+  countCompleted(result: Result | undefined, { calledAfter, returnedAt }: Span): void {
+    const sizes = this.#sizes
+      .slice(this.#sizes.findLastIndex(({ from }) => from <= calledAfter))
+      .filter(({ from }) => from <= returnedAt);
+    check(
+      sizes.some(({ size }) => BigInt(size) === result?.value),
+      'read safety',
+      () =>
+        `a count between ${calledAfter} and ${returnedAt} returned ` +
+        `${describe(result ?? 'nothing')}; the model has ${describe(sizes)}`,
     );
   }
 
@@ -172,6 +195,7 @@ export class CounterHistory {
       () => `${describe(write)} was rejected as not proposed, but is committed at ${index}`,
     );
     executed.add(identity);
+    this.#fenced.executed(identity, execution);
     this.#atMostOnce.executed(identity, execution);
     if (this.isActivated()) this.#time.wasCalledAt(calledAtMs.get(identity) ?? 0);
   }

@@ -63,8 +63,9 @@ export class ClientRecorder {
         counters.writeCompleted(request, outcome.results, span);
         return;
       }
-      for (const [at, { key }] of request.operations.entries()) {
-        counters.readCompleted(key, outcome.results[at], span);
+      for (const [at, { type, key }] of request.operations.entries()) {
+        if (type === 'count') counters.countCompleted(outcome.results[at], span);
+        else counters.readCompleted(key, outcome.results[at], span);
       }
     });
   }

@@ -6,6 +6,17 @@ import {
   type Operation,
 } from '../../../proto/counters/operation.ts';
 import { DONE } from '../../../proto/counters/results.ts';
+import {
+  IF_EARLIER,
+  IF_EXISTS,
+  IF_LATER,
+  IF_NO_TTL,
+  IF_TTL,
+  LINKED,
+  REPLACE_TTL,
+  SATURATE,
+  type RowOperation,
+} from '../../../proto/counters/rows.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
 import type { CounterOperation, CounterResult, ListRequest } from './counter-service.ts';
@@ -23,6 +34,8 @@ export type ClientProfile = {
   readonly hugeValues: boolean;
   /** The share of calls that use names, adds, expiry, transactions or list. */
   readonly namedShare: number;
+  /** The share of those calls that use the operations of format version 3. */
+  readonly version3Share: number;
   /** What makes it safe for the client to retry a write with an unknown outcome. */
   readonly retries: 'none' | 'session' | 'requestId';
   /** Whether the client sends each call to a random member instead of the leader. */
@@ -44,6 +57,7 @@ const WINDOWS = [
   '-3',
   'window/'.padEnd(NAME_BYTES_MAX, 'x'),
 ] as const;
+const COUNT = { type: 'count', key: 0n } as const;
 const PREFIXES = ['', '', 'stock/', 'w', '1'] as const;
 const TTLS_MS = [1, 40, 300, 2_000, 15_000] as const;
 
@@ -102,9 +116,11 @@ export class ClientWorkload {
   }
 
   #drawNamed(): () => CounterOperation {
+    const { version3Share } = this.#profile;
+    if (version3Share > 0 && this.#random.chance(version3Share)) return this.#drawVersion3();
     const choice = this.#random.fraction();
     const count = this.#random.integer(2, 4);
-    const anyKey = (): Key => this.#pick(this.#random.chance(0.5) ? STOCK : WINDOWS);
+    const anyKey = (): Key => this.#anyKey();
     if (choice < 0.25)
       return this.#read(choice < 0.05 ? Array.from({ length: count }, anyKey) : [anyKey()]);
     const transaction = choice >= 0.8;
@@ -112,7 +128,59 @@ export class ClientWorkload {
       { length: choice < 0.7 ? 1 : count },
       transaction ? () => this.#pick(STOCK) : anyKey,
     );
-    const operations = keys.map((key) => this.#operationOn(key));
+    return this.#marked(
+      keys.map((key) => this.#operationOn(key)),
+      transaction,
+    );
+  }
+
+  #drawVersion3(): () => CounterOperation {
+    const choice = this.#random.fraction();
+    if (choice < 0.1) {
+      const consistency = this.#consistency();
+      return () => ({ type: 'read', operations: [COUNT], consistency });
+    }
+    const keys = Array.from({ length: this.#random.integer(1, 3) }, () => this.#anyKey());
+    if (choice >= 0.3)
+      return this.#marked(
+        keys.map((key) => this.#version3On(key)),
+        false,
+      );
+    const set = (key: Key, link: number): RowOperation => {
+      return { type: 'exchange', key, value: 4n, modifiers: REPLACE_TTL | link };
+    };
+    return this.#marked([...keys.map((key) => set(key, LINKED)), set(this.#anyKey(), 0)], false);
+  }
+
+  #version3On(key: Key): RowOperation {
+    const ttlMs = this.#random.chance(0.6) ? this.#pick([0, ...TTLS_MS]) : undefined;
+    const replace = this.#pick([0, REPLACE_TTL]);
+    const condition = this.#pick([IF_TTL, IF_NO_TTL, IF_LATER, IF_EARLIER]);
+    const compare = this.#compareExchange(key, 5n);
+    return this.#pick<RowOperation>([
+      COUNT,
+      { type: 'add', key, delta: 1n, ttlMs, modifiers: REPLACE_TTL },
+      {
+        type: 'add',
+        key,
+        delta: this.#pick([-4n, 4n, INT64_MAX]),
+        min: 0n,
+        max: 6n,
+        ttlMs,
+        modifiers: SATURATE | replace,
+      },
+      { type: 'exchange', key, value: 2n, ttlMs, modifiers: IF_EXISTS | replace },
+      { ...compare, ttlMs, modifiers: IF_EXISTS | replace },
+      { type: 'expire', key, ttlMs, modifiers: condition },
+      { type: 'expire', key, ttlMs, modifiers: condition, marginMs: 500 },
+    ]);
+  }
+
+  #anyKey(): Key {
+    return this.#pick(this.#random.chance(0.5) ? STOCK : WINDOWS);
+  }
+
+  #marked(operations: readonly RowOperation[], transaction: boolean): () => CounterOperation {
     return () => {
       const marker: Operation = { type: 'get', key: this.#unique() };
       return { type: 'write', operations: [...operations, marker], transaction };
@@ -171,7 +239,7 @@ function single(operation: Operation): CounterOperation {
   return { type: 'write', operations: [operation], transaction: false };
 }
 
-function storedBy(operation: Operation): bigint | undefined {
+function storedBy(operation: RowOperation): bigint | undefined {
   if (operation.type === 'exchange') return operation.value;
   return operation.type === 'compareExchange' ? operation.newValue : undefined;
 }

@@ -4,8 +4,8 @@ import { STOPPING, detailOf } from '../../../server/atomic/grpc/failure.ts';
 import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
-import type { Operation } from '../../../proto/counters/operation.ts';
 import type { Result } from '../../../proto/counters/results.ts';
+import type { RowOperation } from '../../../proto/counters/rows.ts';
 import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
 import type { Write } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
@@ -27,7 +27,7 @@ export type CounterOperation =
     })
   | {
       readonly type: 'read';
-      readonly operations: readonly Operation[];
+      readonly operations: readonly RowOperation[];
       readonly consistency: ReadConsistency;
     };
 

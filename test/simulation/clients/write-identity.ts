@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
-import type { Operation } from '../../../proto/counters/operation.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { RowOperation } from '../../../proto/counters/rows.ts';
 
 /** The operations of one call that are applied together. */
-export type Write = { readonly operations: readonly Operation[]; readonly transaction: boolean };
+export type Write = { readonly operations: readonly RowOperation[]; readonly transaction: boolean };
 
 /**
  * Puts values below the sign bit but above the range that a JavaScript number represents exactly.
@@ -23,7 +23,7 @@ export function uniqueValue(author: {
 }
 
 /** Two adds look the same in the log, so clients mark such a write with a get of a unique ID. */
-export function isMarker({ type, key }: Operation): boolean {
+export function isMarker({ type, key }: RowOperation): boolean {
   return type === 'get' && typeof key === 'bigint' && key >= UNIQUE_MIN;
 }
 

@@ -1,11 +1,5 @@
-import {
-  expiresAtOf,
-  transition,
-  valueOf,
-  type KeyState,
-} from '../../../client/testing/counter-model.ts';
-import { callOf } from '../../../client/testing/history.ts';
-import type { Key, Operation } from '../../../proto/counters/operation.ts';
+import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
+import type { Key } from '../../../proto/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -14,8 +8,12 @@ import {
   OVERFLOW,
   type Result,
 } from '../../../proto/counters/results.ts';
+import { LINKED, type RowOperation } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { keyBytes } from './logical-size.ts';
+import { hasModifier, rowTransition } from './row-transition.ts';
+
+type Executed = { readonly results: Result[]; readonly hasChanged: boolean };
 
 /** The reference model of the keys: operations, transactions, expiry and the memory budget. */
 export class KeysModel {
@@ -26,15 +24,30 @@ export class KeysModel {
   /** The states that `takeChanges` has reported. */
   readonly #reported = new Map<Key, KeyState>();
 
+  /** The number of keys that use memory. */
+  get size(): number {
+    return this.#stored.size;
+  }
+
   /** Executes a write. `hasChanged` is true if it stored or removed a key. */
-  execute({ operations, transaction }: Write): { results: Result[]; hasChanged: boolean } {
+  execute({ operations, transaction }: Write): Executed {
+    const units = transaction ? [operations] : linkedUnits(operations);
+    const executed = units.map((unit) => this.#executeUnit(unit));
+    return {
+      results: executed.flatMap(({ results }) => results),
+      hasChanged: executed.some(({ hasChanged }) => hasChanged),
+    };
+  }
+
+  /** Executes all operations or none. */
+  #executeUnit(operations: readonly RowOperation[]): Executed {
     const before = new Map(this.#stored);
     const results: Result[] = [];
     let hasChanged = false;
     for (const [at, operation] of operations.entries()) {
       const found = this.#live(operation.key);
       const result = this.#apply(operation);
-      if (transaction && result.status !== DONE) {
+      if (result.status !== DONE) {
         this.#stored = before;
         const cancelled = operations.map(({ key }) => this.#resultOf(CANCELLED, this.#live(key)));
         return { results: cancelled.with(at, result), hasChanged: false };
@@ -61,15 +74,18 @@ export class KeysModel {
     return changes;
   }
 
-  #apply(operation: Operation): Result {
+  #apply(operation: RowOperation): Result {
+    if (operation.type === 'count') {
+      return this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity });
+    }
     const { key, type } = operation;
     const before = this.#live(key);
-    const next = transition(before, callOf(operation), (ttlMs) => this.timeMs + ttlMs);
+    const next = rowTransition(before, operation, this.timeMs);
     if (next.type !== 'applied') {
       return this.#resultOf(next.type === 'overflow' ? OVERFLOW : NOT_APPLIED, before);
     }
     const { after } = next;
-    if (after !== undefined) {
+    if (after !== undefined && after.expiresAt > this.timeMs) {
       if (!this.#fits(key)) return this.#resultOf(MEMORY_FULL, before);
       this.#stored.set(key, after);
     } else if (before !== undefined) {
@@ -92,7 +108,18 @@ export class KeysModel {
 
   #resultOf(status: number, state: KeyState): Result {
     const remainingMs = expiresAtOf(state) - this.timeMs;
-    const ttlMs = remainingMs === Infinity ? undefined : remainingMs;
+    // The result of a row with a TTL of 0 describes the key just before its removal.
+    const ttlMs = remainingMs === Infinity ? undefined : Math.max(1, remainingMs);
     return { status, value: valueOf(state), exists: state !== undefined, ttlMs };
   }
+}
+
+/** Splits operations after each one that is not linked to the next. */
+function linkedUnits(operations: readonly RowOperation[]): RowOperation[][] {
+  const units: RowOperation[][] = [[]];
+  for (const operation of operations) {
+    units.at(-1)?.push(operation);
+    if (!hasModifier(operation, LINKED)) units.push([]);
+  }
+  return units;
 }

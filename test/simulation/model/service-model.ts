@@ -81,7 +81,7 @@ export class ServiceModel {
     if (!this.#forwarders.admits(forwarderId) || !this.#sessions.admits(writeId)) return undefined;
     if (requestId !== undefined && !this.#admitsRequest(requestId, rows.count)) return undefined;
     const write = {
-      operations: decodeRows(rows).filter((row) => row.type !== 'count'),
+      operations: decodeRows(rows),
       transaction: batch.transaction === true,
     };
     const { results, hasChanged } = this.keys.execute(write);

@@ -1,6 +1,7 @@
 import type { decide } from '../../../client/routing/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
+import type { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { CounterService } from '../../../server/atomic/service/counter-service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/node/clock.ts';
@@ -27,6 +28,8 @@ export type Bug = {
   readonly corrupt?: typeof flipSomeBit;
   /** Wraps the router, which receives the clients' calls. */
   readonly service?: (service: CounterService) => CounterService;
+  /** Replaces the router's fence. */
+  readonly fence?: (router: ForwardingRouter) => ForwardingRouter['fence'];
   /** Wraps the local service, which receives the routers' calls. */
   readonly local?: (local: LocalService) => LocalService;
   /** Replaces the fault tolerance that a leader reports. */

@@ -1,15 +1,29 @@
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { decodeCommand, encodeWrites } from '../../../server/atomic/state/command.ts';
 import { Requests } from '../../../server/atomic/state/requests.ts';
+import type { WriteBatch } from '../../../server/atomic/state/write-batch.ts';
+import { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 
 const NAMED: Partial<Settings> = { namedShare: 0.9 };
+const VERSION_3: Partial<Settings> = { ...NAMED, version3Share: 0.6 };
+/** Forwarded writes often arrive after their timeout. */
+const LATE_WRITES: Partial<Settings> = {
+  servers: 3,
+  clients: 20,
+  fences: true,
+  faultKinds: new Set(['latency', 'reordering', 'loss']),
+};
+const ONE_GET = encodeRows([{ type: 'get', key: 0n }]);
 
-/** Bugs in forwarding, expiry, transactions and request IDs. */
+/** Bugs in forwarding, fences, expiry, transactions, request IDs and upgrades. */
 export const COUNTERS: readonly Mutant[] = [
   {
     name: 'applies a forwarded write twice',
@@ -56,8 +70,39 @@ export const COUNTERS: readonly Mutant[] = [
   },
   {
     name: 'applies half of a transaction',
-    bug: { machine: withoutRollback },
+    bug: { machine: rewriting((batch) => ({ ...batch, transaction: false })) },
     settings: NAMED,
+  },
+  {
+    name: 'applies linked rows independently',
+    bug: { machine: rewriting(withoutLinks) },
+    settings: { ...VERSION_3, memoryBudgetBytes: 600 },
+  },
+  {
+    name: 'enables format version 3 before the last upgrade',
+    bug: {
+      step: (state, event) =>
+        step(state, event.type === 'peerAnnounced' ? { ...event, formatVersionMax: 3 } : event),
+    },
+    settings: { ...VERSION_3, upgradeAfter: 0.3, oldFormats: [3, 3, 2] },
+  },
+  {
+    name: 'fences with a read',
+    bug: {
+      fence: (router) => (call) => {
+        router.read({ ...call, rows: ONE_GET, consistency: 'linearizable' });
+      },
+    },
+    settings: LATE_WRITES,
+  },
+  {
+    name: 'fences without waiting for earlier writes',
+    bug: {
+      fence: (router) => (call) => {
+        router.write({ ...call, batch: { rows: ONE_GET } });
+      },
+    },
+    settings: LATE_WRITES,
   },
   {
     name: 'omits request IDs from its snapshots',
@@ -79,16 +124,23 @@ export const COUNTERS: readonly Mutant[] = [
   },
 ];
 
-/** Executes the operations of a transaction independently. All members still agree. */
-function withoutRollback(machine: AtomicStateMachine): StateMachine<Proposal> {
+function withoutLinks(batch: WriteBatch): WriteBatch {
+  const operations = decodeRows(batch.rows).map((row) => {
+    return { ...row, modifiers: (row.modifiers ?? 0) & ~LINKED };
+  });
+  return { ...batch, rows: encodeRows(operations) };
+}
+
+/** Changes every batch before it is applied. All members still agree. */
+function rewriting(change: (batch: WriteBatch) => WriteBatch) {
   const rewritten = (data: Uint8Array): Uint8Array => {
     const command = decodeCommand(data);
     if (command.type !== 'writes' || command.stampMs === undefined) return data;
-    const batches = command.batches.map((batch) => ({ ...batch, transaction: false }));
-    return encodeWrites(command.stampMs, batches);
+    return encodeWrites(command.stampMs, command.batches.map(change));
   };
-  return replaced(machine, {
-    onApply: (iterator) =>
-      machine.onApply(replaced(iterator, { data: () => rewritten(iterator.data()) })),
-  });
+  return (machine: AtomicStateMachine): StateMachine<Proposal> =>
+    replaced(machine, {
+      onApply: (iterator) =>
+        machine.onApply(replaced(iterator, { data: () => rewritten(iterator.data()) })),
+    });
 }

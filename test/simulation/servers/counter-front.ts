@@ -27,8 +27,10 @@ import type {
   CounterResponse,
   RequestEnvelope,
 } from '../clients/counter-service.ts';
+import { isUnique, type Write } from '../clients/write-identity.ts';
 import { replaced, type Bug } from '../mutants/bug.ts';
 import type { Settings } from '../settings.ts';
+import { Fencer } from './fencer.ts';
 
 /** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -48,8 +50,9 @@ export type FrontParts = {
   readonly problems: Problems;
   readonly settings: Settings;
   readonly hashSeed: Uint8Array;
-  /** Whether the server stands for a release that knows only format version 1. */
-  readonly isOld: boolean;
+  /** The newest format version of the release that the server stands for. */
+  readonly formatVersionMax: number;
+  readonly onFenced: (write: Write) => void;
   readonly verifier: Verifier;
   readonly bug: Bug;
 };
@@ -64,6 +67,7 @@ export class CounterFront {
   readonly #service: CounterService;
   readonly #calls: OpenCalls;
   readonly #selfCheck: SelfCheck;
+  readonly #fencer: Fencer | undefined;
   #cancelWatch: (() => void) | undefined;
 
   constructor({
@@ -75,7 +79,8 @@ export class CounterFront {
     problems,
     settings,
     hashSeed,
-    isOld,
+    formatVersionMax,
+    onFenced,
     verifier,
     bug,
   }: FrontParts) {
@@ -89,7 +94,8 @@ export class CounterFront {
       sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
     });
-    const local = isOld ? replaced(this.core, { activation: () => 'blocked' }) : this.core;
+    const local =
+      formatVersionMax === 1 ? replaced(this.core, { activation: () => 'blocked' }) : this.core;
     this.local = bug.local?.(local) ?? local;
     this.#availability = new Availability(node, clock);
     this.#router = new ForwardingRouter({
@@ -102,6 +108,8 @@ export class CounterFront {
     });
     this.#service = bug.service?.(this.#router) ?? this.#router;
     this.#calls = new OpenCalls(node.peer, verifier);
+    const fence = this.#fenceOf(bug);
+    this.#fencer = settings.fences ? new Fencer({ clock, fence, onFenced }) : undefined;
     this.#selfCheck = new SelfCheck({
       node,
       stateMachine: machine,
@@ -160,6 +168,13 @@ export class CounterFront {
     this.#submit(request, this.#calls.track({ deadline, seen, succeeded: respond, failed }));
   }
 
+  #fenceOf(bug: Bug): ForwardingRouter['fence'] {
+    const fence = bug.fence?.(this.#router) ?? this.#router.fence.bind(this.#router);
+    return (call) => {
+      fence(this.#calls.track(call));
+    };
+  }
+
   #submit(request: CounterRequest, reply: Call<CounterResponse>): void {
     const callOf = <Value>(convert: (value: Value) => CounterResponse): Call<Value> => ({
       ...reply,
@@ -171,7 +186,10 @@ export class CounterFront {
       case 'write': {
         const { operations, transaction, writeId, requestId } = request;
         const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
-        this.#service.write({ ...callOf(resultsOf), batch });
+        const call = callOf(resultsOf);
+        const isSentOnce = writeId === undefined && requestId === undefined && isUnique(request);
+        const watched = isSentOnce ? this.#fencer?.watch(request, call) : undefined;
+        this.#service.write({ ...(watched ?? call), batch });
         return;
       }
       case 'read': {

@@ -3,7 +3,6 @@ import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Key } from '../../../proto/counters/operation.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
 import { check } from '../checkers/violation.ts';
 import type { ForwardingTarget } from '../runtime/forwarding.ts';
 import { CounterFront, type FrontParts } from './counter-front.ts';
@@ -32,6 +31,7 @@ import { checkBounded } from '../checkers/bounded-resources.ts';
 import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
+import { checkNoVersion3 } from '../checkers/readable-log.ts';
 import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { FaultKind, Settings } from '../settings.ts';
@@ -62,8 +62,7 @@ export type CounterNodeParts = {
   readonly transport: Transport;
   readonly forwarding: ForwardingTransport;
   readonly fetchHash: FrontParts['fetchHash'];
-  /** Whether the server supports only format version 1. */
-  readonly isOld: boolean;
+  readonly formatVersionMax: number;
   readonly verifier: Verifier;
   readonly settings: Settings;
   readonly initialVoters: ReadonlySet<PeerId>;
@@ -137,7 +136,7 @@ export class CounterNode {
 
 /** Opens the server's disk and starts its node. */
 export async function startCounterNode(parts: CounterNodeParts): Promise<CounterNode> {
-  const { server, clock, verifier, settings, bug } = parts;
+  const { server, clock, verifier, settings, bug, formatVersionMax } = parts;
   const { peer, tracker } = server;
   const disk = bug.disk?.(server.disk) ?? server.disk;
   const open = (): Promise<OpenStorage> =>
@@ -159,7 +158,6 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     },
   });
   const problems = observedProblems(parts);
-  const formatVersionMax = parts.isOld ? 1 : FORMAT_VERSION_MAX;
   const checkState = (index: number): void => {
     if (server.corruptStates.has(machine.state)) return;
     if (settings.faultKinds.has('memoryFlip'))
@@ -195,6 +193,9 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     machine,
     problems,
     clock: clock.withTurnsOf(settings.turnMs),
+    onFenced: (write) => {
+      tracker.observer.counters.writeFenced(write);
+    },
     hashSeed: Uint8Array.from({ length: HASH_SEED_BYTES }, parts.drawSeed),
   });
   const held = { disk: server.disk, clock };
@@ -242,7 +243,8 @@ function transportOf(
   return tamperedTransport(transport, (message) => receive(message, own()));
 }
 
-function observedStep({ server, clock, verifier, bug, onStep }: CounterNodeParts): typeof step {
+function observedStep(parts: CounterNodeParts): typeof step {
+  const { server, clock, verifier, bug, onStep, formatVersionMax } = parts;
   const { peer, tracker, disk } = server;
   const inner = bug.step ?? step;
   return (state, event) => {
@@ -250,6 +252,11 @@ function observedStep({ server, clock, verifier, bug, onStep }: CounterNodeParts
     const before = observer.beforeStep(state);
     const effects = inner(state, event);
     observer.stepped(state, before, effects);
+    if (formatVersionMax < 3) {
+      verifier.tryVerify(() => {
+        checkNoVersion3(peer, effects);
+      });
+    }
     onStep({ before, event, effects, state });
     tracker.committedIndex = state.commitIndex;
     if (event.type === 'tick') {

@@ -1,3 +1,4 @@
+import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
 import { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Settings } from '../settings.ts';
@@ -6,9 +7,9 @@ import type { SimulatedServer } from './simulated-server.ts';
 /** The share of the run within which all servers are upgraded. */
 const UPGRADE_SHARE = 0.2;
 
-/** Starts the servers with format version 1 and upgrades them at random times, if the seed says so. */
+/** Starts the servers with older format versions and upgrades them at random times, if the seed says so. */
 export class RollingUpgrade {
-  readonly #old = new Set<SimulatedServer>();
+  readonly #old = new Map<SimulatedServer, number | undefined>();
 
   /** `restart` is called when a server's next process is to have the new version. */
   constructor(options: {
@@ -18,11 +19,11 @@ export class RollingUpgrade {
     readonly runMs: number;
     readonly restart: (server: SimulatedServer) => void;
   }) {
-    const { seed, upgradeAfter } = options.settings;
+    const { seed, upgradeAfter, oldFormats } = options.settings;
     if (upgradeAfter === undefined) return;
     const random = new SimulationRandom(seed, 'upgrade');
     for (const server of options.servers) {
-      this.#old.add(server);
+      this.#old.set(server, oldFormats[server.number % oldFormats.length]);
       const share = upgradeAfter + random.between(0, UPGRADE_SHARE);
       options.scheduler.after(share * options.runMs, () => {
         this.#old.delete(server);
@@ -31,7 +32,8 @@ export class RollingUpgrade {
     }
   }
 
-  isOld(server: SimulatedServer): boolean {
-    return this.#old.has(server);
+  /** Returns the newest format version that the server's next process supports. */
+  formatVersionMaxOf(server: SimulatedServer): number {
+    return this.#old.get(server) ?? FORMAT_VERSION_MAX;
   }
 }
