@@ -5,6 +5,7 @@ import { UsageError } from '../server/config/command-line.ts';
 import { packageVersion } from '../server/version.ts';
 import { LocalCluster } from './start/local-cluster.ts';
 import { takePidFile } from './start/pid-file.ts';
+import { firstRespPort } from './start/ports.ts';
 import {
   plannedServers,
   prepareFolders,
@@ -48,7 +49,7 @@ async function main(argv: readonly string[]): Promise<number> {
 }
 
 async function runCluster(flags: StartFlags): Promise<number> {
-  const servers = plannedServers(flags);
+  const servers = plannedServers(flags, await firstRespPort(flags));
   const prepared = prepareFolders(servers, flags);
   const cluster = new LocalCluster(servers, {
     isNewGroup: prepared.isNewGroup,
@@ -111,6 +112,12 @@ function announce(
   if (!prepared.isNewGroup && prepared.empty.length > 0) {
     const peers = prepared.empty.map((server) => server.peer).join(', ');
     print(`  without data, waiting to be added to the group: ${peers}`);
+  }
+  const respPorts = servers.map(({ respPort }) => respPort).filter((port) => port !== 0);
+  const [respPort] = respPorts;
+  if (respPort !== undefined) {
+    const example = `valkey-cli -p ${String(respPort)} incr page-views`;
+    print(`Redis clients: port ${respPorts.join(', ')}. Try ${example} (or redis-cli).`);
   }
   print(flags.client ? 'Counting; Ctrl-C stops everything.' : 'Ctrl-C stops everything.');
 }

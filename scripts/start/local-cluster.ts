@@ -1,7 +1,7 @@
-import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startClient, startServer, type Child } from './child.ts';
 import { isAlive, runningProcess } from './pid-file.ts';
+import { isListening } from './ports.ts';
 import { lastLines, restartCommand, type LocalServer } from './runtime-folder.ts';
 
 const POLL_MS = 50;
@@ -81,11 +81,12 @@ export class LocalCluster {
 
   async #checkPortsAreFree(): Promise<void> {
     for (const server of this.#servers) {
-      for (const port of [server.port, server.httpPort]) {
-        if (!(await isListening(port))) continue;
+      for (const port of [server.port, server.httpPort, server.respPort]) {
+        if (port === 0 || !(await isListening(port))) continue;
+        const flag = port === server.respPort ? '--resp_port' : '--port';
         throw new Error(
           `port ${String(port)} of 127.0.0.1 is in use: stop the process that uses it (npm run stop stops ` +
-            `the servers of an earlier npm start), or choose another first port with --port`,
+            `the servers of an earlier npm start), or choose another first port with ${flag}`,
         );
       }
     }
@@ -145,20 +146,6 @@ async function waitOrKill(child: Child, timeoutMs: number): Promise<void> {
 
 function signalIfAlive(pid: number, signal: NodeJS.Signals): void {
   if (isAlive(pid)) process.kill(pid, signal);
-}
-
-async function isListening(port: number): Promise<boolean> {
-  const socket = connect(port, '127.0.0.1');
-  const connected = await new Promise<boolean>((resolve) => {
-    socket.once('connect', () => {
-      resolve(true);
-    });
-    socket.once('error', () => {
-      resolve(false);
-    });
-  });
-  socket.destroy();
-  return connected;
 }
 
 /** Returns whether the server's readiness endpoint responds with success. */

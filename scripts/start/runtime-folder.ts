@@ -15,6 +15,8 @@ export type LocalServer = {
   readonly dataPath: string;
   readonly port: number;
   readonly httpPort: number;
+  /** 0 if the server does not serve Redis clients. */
+  readonly respPort: number;
   readonly peer: string;
 };
 
@@ -24,7 +26,7 @@ export function startPidFile(runtimeDir: string): string {
 }
 
 /** Returns the servers that `npm start` runs with these flags. */
-export function plannedServers(flags: StartFlags): readonly LocalServer[] {
+export function plannedServers(flags: StartFlags, firstRespPort: number): readonly LocalServer[] {
   return Array.from({ length: flags.serverNum }, (_, number) => {
     const folder = resolve(flags.runtimeDir, String(number));
     const port = flags.port + number;
@@ -37,6 +39,7 @@ export function plannedServers(flags: StartFlags): readonly LocalServer[] {
       dataPath: join(folder, 'data'),
       port,
       httpPort: port + HTTP_PORT_OFFSET,
+      respPort: firstRespPort === 0 ? 0 : firstRespPort + number,
       peer: `127.0.0.1:${String(port)}:0`,
     };
   });
@@ -95,6 +98,7 @@ function configOf(server: LocalServer, flags: StartFlags, conf: string): string 
     data_path: server.dataPath,
     pid_file: server.pidFile,
     http_port: server.httpPort,
+    resp_port: server.respPort,
     raft_max_segment_size: flags.maxSegmentSize,
     raft_sync: flags.sync,
     log_format: 'human',

@@ -7,6 +7,10 @@ import {
 } from '../../server/config/command-line.ts';
 import { boolean, integer, text } from '../../server/config/flag-kinds.ts';
 
+/** The gRPC port of the first server. */
+export const DEFAULT_PORT = 8300;
+const PORT_MAX = 65_000;
+
 const servers = 'Servers';
 const client = 'Counting client';
 
@@ -16,12 +20,21 @@ const schema = z.object({
     { section: servers, help: 'Number of servers to run.' },
   ),
   port: integer(
-    { min: 1, max: 65_000, fallback: 8300 },
+    { min: 1, max: PORT_MAX, fallback: DEFAULT_PORT },
     {
       section: servers,
       help:
         'gRPC port of the first server; the others use the following ports. Each status page ' +
         'is on the gRPC port plus 100.',
+    },
+  ),
+  respPort: text(
+    { fallback: 'auto', placeholder: 'number', check: checkRespPort },
+    {
+      section: servers,
+      help:
+        'Port of the first server for Redis clients; 0 for none. auto selects 6379, or the gRPC ' +
+        'port plus 50 if those ports are in use or --port is not the default.',
     },
   ),
   clean: boolean(false, { section: servers, help: 'Delete the data of earlier runs first.' }),
@@ -54,6 +67,11 @@ const schema = z.object({
     help: 'Use a registered session, so that a retried write is applied at most once.',
   }),
 });
+
+function checkRespPort(value: string): string | undefined {
+  if (value === 'auto' || (/^\d{1,5}$/.test(value) && Number(value) <= PORT_MAX)) return undefined;
+  return `expected auto or a whole number from 0 to ${PORT_MAX}`;
+}
 
 /** The flags of `npm start`. */
 export type StartFlags = z.output<typeof schema>;

@@ -26,13 +26,21 @@ export class Dispatcher {
     const lane = (send: (rows: Rows, call: Call<ResultColumns>) => void) => new Lane(clock, send);
     this.#lanes = {
       write: lane((rows, { deadline, succeeded, failed }) => {
-        router.write({ deadline, succeeded, failed, batch: { rows }, needsActivation: true });
+        router.write({
+          deadline,
+          succeeded,
+          failed,
+          isPinned: true,
+          batch: { rows },
+          needsActivation: true,
+        });
       }),
       read: lane((rows, { deadline, succeeded, failed }) => {
         router.read({
           deadline,
           succeeded,
           failed,
+          isPinned: true,
           rows,
           consistency: 'linearizable',
           needsActivation: true,

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../proto/counters/operation.ts';
 import { runProgram } from '../support/cluster-process.ts';
@@ -65,6 +66,10 @@ describe('npm start', () => {
     async () => {
       const child = await startAndCount();
       expect(printed).toContain(`status page http://127.0.0.1:${String(PORT + 100)}/`);
+      const respPort = Number(/valkey-cli -p (\d+)/.exec(printed)?.[1]);
+      const redis = new Redis(respPort, '127.0.0.1');
+      expect(await redis.incr('page-views')).toBe(1);
+      await redis.quit();
       for (const name of ['log', 'raft_meta', 'snapshot']) {
         expect(existsSync(join(runtime, '0', 'data', name))).toBe(true);
       }

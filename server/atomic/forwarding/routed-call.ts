@@ -37,7 +37,7 @@ export type CallRequest = {
   readonly rows?: Rows;
   /** A write that gets its numbers only after all earlier writes have completed. */
   readonly isFence?: boolean;
-  readonly caller: Pick<Call<never>, 'deadline' | 'failed'> & Requirements;
+  readonly caller: Pick<Call<never>, 'deadline' | 'failed' | 'isPinned'> & Requirements;
   readonly send: (attempt: Attempt) => void;
 };
 

@@ -236,13 +236,19 @@ export class ForwardingRouter implements CounterService {
     const bytes = bytesOf(request);
     if (this.#isClosed) return STOPPING;
     const rejection = this.#options.availability?.rejection();
-    if (rejection !== undefined) return rejection;
+    if (rejection !== undefined && !this.#mayRelay(request)) return rejection;
     if (caller.deadline <= this.#options.clock.now()) return DEADLINE_PASSED;
     const { operationsMax, bytesMax } = this.#limits;
     const fits = this.#operations + operations <= operationsMax && this.#bytes + bytes <= bytesMax;
     // A batch that can never fit goes to the local service, whose error states the limit.
     if (fits || this.#calls.size === 0) return undefined;
     return exhausted('EBUSY', 'too many operations are in flight; try again later');
+  }
+
+  /** A removed member can reach the leader for a while, which lets pinned callers finish. */
+  #mayRelay({ caller }: CallRequest): boolean {
+    const candidates = this.#options.availability?.leaderCandidates() ?? [];
+    return caller.isPinned === true && candidates.length > 0;
   }
 
   #add(request: CallRequest): RoutedCall {

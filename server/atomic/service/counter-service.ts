@@ -10,6 +10,8 @@ export type Call<Value> = {
   readonly deadline: number;
   /** The highest position that the caller has seen. The call fails if the group lacks it. */
   readonly seen?: CommitPosition | undefined;
+  /** The caller cannot retry at another member, so a removed member forwards the call if it can. */
+  readonly isPinned?: boolean;
   /** `position` is at or after every entry that `value` reflects. */
   readonly succeeded: (value: Value, position?: CommitPosition) => void;
   readonly failed: (failure: Failure) => void;
