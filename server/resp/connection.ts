@@ -29,8 +29,8 @@ type ConnectionOwner = {
   readonly crashed: (connection: Connection, thrown: unknown) => void;
 };
 
-/** redis-py and go-redis resend a command after 5 s, so every reply is due within 4 s. */
-const COMMAND_TIMEOUT_MS = 3_800;
+/** go-redis up to 9.21 resends a command after 3 s, and later versions and redis-py after 5 s. */
+const COMMAND_TIMEOUT_MS = 2_800;
 /** A batch ends once it has this many commands or operations. */
 const BATCH_SIZE_MAX = 1_024;
 /** The socket is not read while more input than this waits. */

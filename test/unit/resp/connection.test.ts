@@ -227,16 +227,16 @@ describe('timeouts', () => {
     await server.clock.advance(2_000, 2_000);
     await client.send('INCR k');
     await server.commit();
-    expect(server.calls.map(({ deadline }) => deadline)).toEqual([4_800]);
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([3_800]);
     await server.commit();
-    expect(server.calls.map(({ deadline }) => deadline)).toEqual([6_800]);
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([5_800]);
   });
 
   it('fails a batch that is still waiting for other calls at its deadline', async () => {
     const { server, client } = connected();
     for (let count = 0; count < 10; count++) await new Client(server).send('INCR k');
     await client.send('INCR k');
-    await server.clock.advance(3_900, 100);
+    await server.clock.advance(2_900, 100);
     expect(client.lines()).toEqual([NOT_APPLIED]);
   });
 });
@@ -285,7 +285,7 @@ describe('backpressure', () => {
     await server.clock.advance(10_000, 10_000);
     expect(server.inFlight()).toEqual([]);
     await client.resumeReading();
-    expect(server.calls.map(({ deadline }) => deadline)).toEqual([13_800]);
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([12_800]);
   });
 });
 
