@@ -43,8 +43,8 @@ export class Batch {
 }
 
 /**
- * The code is always ERR. Clients resend after codes such as TRYAGAIN and LOADING, and some then
- * resend a whole pipeline, including the commands that have succeeded.
+ * The code is always ERR. Clients resend after codes such as TRYAGAIN and LOADING, and go-redis
+ * then resends a whole pipeline, including the commands that have succeeded.
  */
 export function failureReply({ outcome, message }: Failure): Reply {
   const summary = outcome === 'unknown' ? 'outcome unknown' : 'not applied';
