@@ -1,4 +1,4 @@
-// Tests with grpcurl and the stock gRPC libraries of Go and Python. They download Go modules and
+// Tests with grpcurl, stock gRPC libraries and stock Redis clients. They download Go modules and
 // Python packages. Run them with `npm run test:languages`.
 import base from './jest.config.mjs';
 

@@ -8,7 +8,6 @@ export const run = promisify(execFile);
 
 /** A copy of the sources, so that the generated stubs stay out of the working tree. */
 const FOLDER = resolve('.cache/languages');
-const VIRTUAL_ENVIRONMENT = join(FOLDER, 'venv');
 
 /** An executable and its first arguments. */
 export type Command = readonly [string, ...string[]];
@@ -18,6 +17,8 @@ export type Programs = { readonly example: Command; readonly load: Command };
 
 let go: Promise<Programs> | undefined;
 let python: Promise<Programs> | undefined;
+let goRedis: Promise<string> | undefined;
+let django: Promise<string> | undefined;
 
 /** Builds the Go programs as static executables, once per process. */
 export function goPrograms(): Promise<Programs> {
@@ -27,6 +28,32 @@ export function goPrograms(): Promise<Programs> {
 /** Installs the pinned Python packages and generates the stubs, once per process. */
 export function pythonPrograms(): Promise<Programs> {
   return (python ??= buildPython());
+}
+
+/** Builds the driver of go-redis, once per process, and returns its path. */
+export function goRedisDriver(): Promise<string> {
+  return (goRedis ??= buildGoRedis());
+}
+
+/** Returns a Python interpreter with the packages of examples/django, which include redis-py. */
+export function djangoInterpreter(): Promise<string> {
+  return (django ??= installPackages('django-venv', ['-r', 'examples/django/requirements.txt']));
+}
+
+async function buildGoRedis(): Promise<string> {
+  const program = join(FOLDER, 'go-redis');
+  const env = { ...process.env, CGO_ENABLED: '0' };
+  const cwd = 'test/languages/redis/go-redis';
+  await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', program, '.'], { cwd, env });
+  return program;
+}
+
+/** Installs Python packages in the virtual environment `name` and returns its interpreter. */
+async function installPackages(name: string, packages: readonly string[]): Promise<string> {
+  const interpreter = join(FOLDER, name, 'bin/python');
+  await run('python3', ['-m', 'venv', join(FOLDER, name)]);
+  await run(interpreter, ['-m', 'pip', 'install', '--quiet', ...packages]);
+  return interpreter;
 }
 
 async function buildGo(): Promise<Programs> {
@@ -40,10 +67,8 @@ async function buildGo(): Promise<Programs> {
 
 async function buildPython(): Promise<Programs> {
   const cwd = copyExample('python');
-  const interpreter = join(VIRTUAL_ENVIRONMENT, 'bin/python');
-  await run('python3', ['-m', 'venv', VIRTUAL_ENVIRONMENT]);
-  const packages = ['-r', 'requirements.txt', 'grpcio-reflection==1.86.0'];
-  await run(interpreter, ['-m', 'pip', 'install', '--quiet', ...packages], { cwd });
+  const packages = ['-r', join(cwd, 'requirements.txt'), 'grpcio-reflection==1.86.0'];
+  const interpreter = await installPackages('venv', packages);
   const protoc = ['-m', 'grpc_tools.protoc', '-I', '../../proto'];
   const outputs = ['--python_out=.', '--grpc_python_out=.'];
   await run(interpreter, [...protoc, ...outputs, 'atomic/v1/atomic.proto'], { cwd });

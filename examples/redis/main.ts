@@ -1,0 +1,28 @@
+// Counts and applies a rate limit with ioredis. The limit needs no Lua script.
+import { Redis } from 'ioredis';
+
+const LOGINS_MAX = 2;
+const WINDOW_SECONDS = 60;
+
+// By default ioredis resends a command whose reply was lost, which can count it twice.
+const redis = new Redis(process.env['REDIS_URL'] ?? 'redis://127.0.0.1:6379', {
+  maxRetriesPerRequest: 0,
+});
+
+/** Counts a login in a fixed window that starts with the user's first login. */
+async function allowLogin(user: string): Promise<boolean> {
+  const key = `rate:login:${user}`;
+  const replies = await redis.multi().incr(key).expire(key, WINDOW_SECONDS, 'NX').exec();
+  const [error, logins] = replies?.[0] ?? [];
+  if (error) throw error;
+  return Number(logins) <= LOGINS_MAX;
+}
+
+try {
+  console.log(`page views: ${await redis.incr('page-views')}`);
+  for (let attempt = 0; attempt <= LOGINS_MAX; attempt++) {
+    console.log(`login allowed: ${await allowLogin('ada')}`);
+  }
+} finally {
+  redis.disconnect();
+}

@@ -1,0 +1,103 @@
+// Checks the table of docs/redis.md that says which clients can count an increment twice.
+import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import { requires } from '../../support/requires.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { MODES, type Mode } from './driver.ts';
+import { RespGroup } from './group.ts';
+import {
+  GO_REDIS,
+  IOREDIS,
+  LIBRARIES,
+  NODE_REDIS,
+  OLDER_GO_REDIS,
+  REDIS_PY,
+  type Library,
+  type Settings,
+} from './libraries.ts';
+
+const PROXY_PORT = 22_520;
+
+const group = new RespGroup(22_500);
+
+beforeAll(() => group.start());
+afterAll(() => group[Symbol.asyncDispose]());
+
+/** Increments a new key once, and breaks the connection after the write but before any reply. */
+async function loseReply({ name, open }: Library, settings: Settings, mode: Mode) {
+  const key = `${name}/${settings}/${mode}`;
+  const port = group.respPortOf(group.cluster.server(0));
+  await using proxy = await TcpProxy.listen(PROXY_PORT, () => port);
+  using driver = await open(PROXY_PORT, settings);
+  await driver.increment(mode, 'connected', 1);
+  proxy.block('toClient');
+  const reply = driver.increment(mode, key, 1).catch(() => 'error');
+  await group.cluster.until(`${key} is written`, async () => (await group.valueOf(key)) > 0);
+  proxy.restore();
+  const result = await reply;
+  // A client that resends in the background has done so once a later call succeeds.
+  await group.cluster.until(`${name} has reconnected`, () =>
+    driver.increment(mode, 'connected', 1).then(Boolean, () => false),
+  );
+  return { mode, result, total: await group.valueOf(key) };
+}
+
+const TWICE = { result: [2], total: 2 };
+const ONCE = { result: 'error', total: 1 };
+
+describe('after a lost reply', () => {
+  const defaults = [
+    { library: IOREDIS, single: TWICE, pipeline: TWICE, transaction: TWICE },
+    { library: NODE_REDIS, single: ONCE, pipeline: ONCE, transaction: ONCE },
+    { library: REDIS_PY, single: TWICE, pipeline: TWICE, transaction: TWICE },
+    { library: GO_REDIS, single: TWICE, pipeline: TWICE, transaction: ONCE },
+  ];
+  for (const { library, ...expected } of defaults) {
+    requires(...library.facilities)(`${library.name} behaves as documented`, async () => {
+      for (const mode of MODES) {
+        expect(await loseReply(library, 'default', mode)).toEqual({ mode, ...expected[mode] });
+      }
+    });
+  }
+
+  for (const library of [IOREDIS, REDIS_PY, GO_REDIS]) {
+    requires(...library.facilities)(
+      `${library.name} with the documented setting counts once and reports an error`,
+      async () => {
+        for (const mode of MODES) {
+          expect(await loseReply(library, 'noResend', mode)).toEqual({ mode, ...ONCE });
+        }
+      },
+    );
+  }
+});
+
+describe('while a write cannot commit', () => {
+  const libraries = [...LIBRARIES, OLDER_GO_REDIS];
+
+  requires(...libraries.flatMap(({ facilities }) => facilities))(
+    'the server replies before any client times out and resends it',
+    async () => {
+      using running = new DisposableStack();
+      const leader = await group.cluster.leader();
+      const followers = group.cluster.servers.filter((server) => server !== leader);
+      const clients = [];
+      for (const { name, open } of libraries) {
+        const driver = running.use(await open(group.respPortOf(leader), 'default'));
+        await driver.increment('single', 'connected', 1);
+        clients.push({ key: `${name}/late`, driver });
+      }
+
+      for (const { child } of followers) child.kill('SIGSTOP');
+      const calls = clients.map(({ key, driver }) => driver.increment('single', key, 1));
+      const replies = await Promise.all(calls.map((call) => call.catch(String)));
+      for (const { child } of followers) child.kill('SIGCONT');
+
+      expect(replies).toEqual(calls.map(() => expect.stringContaining('outcome unknown: ')));
+      await group.counters.add('recovered', 1n);
+      for (const { key, driver } of clients) {
+        const [value] = await driver.increment('single', key, 1);
+        expect([1, 2]).toContain(value);
+      }
+    },
+  );
+});
