@@ -40,7 +40,8 @@ export class Transaction {
           'split it, or use a pipeline without MULTI',
       );
     }
-    this.#queued.push({ command, request });
+    // An argument is a slice that keeps its whole chunk of input in memory, unless it is copied.
+    this.#queued.push({ command, request: structuredClone(request) });
     return simple('QUEUED');
   }
 

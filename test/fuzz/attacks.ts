@@ -3,6 +3,7 @@ import { ATOMIC_SERVICE } from '../../server/atomic/grpc/definition.ts';
 import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import { METHODS } from './methods.ts';
+import { respInputs } from './resp-samples.ts';
 import { forwardRequests, framesTo, sessionRequests, unaryRequests } from './sample-messages.ts';
 import type { Ports, Recordings } from './target-server.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
@@ -34,7 +35,7 @@ const HARMLESS =
 
 /** Generates network input for every port of a server. */
 export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Attack> {
-  const { peer, grpc, http, health } = ports;
+  const { peer, grpc, http, health, resp } = ports;
   const talk = mutated([...recordings.client, PREFACE]);
   const handshakes = mutated([recordings.clientHello]);
   const unary = unaryRequests();
@@ -42,6 +43,8 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     on(grpc, fc.oneof(talk, frames, handshakes)),
     on(health, fc.oneof(talk, frames)),
     on(http, mutated(HTTP_REQUESTS)),
+    { weight: 3, arbitrary: on(resp, respInputs()) },
+    on(resp, fc.oneof(handshakes, mutated(HTTP_REQUESTS))),
     on(grpc, replays(recordings.peers)),
     { weight: 12, arbitrary: calls(grpc) },
     call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),

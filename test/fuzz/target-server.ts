@@ -8,7 +8,9 @@ import { connect, type AtomicClient } from '../../client/index.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { bulk } from '../../server/resp/protocol/reply.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
+import { RawClient } from '../support/resp/raw-client.ts';
 import { peerId } from '../support/transport-host.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { evaluateIn } from './inspector.ts';
@@ -31,6 +33,7 @@ export type Ports = {
   readonly grpc: number;
   readonly http: number;
   readonly health: number;
+  readonly resp: number;
 };
 
 /** Recorded traffic to the server, one buffer per connection. */
@@ -54,6 +57,8 @@ export class TargetServer implements AsyncDisposable {
   readonly #proxy: TcpProxy;
   readonly #client: AtomicClient;
   readonly #admin: MembershipClient;
+  /** Stays open while other connections send malformed input. */
+  #redis: RawClient | undefined;
   #value = 0n;
   #descriptorsAtFirst = 0;
 
@@ -71,7 +76,13 @@ export class TargetServer implements AsyncDisposable {
     firstPort: number,
   ): Promise<{ readonly target: TargetServer; readonly recordings: Recordings }> {
     const peer = peerId(`127.0.0.1:${String(firstPort)}`);
-    const ports = { peer, grpc: firstPort + 50, health: firstPort + 51, http: firstPort + 100 };
+    const ports = {
+      peer,
+      grpc: firstPort + 50,
+      health: firstPort + 51,
+      resp: firstPort + 52,
+      http: firstPort + 100,
+    };
     const cluster: ClusterProcess = new ClusterProcess({
       size: 3,
       firstPort,
@@ -116,7 +127,16 @@ export class TargetServer implements AsyncDisposable {
     const wrong = before.find((value) => value !== this.#value);
     if (wrong !== undefined)
       throw new Error(`a counter had the value ${wrong}, expected ${this.#value}`);
+    await this.#checkOverResp(next);
     this.#value = next;
+  }
+
+  async #checkOverResp(expected: bigint): Promise<void> {
+    this.#redis ??= await RawClient.connect(this.ports.resp);
+    const reply = await this.#redis.call('GET', String(KNOWN[0]));
+    // On a busy machine, a command can reach the port's fixed timeout.
+    if (reply === bulk(String(expected)) || reply.startsWith('-ERR not applied')) return;
+    throw new Error(`GET returned ${JSON.stringify(reply)}, expected ${expected}`);
   }
 
   /** @throws Error with the end of the server's log if the server has exited. */
@@ -143,6 +163,7 @@ export class TargetServer implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#redis?.[Symbol.dispose]();
     await this.#client.close();
     await this.#admin[Symbol.asyncDispose]();
     await this.#cluster.stop();
@@ -159,6 +180,7 @@ function flagsOfFirst(firstPort: number, ports: Ports, tls: string): readonly st
   return [
     `--port=${String(ports.grpc)}`,
     `--health_port=${String(ports.health)}`,
+    `--resp_port=${String(ports.resp)}`,
     `--peer=127.0.0.1:${String(firstPort)}`,
     // Accept both TLS and plaintext, so that both are fuzzed.
     '--tls_mode=prefer',

@@ -34,6 +34,13 @@ export function integerOf(text: string, subject = 'value'): bigint {
   throw new CommandError(`ERR ${subject} is not an integer or out of range`);
 }
 
+/** Parses an integer from `min` to `max`. */
+export function integerBetween(text: string, min: number, max: number): number {
+  const value = integerOf(text);
+  if (value >= min && value <= max) return Number(value);
+  throw new CommandError(`ERR value is out of range, value must between ${min} and ${max}`);
+}
+
 /** Parses a value to store. Redis accepts any text here. */
 export function valueOf(text: string): bigint {
   const value = parseInteger(text);

@@ -11,7 +11,7 @@ import {
   type Reply,
 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { argument, integerOf, syntaxError } from './arguments.ts';
+import { argument, integerBetween, integerOf, syntaxError } from './arguments.ts';
 import { CommandError, type Client, type Commands } from './command.ts';
 import { REDIS_VERSION } from './server.ts';
 
@@ -105,7 +105,7 @@ function authenticate({ user, password }: Credentials, client: Client): void {
 }
 
 function select(request: Request): Reply {
-  if (integerOf(argument(request, 1)) === 0n) return OK;
+  if (integerBetween(argument(request, 1), -(2 ** 31), 2 ** 31 - 1) === 0) return OK;
   throw new CommandError('ERR DB index is out of range');
 }
 

@@ -1,8 +1,9 @@
 // Commands that describe the server.
+import { INT64_MAX } from '../../../proto/counters/operation.ts';
 import { array, bulk, integer, simple, verbatim, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { argument, arityError, integerOf } from './arguments.ts';
-import type { Client, Commands } from './command.ts';
+import { argument, arityError, integerBetween, integerOf, parseInteger } from './arguments.ts';
+import { CommandError, type Client, type Commands } from './command.ts';
 
 /** Clients select their features by this version. Valkey reports the same one. */
 export const REDIS_VERSION = '7.2.4';
@@ -11,11 +12,8 @@ export const SERVER_COMMANDS: Commands = {
   ping: { arity: -1, plan: ping },
   echo: { arity: 2, plan: (request) => bulk(argument(request, 1)) },
   info: { arity: -1, plan: info },
-  wait: { arity: 3, plan: syncedReplicas },
-  waitaof: {
-    arity: 4,
-    plan: (request, client) => array([integer(1), syncedReplicas(request, client)]),
-  },
+  wait: { arity: 3, plan: wait },
+  waitaof: { arity: 4, plan: waitForSync },
 };
 
 const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything']);
@@ -46,11 +44,33 @@ function info(request: Request, { server, protocol }: Client): Reply {
   return verbatim(protocol, texts.join('\r\n'));
 }
 
+function wait(request: Request, client: Client): Reply {
+  integerOf(argument(request, 1));
+  checkTimeout(argument(request, 2), client);
+  return syncedReplicas(client);
+}
+
+function waitForSync(request: Request, client: Client): Reply {
+  integerBetween(argument(request, 1), 0, 1);
+  if ((parseInteger(argument(request, 2)) ?? -1n) < 0n) {
+    throw new CommandError('ERR value is out of range, must be positive');
+  }
+  checkTimeout(argument(request, 3), client);
+  return array([integer(1), syncedReplicas(client)]);
+}
+
+function checkTimeout(text: string, { server }: Client): void {
+  const timeoutMs = integerOf(text, 'timeout');
+  if (timeoutMs < 0n) throw new CommandError('ERR timeout is negative');
+  if (timeoutMs + BigInt(server.wallTimeMs()) > INT64_MAX) {
+    throw new CommandError('ERR timeout is out of range');
+  }
+}
+
 /**
  * A quorum has synced every acknowledged write, so there is nothing to wait for. One of these copies
  * counts as the primary's.
  */
-function syncedReplicas(request: Request, { server }: Client): Reply {
-  for (const number of request.slice(1)) integerOf(number);
+function syncedReplicas({ server }: Client): Reply {
   return integer(server.quorumSize() - 1);
 }

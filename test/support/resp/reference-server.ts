@@ -6,9 +6,11 @@ import { REFERENCES, referenceFolder, type Reference } from './reference-program
 
 /** A real Valkey or Redis on loopback that stores nothing on disk. Use it with `requires`. */
 export class ReferenceServer implements AsyncDisposable {
+  readonly port: number;
   readonly #child: ChildProcess;
 
-  private constructor(child: ChildProcess) {
+  private constructor(child: ChildProcess, port: number) {
+    this.port = port;
     this.#child = child;
   }
 
@@ -27,7 +29,7 @@ export class ReferenceServer implements AsyncDisposable {
         reject(new Error(`${program} has exited:\n${log}`));
       });
     });
-    return new ReferenceServer(child);
+    return new ReferenceServer(child, port);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,0 +1,109 @@
+import type { Words } from './random-commands.ts';
+import { elementsOf } from './raw-client.ts';
+
+/** Whether our reply is acceptable although it is not equal to that of the reference server. */
+type Tolerance = (ours: string, theirs: string) => boolean;
+
+type Difference = {
+  /** Inline commands, separated by semicolons, whose replies differ. */
+  readonly example: string;
+  /** By lowercase command name. A difference without tolerances is not generated at random. */
+  readonly tolerances?: Readonly<Record<string, Tolerance>>;
+};
+
+/** More than a test takes, and less than the step between two generated expiry times. */
+const TTL_TOLERANCE_SECONDS = 300;
+
+/** All differences from Valkey. A test checks that docs/redis.md lists the same examples. */
+export const DIFFERENCES: readonly Difference[] = [
+  { example: 'SET k text' },
+  { example: 'GET ""' },
+  { example: 'GET "\\xff"' },
+  { example: 'SET k 1 EX 4000000000' },
+  { example: 'SELECT 1' },
+  { example: 'STRLEN k' },
+  { example: 'INCREX k' },
+  {
+    example: 'MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1; SCAN 0 COUNT 1',
+    tolerances: { scan: both(/^\*2\r\n\$/) },
+  },
+  {
+    example: 'MULTI; SCAN 0; EXEC',
+    tolerances: {
+      scan: (ours, theirs) => ours.includes('not supported inside MULTI') && theirs.startsWith('*'),
+    },
+  },
+  { example: 'WAIT 0 0', tolerances: { wait: both(/^:/), waitaof: both(/^\*2\r\n:/) } },
+  {
+    example: 'HELLO',
+    tolerances: {
+      hello: (ours, theirs) => withoutIdentity(ours) === withoutIdentity(theirs),
+      client: both(/^:/),
+    },
+  },
+  {
+    example: 'INFO',
+    tolerances: { info: (ours, theirs) => /^[$=]/.test(ours) && theirs.startsWith(ours.charAt(0)) },
+  },
+  { example: 'CLIENT LIST' },
+  { example: 'ECHO "a\\"' },
+];
+
+/** Two runs against one server would also differ in these. */
+const ELAPSED_TIME: Readonly<Record<string, Tolerance>> = {
+  ttl: ttlsWithin(TTL_TOLERANCE_SECONDS),
+  pttl: ttlsWithin(TTL_TOLERANCE_SECONDS * 1000),
+};
+
+const TOLERANCES = [ELAPSED_TIME, ...DIFFERENCES.map(({ tolerances = {} }) => tolerances)];
+
+export type Exchange = { readonly command: Words; readonly ours: string; readonly theirs: string };
+
+/** Returns the first exchange of a connection whose replies differ in an undocumented way. */
+export function firstMismatch(exchanges: readonly Exchange[]): Exchange | undefined {
+  return withoutTransactions(exchanges).find(({ command, ours, theirs }) => {
+    const name = nameOf(command);
+    return ours !== theirs && !TOLERANCES.some((byName) => byName[name]?.(ours, theirs) === true);
+  });
+}
+
+/** Replaces each EXEC with the commands that it has executed. */
+function withoutTransactions(exchanges: readonly Exchange[]): Exchange[] {
+  let queued: Words[] = [];
+  return exchanges.flatMap((exchange) => {
+    const { command, ours, theirs } = exchange;
+    if (nameOf(command) === 'multi' && theirs === '+OK\r\n') queued = [];
+    if (theirs === '+QUEUED\r\n') queued.push(command);
+    const header = `*${queued.length}\r\n`;
+    const isExecuted =
+      nameOf(command) === 'exec' && ours.startsWith(header) && theirs.startsWith(header);
+    if (!isExecuted) return [exchange];
+    const [our, their] = [elementsOf(ours), elementsOf(theirs)];
+    return queued.map((one, at) => ({
+      command: one,
+      ours: our[at] ?? '',
+      theirs: their[at] ?? '',
+    }));
+  });
+}
+
+function nameOf([name = '']: Words): string {
+  return name.toLowerCase();
+}
+
+function both(pattern: RegExp): Tolerance {
+  return (ours, theirs) => pattern.test(ours) && pattern.test(theirs);
+}
+
+function ttlsWithin(tolerance: number): Tolerance {
+  return (ours, theirs) =>
+    both(/^:\d/)(ours, theirs) &&
+    Math.abs(Number(ours.slice(1)) - Number(theirs.slice(1))) <= tolerance;
+}
+
+function withoutIdentity(hello: string): string {
+  // Both reference servers list a built-in module.
+  return hello
+    .replace(/\nmodules\r.*/s, '')
+    .replaceAll(/\n(server|version|id)\r\n(\$\d+\r\n)?[^\r]+/g, '\n$1');
+}

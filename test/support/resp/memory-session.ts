@@ -1,0 +1,63 @@
+import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { Counters } from '../../../server/atomic/state/counters.ts';
+import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
+import { KeyTable } from '../../../server/atomic/state/key-table.ts';
+import { Results } from '../../../server/atomic/state/results.ts';
+import { Batch } from '../../../server/resp/batch.ts';
+import type { Plan } from '../../../server/resp/commands/command.ts';
+import { Interpreter } from '../../../server/resp/interpreter.ts';
+import { PlanReader } from '../../../server/resp/plan-reader.ts';
+import { encodeRequest } from './raw-client.ts';
+
+/** One connection's parser and commands on real counters, without a group and with manual clocks. */
+export class MemorySession {
+  readonly state = {
+    formatVersion: 2 as const,
+    timeMs: 1,
+    settings: { memoryBudgetBytes: Infinity },
+  };
+  readonly counters = new Counters(new KeyTable(new KeyedHashing({ low: 1, high: 2 })), this.state);
+  wallTimeMs = Date.UTC(2026, 0);
+  /** The number of plans that had operations. Each is part of a single log entry. */
+  executions = 0;
+  readonly #plans = new PlanReader(
+    new Interpreter(1, {
+      version: 'test',
+      wallTimeMs: () => this.wallTimeMs,
+      quorumSize: () => 2,
+      acceptsPassword: undefined,
+    }),
+  );
+
+  call(...request: readonly string[]): string {
+    return this.send(encodeRequest(request)).join('');
+  }
+
+  /**
+   * Returns the replies to the commands that `bytes` completes. SCAN finds nothing.
+   *
+   * @throws RowError if a command plans an operation that the members would reject in the log.
+   */
+  send(bytes: string): string[] {
+    this.#plans.push(bytes, 0);
+    const replies: string[] = [];
+    for (let plan = this.#plans.peek(); plan !== undefined; plan = this.#plans.peek()) {
+      replies.push(this.#execute(plan));
+      this.#plans.advance();
+    }
+    return replies;
+  }
+
+  #execute(plan: Plan): string {
+    if (typeof plan === 'string') return plan;
+    if ('query' in plan) return plan.reply({ counters: [], nextPosition: undefined });
+    const { bytes, count } = parseRows(encodeRows(plan.operations).bytes, 3);
+    const results = new Results(count);
+    this.counters.execute(new RowReader(bytes), count, results, 0);
+    this.executions++;
+    const batch = new Batch();
+    batch.add(plan);
+    return batch.replies(results.columns(0, count), 0);
+  }
+}

@@ -1,0 +1,168 @@
+// Random Redis commands whose replies do not depend on timing. They avoid the documented limits, such
+// as values that are not integers, after which the data of two servers would differ.
+import fc from 'fast-check';
+import { utf8Bytes } from '../../../server/resp/protocol/reply.ts';
+
+/** A command's name and arguments, as byte strings. */
+export type Words = readonly string[];
+type Part = fc.Arbitrary<Words>;
+
+/** Few keys, so that commands meet. `7` is a counter ID, while `07` and 2^63 are names. */
+export const KEYS = [
+  'k',
+  'K',
+  '7',
+  '07',
+  '-1',
+  '9223372036854775808',
+  'zähler 数 🧮',
+  'a\r\n"\'\\\0',
+].map(utf8Bytes);
+
+const BOUNDARIES = [31n, 32n, 53n, 62n, 63n]
+  .flatMap((bits) => [2n ** bits - 2n, 2n ** bits - 1n, 2n ** bits, 1n - 2n ** bits, -(2n ** bits)])
+  .filter((value) => value < 2n ** 63n)
+  .map(String);
+const NOT_INTEGERS = [
+  ...['x', '', '+1', '01', '-0', '-', '1.0', '1e3', ' 1', '1 ', '0x1', '1\n'],
+  ...['9223372036854775808', '-9223372036854775809', '18446744073709551616'],
+];
+/** Two expiry times are equal by rare chance only, and otherwise differ by about this much or more. */
+const TIME_STEP_SECONDS = 1_000;
+/** About 63 years. */
+const TIME_STEPS_MAX = 2_000_000;
+
+function oneOf(...words: Words): Part {
+  return fc.constantFrom(...words).map((word) => [word]);
+}
+
+function mostly(usual: Part, rare: Part, weight = 7): Part {
+  return fc.oneof({ weight, arbitrary: usual }, rare);
+}
+
+/** One of the space-separated names, in any case. */
+function keyword(names: string): Part {
+  return fc.mixedCase(fc.constantFrom(...names.split(' '))).map((name) => [name]);
+}
+
+/** Concatenates the parts. A string stands for `keyword`. */
+function words(...parts: readonly (Part | string)[]): Part {
+  const arbitraries = parts.map((part) => (typeof part === 'string' ? keyword(part) : part));
+  return fc.tuple(...arbitraries).map((all) => all.flat());
+}
+
+function upTo(maxLength: number, ...choices: readonly Part[]): Part {
+  return fc.array(fc.oneof(...choices), { maxLength }).map((all) => all.flat());
+}
+
+const key = mostly(oneOf('k'), oneOf(...KEYS), 1);
+const value = mostly(oneOf('0', '1', '2', '-1'), oneOf(...BOUNDARIES), 2);
+const number = mostly(value, oneOf(...NOT_INTEGERS));
+// Valkey drops the byte 0xFF from an inline command.
+const text = oneOf('a', 'a b', '', 'a\r\nb', '"', '\xfe', 'x'.repeat(200));
+
+function time(unit: 'ex' | 'px' | 'exat' | 'pxat'): Part {
+  const start = unit.endsWith('at') ? Math.floor(Date.now() / 1000) : 0;
+  const scale = unit.startsWith('p') ? 1000 : 1;
+  const future = fc
+    .noBias(fc.noShrink(fc.integer({ min: 1, max: TIME_STEPS_MAX })))
+    .map((steps) => [String((start + steps * TIME_STEP_SECONDS) * scale)]);
+  const past = ['0', '-1', '-9223372036854775', '-9223372036854776', '-9223372036854775808'];
+  if (start > 0) past.push('1', String((start - TIME_STEP_SECONDS) * scale));
+  const overflowing = unit === 'pxat' ? [] : ['9223372036854775807'];
+  return mostly(future, mostly(oneOf(...past, ...overflowing), oneOf(...NOT_INTEGERS), 3), 4);
+}
+
+const expiry = fc.oneof(...(['ex', 'px', 'exat', 'pxat'] as const).map((u) => words(u, time(u))));
+const unknownOption = keyword('foo persist keepttl nx get');
+const conditions = upTo(2, mostly(keyword('nx xx gt lt'), unknownOption, 15));
+const setOption = fc.oneof(expiry, keyword('nx xx get keepttl'), words('ifeq', number));
+const set = words('set', key, value, upTo(3, mostly(setOption, unknownOption, 15)));
+const expire = fc.oneof(
+  words('expire', key, time('ex'), conditions),
+  words('pexpire', key, time('px'), conditions),
+  words('expireat', key, time('exat'), conditions),
+  words('pexpireat', key, time('pxat'), conditions),
+);
+
+const dataCommand = fc.oneof(
+  { weight: 4, arbitrary: set },
+  { weight: 4, arbitrary: expire },
+  { weight: 2, arbitrary: words('ttl pttl', key) },
+  { weight: 2, arbitrary: words('incr decr get getdel type persist', key) },
+  { weight: 2, arbitrary: words('incrby decrby delifeq', key, number) },
+  words('setnx getset', key, value),
+  fc.oneof(words('setex', key, time('ex'), value), words('psetex', key, time('px'), value)),
+  words('mset', key, value, upTo(3, words(key, value))),
+  words('mget exists del unlink', key, upTo(3, key)),
+  words('getex', key, upTo(2, expiry, mostly(keyword('persist'), unknownOption))),
+);
+
+const scanOptions = upTo(
+  2,
+  words('count', number),
+  words('match', text),
+  words('type', keyword('string hash list set zset stream foo')),
+  unknownOption,
+);
+const credentials = words(oneOf('default', 'Default', 'other'), text);
+const helloOptions = upTo(2, words('auth', credentials), words('setname', text), unknownOption);
+
+const otherCommand = fc.oneof(
+  words('dbsize'),
+  words('scan', mostly(oneOf('0'), oneOf('x', '1.0', '18446744073709551616'), 2), scanOptions),
+  words('ping echo', upTo(1, text)),
+  words('hello', upTo(1, words(mostly(oneOf('2', '3'), number, 3), helloOptions))),
+  words('auth', fc.oneof(text, credentials)),
+  words('select', mostly(oneOf('0', '-1', '16'), oneOf(...BOUNDARIES, ...NOT_INTEGERS), 2)),
+  words('client', fc.oneof(words('getname id foo'), words('setname', text))),
+  words('client', 'setinfo', 'lib-name lib-ver foo', text),
+  words('info', upTo(1, keyword('server foo'))),
+  // With other numbers, a Valkey that has no replicas would block.
+  fc.oneof(
+    words('wait', oneOf('0', '-1', 'x'), number),
+    words('waitaof', oneOf('0', '2', '-1', 'x'), oneOf('0', '-1', 'x'), number),
+  ),
+  words('foo client|id', upTo(3, text)),
+  words('multi exec discard reset'),
+);
+
+const increx = words(
+  'increx',
+  key,
+  upTo(1, words('byint', number)),
+  upTo(
+    3,
+    words('lbound ubound', number),
+    keyword('saturate'),
+    expiry,
+    mostly(keyword('enx persist'), fc.oneof(unknownOption, words('byint', number)), 4),
+  ),
+);
+
+/** Sometimes removes the last argument or adds one. An added one is never stored as a value. */
+function withAnyArity(command: Part): Part {
+  const shorter = command.map((all) => (all.length > 1 ? all.slice(0, -1) : all));
+  return mostly(command, fc.oneof(shorter, words(command, oneOf('x'))), 12);
+}
+
+function sequencesOf(command: Part): fc.Arbitrary<readonly Words[]> {
+  const end = withAnyArity(mostly(words('exec'), words('discard')));
+  const transaction = fc
+    .tuple(words('multi'), fc.array(command, { maxLength: 6 }), end)
+    .map(([multi, queued, last]) => [multi, ...queued, last]);
+  const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, transaction);
+  return fc.array(step, { maxLength: 30, size: 'max' }).map((steps) => steps.flat());
+}
+
+/** Sequences of all supported commands, except INCREX and QUIT. */
+export const valkeySequences = sequencesOf(withAnyArity(mostly(dataCommand, otherCommand, 4)));
+
+/** Sequences of INCREX and of commands that behave alike in Redis and Valkey. */
+export const increxSequences = sequencesOf(
+  fc.oneof(
+    { weight: 5, arbitrary: withAnyArity(increx) },
+    words('set', key, value, upTo(1, expiry)),
+    words('get pttl del', key),
+  ),
+);
