@@ -40,6 +40,12 @@ const BANNERS = {
   esm: 'import { createRequire as createRequireOfBundle } from "node:module"; const require = createRequireOfBundle(import.meta.url);',
 };
 
+/**
+ * V8 keeps a program's source in memory, with two bytes per character if even a comment has one
+ * outside Latin-1. Names are kept, so stack traces stay readable.
+ */
+const COMPACT_SOURCE = { minifyWhitespace: true, lineLimit: 200 } as const;
+
 /** Returns the paths of the bundled programs. */
 export function programFiles(): readonly string[] {
   return NAMES.map((name) => fileOf(name, 'dist'));
@@ -85,6 +91,7 @@ async function bundleWithAssets(
     outfile,
     format,
     external,
+    ...(name === 'atomic-server' && COMPACT_SOURCE),
     ...(format === 'cjs' && { define: { 'import.meta.url': 'urlOfBundle' } }),
   });
   if (assets === undefined) return sources;

@@ -1,5 +1,6 @@
+import { PerformanceObserver } from 'node:perf_hooks';
 import process from 'node:process';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 const FLAGS = [
   // Number of calls after which V8 optimizes a function (the defaults are 400, 500 and 3000). With
@@ -11,26 +12,64 @@ const FLAGS = [
 ];
 
 /**
- * Heap growth between two full collections. Our heap is small and V8 counts all message buffers
- * towards it, so by default V8 collects every second under load and pauses for 10 ms each time.
+ * Heap growth between two full collections. Every HTTP/2 stream reaches the old generation, so
+ * unary calls always fill this allowance.
  */
-const GROWTH_PERCENT = 200;
+const GROWTH_PERCENT = 50;
 /** The growth once garbage of `GROWTH_PERCENT` could exceed the container's memory limit. */
 const GROWTH_PERCENT_NEAR_LIMIT = 20;
 const NEAR_LIMIT_SHARE = 0.25;
 const CHECK_INTERVAL_MS = 1_000;
 
+/**
+ * The young generation stops doubling once each of its two halves is larger than this, which is at
+ * 4 MiB. V8 would let them grow to 64 MiB.
+ */
+const SEMI_SPACE_GROWTH_BYTES_MAX = 3 * (1 << 20);
+
 /** Tunes V8 for long-running servers. Call it first at startup. */
 export function tuneEngine(): void {
   for (const flag of FLAGS) setFlagsFromString(flag);
-  const limitBytes = process.constrainedMemory() || Infinity;
-  let current: number | undefined;
-  const adaptGrowth = (): void => {
-    const isNearLimit = process.memoryUsage.rss() > NEAR_LIMIT_SHARE * limitBytes;
-    const percent = isNearLimit ? GROWTH_PERCENT_NEAR_LIMIT : GROWTH_PERCENT;
-    if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
-    current = percent;
+  limitYoungGeneration();
+  limitOldGeneration();
+}
+
+/**
+ * V8 reads --max-semi-space-size only before any JavaScript runs, but the growth factor whenever it
+ * needs it. It also shrinks the space when idle, so the factor must follow the size.
+ */
+function limitYoungGeneration(): void {
+  const nodeOptions = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
+  if (/semi[-_]space/.test(nodeOptions)) return;
+  const setFactor = flagSetter('--semi-space-growth-factor');
+  const adapt = (): void => {
+    setFactor(semiSpaceBytes() > SEMI_SPACE_GROWTH_BYTES_MAX ? 1 : 2);
   };
-  adaptGrowth();
-  setInterval(adaptGrowth, CHECK_INTERVAL_MS).unref();
+  adapt();
+  new PerformanceObserver(adapt).observe({ type: 'gc' });
+}
+
+function semiSpaceBytes(): number {
+  const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+  return space === undefined ? 0 : space.space_used_size + space.space_available_size;
+}
+
+function limitOldGeneration(): void {
+  const limitBytes = process.constrainedMemory() || Infinity;
+  const setGrowth = flagSetter('--heap-growing-percent');
+  const adapt = (): void => {
+    const isNearLimit = process.memoryUsage.rss() > NEAR_LIMIT_SHARE * limitBytes;
+    setGrowth(isNearLimit ? GROWTH_PERCENT_NEAR_LIMIT : GROWTH_PERCENT);
+  };
+  adapt();
+  setInterval(adapt, CHECK_INTERVAL_MS).unref();
+}
+
+/** Returns a function that sets a V8 flag if the value differs from the previous one. */
+function flagSetter(flag: string): (value: number) => void {
+  let current: number | undefined;
+  return (value) => {
+    if (value !== current) setFlagsFromString(`${flag}=${value}`);
+    current = value;
+  };
 }

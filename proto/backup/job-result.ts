@@ -1,5 +1,5 @@
 // What `atomic admin backup` and `restore` write to `--termination-log`, for the operator.
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** Why a backup or a restore failed. The operator uses these as the reasons of conditions. */
 export const FAILURE_REASONS = [

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The file that describes a backup. It is written last, so a backup without it is incomplete. */
 export const MANIFEST_FILE = 'manifest.json';

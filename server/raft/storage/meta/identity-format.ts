@@ -1,5 +1,5 @@
 // The JSON format of identity.json.
-import { z } from 'zod';
+import * as z from 'zod';
 import { RaftError } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';

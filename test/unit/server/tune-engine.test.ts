@@ -1,0 +1,34 @@
+import { describe, expect, it } from '@jest/globals';
+import { execFileSync } from 'node:child_process';
+
+const MODULE = new URL('../../../server/tune-engine.ts', import.meta.url).href;
+
+/** Allocates objects that survive collections, which makes V8 grow the young generation. */
+const PROGRAM = `
+  import { setImmediate } from 'node:timers/promises';
+  import { getHeapSpaceStatistics } from 'node:v8';
+  import { tuneEngine } from '${MODULE}';
+  tuneEngine();
+  const kept = [];
+  for (let turn = 0; turn < 600; turn++) {
+    kept.push(new Array(8_192).fill(turn));
+    await setImmediate();
+  }
+  console.log(getHeapSpaceStatistics().find((one) => one.space_name === 'new_space').space_size);
+`;
+
+function youngGenerationMiB(...nodeFlags: readonly string[]): number {
+  const args = [...nodeFlags, '--input-type=module', '--eval', PROGRAM];
+  return Number(execFileSync(process.execPath, args, { encoding: 'utf8' })) / (1 << 20);
+}
+
+// A new version of V8 may ignore a flag that is set at run time.
+describe('tuneEngine', () => {
+  it('keeps the young generation small', () => {
+    expect(youngGenerationMiB()).toBeLessThanOrEqual(16);
+  });
+
+  it('leaves the size to V8 if the user has set one', () => {
+    expect(youngGenerationMiB('--max-semi-space-size=64')).toBeGreaterThan(16);
+  });
+});
