@@ -1,6 +1,9 @@
 import type { OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { clearImmediate, setImmediate } from 'node:timers';
 
+/** The encoding that a Writable passes to `_write` with a Buffer. Node's types omit it. */
+const BUFFER_ENCODING = 'buffer' as BufferEncoding;
+
 /** The private fields of a Node.js Immediate that this file reads. */
 type QueuedImmediate = NodeJS.Immediate & {
   readonly _idlePrev?: QueuedImmediate | null;
@@ -22,9 +25,10 @@ export function endWithTrailers(
   stream.once('wantTrailers', () => {
     sendTrailersNow(stream, trailers);
   });
-  stream.end(body);
-  // Node.js would mark the end of the body only after writing it. It ignores its own later call.
-  stream._final(() => undefined);
+  // With `end(body)`, Node.js would mark the end of the body only after writing it. It would also
+  // create an unused Error for every call, because the stream closes before that write completes.
+  stream._write(body, BUFFER_ENCODING, () => undefined);
+  stream.end();
 }
 
 /**

@@ -1,5 +1,11 @@
-import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import {
+  sensitiveHeaders,
+  type IncomingHttpHeaders,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import { status, type Metadata, type MethodDefinition, type StatusObject } from '@grpc/grpc-js';
+import { POSITION_METADATA } from '../../proto/model/commit-position.ts';
 import { endWithTrailers } from './prompt-trailers.ts';
 import { timeoutMsOf } from './timeout-header.ts';
 import { PREFIX_BYTES } from './unfinished-messages.ts';
@@ -10,7 +16,7 @@ export type HandledCall<Request> = {
   readonly metadata: Pick<Metadata, 'get'>;
   /** The caller's timeout from the grpc-timeout header, if any. */
   readonly timeoutMs: number | undefined;
-  /** Sets the metadata that is sent before a successful response. */
+  /** Sets the metadata that is sent before a successful response. It must not change later. */
   sendMetadata(metadata: Metadata): void;
 };
 
@@ -23,7 +29,8 @@ export type UnaryMethod = MethodDefinition<unknown, unknown> & { readonly handle
 const REQUEST_BYTES_MAX = 1_024;
 
 const RESPONSE_HEADERS = { ':status': 200, 'content-type': 'application/grpc+proto' } as const;
-const WITH_TRAILERS = { waitForTrailers: true } as const;
+/** gRPC does not use the date header. */
+const WITH_TRAILERS = { waitForTrailers: true, sendDate: false } as const;
 const TRAILERS_ONLY = { endStream: true } as const;
 const OK_TRAILERS = { 'grpc-status': '0' } as const;
 
@@ -77,7 +84,7 @@ export class UnaryCall implements HandledCall<never> {
   }
 
   sendMetadata(metadata: Metadata): void {
-    this.#responseHeaders = { ...RESPONSE_HEADERS, ...metadata.toHttp2Headers() };
+    this.#responseHeaders = responseHeadersOf(metadata);
   }
 
   #serve(): void {
@@ -126,6 +133,19 @@ export class UnaryCall implements HandledCall<never> {
     stream.respond(this.#responseHeaders, WITH_TRAILERS);
     endWithTrailers(stream, message, OK_TRAILERS);
   }
+}
+
+/** The calls of one log entry respond in a row with the same metadata. */
+let latest: { readonly metadata: Metadata; readonly headers: OutgoingHttpHeaders } | undefined;
+
+function responseHeadersOf(metadata: Metadata): OutgoingHttpHeaders {
+  if (latest?.metadata !== metadata) {
+    // Each position is new, so indexing it would only fill the HPACK table and slow its lookups.
+    const neverIndexed = { [sensitiveHeaders]: [POSITION_METADATA] };
+    const headers = { ...RESPONSE_HEADERS, ...metadata.toHttp2Headers(), ...neverIndexed };
+    latest = { metadata, headers };
+  }
+  return latest.headers;
 }
 
 /** Returns the message if `received` holds exactly one uncompressed gRPC message. */

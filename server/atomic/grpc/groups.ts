@@ -27,12 +27,19 @@ export type ServedStream = {
   emit(event: 'error', end: StatusObject): unknown;
 };
 
+type PositionMetadata = {
+  readonly origin: Metadata;
+  readonly position: CommitPosition;
+  readonly metadata: Metadata;
+};
+
 /**
  * Routes calls to the groups served on one port. A call without a group name (braft's clients send
  * none) goes to the first group.
  */
 export class ServedGroups {
   readonly #groups: ReadonlyMap<string, ServedGroup>;
+  #latest: PositionMetadata | undefined;
 
   constructor(groups: ReadonlyMap<string, ServedGroup>) {
     this.#groups = groups;
@@ -55,7 +62,7 @@ export class ServedGroups {
     const { origin } = group.core;
     const succeeded = (response: Response, position?: CommitPosition): void => {
       // Headers that are sent earlier would cost a packet and prevent gRPC clients from retrying.
-      call.sendMetadata(withPosition(origin.current(), position));
+      call.sendMetadata(this.#withPosition(origin.current(), position));
       done(null, response);
     };
     const failed = (failure: Failure): void => {
@@ -89,6 +96,17 @@ export class ServedGroups {
     handler(group);
   }
 
+  /** The calls of one log entry have the same position, so they share their metadata. */
+  #withPosition(origin: Metadata, position: CommitPosition | undefined): Metadata {
+    if (position === undefined) return origin;
+    if (this.#latest?.origin !== origin || this.#latest.position !== position) {
+      const metadata = origin.clone();
+      metadata.set(POSITION_METADATA, positionText(position));
+      this.#latest = { origin, position, metadata };
+    }
+    return this.#latest.metadata;
+  }
+
   /** Returns the call's group, or undefined if this server does not serve it. */
   #find(metadata: CallMetadata): ServedGroup | undefined {
     const [named] = metadata.get(GROUP_METADATA);
@@ -102,13 +120,6 @@ export class ServedGroups {
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
     return grpcErrorOf(notProposed({ status: status.NOT_FOUND, reason: 'ENOENT', message }));
   }
-}
-
-function withPosition(origin: Metadata, position: CommitPosition | undefined): Metadata {
-  if (position === undefined) return origin;
-  const metadata = origin.clone();
-  metadata.set(POSITION_METADATA, positionText(position));
-  return metadata;
 }
 
 /** An error has no response headers, so its trailers carry the origin. */
