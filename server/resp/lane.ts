@@ -2,6 +2,7 @@ import type { ResultColumns } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import type { RowOperation, Rows } from '../../proto/counters/rows.ts';
 import { DEADLINE_PASSED, type Failure } from '../atomic/grpc/failure.ts';
+import { BatchPacer, type Load } from '../atomic/service/batch-pacer.ts';
 import type { Call } from '../atomic/service/counter-service.ts';
 import type { Clock } from '../raft/index.ts';
 
@@ -39,37 +40,42 @@ type Send = (rows: Rows, call: Call<ResultColumns>) => void;
 export class Lane {
   readonly #clock: Clock;
   readonly #send: Send;
+  readonly #pacer: BatchPacer;
   #waiting: Submission[] = [];
+  #operationsWaiting = 0;
   #inFlight = 0;
-  #isFlushScheduled = false;
   #isSweepScheduled = false;
 
   constructor(clock: Clock, send: Send) {
     this.#clock = clock;
     this.#send = send;
+    this.#pacer = new BatchPacer(clock, this.#flush);
   }
 
   submit(submission: Submission): void {
     this.#waiting.push(submission);
+    this.#operationsWaiting += submission.operations.length;
     this.#schedule();
   }
 
   #schedule(): void {
     if (this.#waiting.length === 0) return;
     if (this.#inFlight < CALLS_IN_FLIGHT_MAX) {
-      if (!this.#isFlushScheduled) this.#clock.afterPendingInput(this.#flush);
-      this.#isFlushScheduled = true;
+      this.#pacer.schedule(this.#waitingLoad());
     } else {
       if (!this.#isSweepScheduled) this.#clock.after(SWEEP_INTERVAL_MS, this.#sweep);
       this.#isSweepScheduled = true;
     }
   }
 
+  #waitingLoad(): Load {
+    return { requests: this.#waiting.length, operations: this.#operationsWaiting };
+  }
+
   /** Sends one call per turn, so that calls that fail at once cannot occupy the event loop. */
   readonly #flush = (): void => {
     const { merged, deadline } = this.#takeMerged();
     if (merged.length > 0) this.#call(merged, deadline);
-    this.#isFlushScheduled = false;
     this.#schedule();
   };
 
@@ -77,6 +83,7 @@ export class Lane {
     const now = this.#clock.now();
     const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
     if (expired.length > 0) this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
+    for (const { operations } of expired) this.#operationsWaiting -= operations.length;
     for (const submission of expired) submission.failed(DEADLINE_PASSED);
     this.#isSweepScheduled = false;
     this.#schedule();
@@ -100,6 +107,7 @@ export class Lane {
       }
     }
     this.#waiting = others;
+    this.#operationsWaiting -= operations;
     return { merged, deadline };
   }
 
@@ -108,11 +116,17 @@ export class Lane {
     for (const submission of merged) {
       for (const operation of submission.operations) operations.push(operation);
     }
+    const load = { requests: merged.length, operations: operations.length };
+    const finish = (): void => {
+      this.#inFlight--;
+      this.#pacer.finished(load, this.#waitingLoad());
+    };
     this.#inFlight++;
+    this.#pacer.started(load);
     this.#send(encodeRows(operations), {
       deadline,
       succeeded: (results) => {
-        this.#inFlight--;
+        finish();
         let at = 0;
         for (const submission of merged) {
           submission.succeeded(results, at);
@@ -121,7 +135,7 @@ export class Lane {
         this.#schedule();
       },
       failed: (failure) => {
-        this.#inFlight--;
+        finish();
         for (const submission of merged) submission.failed(failure);
         this.#schedule();
       },

@@ -34,7 +34,7 @@ export class ForwarderSession {
     const window = sequence - this.#lowestPending();
     if (window > 0 && window + count > this.#windowMax) return undefined;
     const reservation = { session: this, sequence, isReleased: false, next: undefined };
-    if (this.#newest !== undefined) this.#newest.next = reservation;
+    if (this.#oldest !== undefined && this.#newest !== undefined) this.#newest.next = reservation;
     this.#oldest ??= reservation;
     this.#newest = reservation;
     this.#nextSequence += count;
@@ -47,7 +47,12 @@ export class ForwarderSession {
   }
 
   #lowestPending(): number {
-    while (this.#oldest?.isReleased === true) this.#oldest = this.#oldest.next;
+    while (this.#oldest?.isReleased === true) {
+      const released = this.#oldest;
+      this.#oldest = released.next;
+      // Otherwise one reservation in V8's old generation would keep all later ones alive.
+      released.next = undefined;
+    }
     return this.#oldest?.sequence ?? this.#nextSequence;
   }
 }

@@ -1,5 +1,6 @@
 import type { Rows } from '../../../proto/counters/rows.ts';
 import { notProposed, status, type Failure } from '../grpc/failure.ts';
+import type { Link } from '../linked-list.ts';
 import type { ActivationPhase } from '../service/activation.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 import type { WriteId } from '../state/write-id.ts';
@@ -54,6 +55,8 @@ export class RoutedCall {
   readonly request: CallRequest;
   /** Held calls are sent in order of arrival. */
   readonly arrival: number;
+  /** The call's place among the router's incomplete calls. */
+  entry: Link<RoutedCall> | undefined;
   /** The attempt in flight. Undefined while the call is held. */
   attempt: Attempt | undefined;
   reservation: Reservation | undefined;

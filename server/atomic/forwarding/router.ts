@@ -11,6 +11,7 @@ import {
 } from '../grpc/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS } from '../limits.ts';
 import type { ActivationPhase } from '../service/activation.ts';
+import { LinkedList } from '../linked-list.ts';
 import type {
   Call,
   CounterService,
@@ -105,7 +106,7 @@ type OpenLink = { readonly link: LeaderLink; owed: number; progressAt: number };
 export class ForwardingRouter implements CounterService {
   readonly #options: RouterOptions;
   readonly #limits: RouterLimits;
-  readonly #calls = new Set<RoutedCall>();
+  readonly #calls = new LinkedList<RoutedCall>();
   readonly #held = new Set<RoutedCall>();
   #operations = 0;
   #bytes = 0;
@@ -206,7 +207,7 @@ export class ForwardingRouter implements CounterService {
   /** Fails all calls, rejects later ones and releases the link and the timer. Idempotent. */
   close(): void {
     this.#isClosed = true;
-    for (const call of [...this.#calls]) this.#fail(call, STOPPING);
+    for (const call of this.#calls.items()) this.#fail(call, STOPPING);
     this.#abandonLink();
     this.#cancelTick?.();
   }
@@ -241,7 +242,7 @@ export class ForwardingRouter implements CounterService {
     const { operationsMax, bytesMax } = this.#limits;
     const fits = this.#operations + operations <= operationsMax && this.#bytes + bytes <= bytesMax;
     // A batch that can never fit goes to the local service, whose error states the limit.
-    if (fits || this.#calls.size === 0) return undefined;
+    if (fits || this.#calls.isEmpty) return undefined;
     return exhausted('EBUSY', 'too many operations are in flight; try again later');
   }
 
@@ -253,7 +254,7 @@ export class ForwardingRouter implements CounterService {
 
   #add(request: CallRequest): RoutedCall {
     const call = new RoutedCall(request, this.#arrivals++);
-    this.#calls.add(call);
+    call.entry = this.#calls.add(call);
     this.#operations += request.operations;
     this.#bytes += bytesOf(request);
     this.#earliestDeadline = Math.min(this.#earliestDeadline, request.caller.deadline);
@@ -263,7 +264,7 @@ export class ForwardingRouter implements CounterService {
 
   /** Returns false if the call was already removed. */
   #remove(call: RoutedCall): boolean {
-    if (!this.#calls.delete(call)) return false;
+    if (call.entry === undefined || !this.#calls.remove(call.entry)) return false;
     this.#held.delete(call);
     this.#operations -= call.request.operations;
     this.#bytes -= bytesOf(call.request);
@@ -461,7 +462,7 @@ export class ForwardingRouter implements CounterService {
     this.#cancelTick ??= this.#options.clock.after(TICK_MS, () => {
       this.#cancelTick = undefined;
       this.#tick();
-      if (this.#calls.size > 0) this.#scheduleTick();
+      if (!this.#calls.isEmpty) this.#scheduleTick();
     });
   }
 
@@ -483,7 +484,7 @@ export class ForwardingRouter implements CounterService {
 
   #expire(now: number): void {
     this.#earliestDeadline = Infinity;
-    for (const call of [...this.#calls]) {
+    for (const call of this.#calls.items()) {
       const { deadline } = call.request.caller;
       if (deadline <= now) this.#fail(call, call.deadlineFailure());
       else this.#earliestDeadline = Math.min(this.#earliestDeadline, deadline);
@@ -521,7 +522,7 @@ export class ForwardingRouter implements CounterService {
     this.#abandonLink();
     if (origin.lineage === previous.lineage) return;
     this.#session = undefined;
-    for (const call of [...this.#calls]) {
+    for (const call of this.#calls.items()) {
       // A new member learns its first lineage while calls are already waiting.
       if (previous.lineage !== '' || call.mayBeApplied) this.#fail(call, LINEAGE_LOST);
     }
@@ -532,7 +533,7 @@ export class ForwardingRouter implements CounterService {
     const link = this.#link?.link;
     if (link === undefined) return;
     this.#link = undefined;
-    for (const call of this.#calls) {
+    for (const call of this.#calls.items()) {
       if (call.attempt?.service !== link) continue;
       call.endAttempt(LINK_ABANDONED);
       this.#held.add(call);

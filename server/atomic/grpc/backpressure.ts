@@ -26,13 +26,13 @@ export class Backpressure {
   hold(operations: number, deadline: number, resume: () => void): void {
     const expire = (): void => {
       this.#held.delete(held);
-      this.#deadlines.remove(held);
+      this.#deadlines.remove(deadlineLink);
       resume();
     };
     const held = { operations, deadline, expire };
     if (this.#held.size === 0) this.#freeCapacity = 0;
     this.#held.add(held);
-    this.#deadlines.add(held);
+    const deadlineLink = this.#deadlines.add(held);
   }
 
   /** Frees the capacity of completed operations. Pass Infinity to resume all streams. */

@@ -1,4 +1,5 @@
 import type { Clock } from '../../raft/index.ts';
+import { LinkedList, type Link } from '../linked-list.ts';
 
 /** Maximum delay before a passed deadline is detected. */
 const SWEEP_INTERVAL_MS = 20;
@@ -11,7 +12,7 @@ export type Waiting = { readonly deadline: number; readonly expire: () => void }
  */
 export class DeadlineSweep {
   readonly #clock: Clock;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new LinkedList<Waiting>();
   #cancel: (() => void) | undefined;
   #closed = false;
 
@@ -20,20 +21,20 @@ export class DeadlineSweep {
   }
 
   /** Calls `expire` once when the deadline passes, unless the item is removed first. */
-  add(waiting: Waiting): void {
-    this.#waiting.add(waiting);
+  add(waiting: Waiting): Link<Waiting> {
     if (this.#cancel === undefined) this.#arm();
+    return this.#waiting.add(waiting);
   }
 
-  remove(waiting: Waiting): void {
-    this.#waiting.delete(waiting);
+  remove(link: Link<Waiting>): void {
+    this.#waiting.remove(link);
     if (this.#closed) this.closeWhenIdle();
   }
 
   /** Stops the timer as soon as no items remain. */
   closeWhenIdle(): void {
     this.#closed = true;
-    if (this.#waiting.size > 0) return;
+    if (!this.#waiting.isEmpty) return;
     this.#cancel?.();
     this.#cancel = undefined;
   }
@@ -42,16 +43,14 @@ export class DeadlineSweep {
     this.#cancel = this.#clock.after(SWEEP_INTERVAL_MS, () => {
       this.#cancel = undefined;
       this.#sweep();
-      if (this.#waiting.size > 0) this.#arm();
+      if (!this.#waiting.isEmpty) this.#arm();
     });
   }
 
   #sweep(): void {
     const now = this.#clock.now();
-    for (const waiting of this.#waiting) {
-      if (waiting.deadline > now) continue;
-      this.#waiting.delete(waiting);
-      waiting.expire();
+    for (const link of this.#waiting.links(({ deadline }) => deadline <= now)) {
+      if (this.#waiting.remove(link)) link.item.expire();
     }
   }
 }

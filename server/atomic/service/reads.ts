@@ -1,6 +1,7 @@
 import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { Call, ListCall, ReadCall } from './counter-service.ts';
+import type { Link } from '../linked-list.ts';
 import type { Waiting } from './deadlines.ts';
 import { DEADLINE_PASSED, failureOfRead, notLeader, type Failure } from '../grpc/failure.ts';
 
@@ -137,12 +138,13 @@ export class ReadBatcher {
 class PendingRead implements Waiting {
   readonly request: ReadRequest;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
+  readonly #deadlineLink: Link<Waiting>;
   #isFinished = false;
 
   constructor(request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
     this.request = request;
     this.#deps = deps;
-    deps.deadlines.add(this);
+    this.#deadlineLink = deps.deadlines.add(this);
   }
 
   get deadline(): number {
@@ -167,6 +169,6 @@ class PendingRead implements Waiting {
   finish(): void {
     this.#isFinished = true;
     this.#deps.admission.release(operationsOf(this.request));
-    this.#deps.deadlines.remove(this);
+    this.#deps.deadlines.remove(this.#deadlineLink);
   }
 }

@@ -329,15 +329,14 @@ export class AtomicServiceCore implements CounterService {
       hasExpired = true;
       call.failed(WRITE_TIMED_OUT);
     };
-    const waiting = { deadline: call.deadline, expire };
+    const deadlineLink = this.#deadlines.add({ deadline: call.deadline, expire });
     const finish = (result: number | Failure): void => {
-      this.#deadlines.remove(waiting);
+      this.#deadlines.remove(deadlineLink);
       this.#admission.release(1);
       if (hasExpired) return;
       if (typeof result === 'number') call.succeeded(result, node.commitPosition());
       else call.failed(result);
     };
-    this.#deadlines.add(waiting);
     const term = checkTerm ? stateMachine.leaderTerm : undefined;
     node.apply({ data, ...(term === undefined ? {} : { expectedTerm: term }) }).then(
       ({ index }) => {

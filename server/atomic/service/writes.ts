@@ -8,14 +8,16 @@ import {
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
 import { GET } from '../../../proto/counters/rows.ts';
-import type { CommitPosition } from '../../raft/index.ts';
+import type { CommitPosition, Term } from '../../raft/index.ts';
 import { Results } from '../state/results.ts';
 import { encodeBatch, encodeWrites, type WriteColumns } from '../state/command.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
 import { batchBytes } from './admission.ts';
+import { BatchPacer, type Load } from './batch-pacer.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { WriteCall } from './counter-service.ts';
+import type { Link } from '../linked-list.ts';
 import type { Waiting } from './deadlines.ts';
 import {
   FORWARDER_EXPIRED,
@@ -54,35 +56,42 @@ export type WriteBatcherDependencies = BatcherDependencies & {
   readonly entryOperationsMax: number;
 };
 
-/** Combines the writes of all clients in one event loop turn into one log entry. */
+/** Combines the writes of all clients into log entries; see `BatchPacer`. */
 export class WriteBatcher {
   readonly #deps: WriteBatcherDependencies;
-  #turn: PendingWrite[] = [];
+  readonly #pacer: BatchPacer;
+  #waiting: PendingWrite[] = [];
+  #operationsWaiting = 0;
+  /** The term in which the oldest waiting write was admitted. */
+  #waitingTerm: Term | undefined;
 
   constructor(deps: WriteBatcherDependencies) {
     this.#deps = deps;
+    this.#pacer = new BatchPacer(deps.clock, () => {
+      this.#propose();
+    });
   }
 
-  /**
-   * Queues an admitted request, which is proposed at the end of the turn. `columns` is required
-   * while the group uses format version 1.
-   */
+  /** Queues an admitted request. `columns` is required while the group uses format version 1. */
   add(request: WriteCall, columns: WriteColumns | undefined): void {
-    if (this.#turn.length === 0) {
-      this.#deps.clock.afterPendingInput(() => {
-        this.#propose();
-      });
-    }
-    this.#turn.push(new PendingWrite(request, columns, this.#deps));
+    if (this.#waiting.length === 0) this.#waitingTerm = this.#deps.stateMachine.leaderTerm;
+    this.#waiting.push(new PendingWrite(request, columns, this.#deps));
+    this.#operationsWaiting += request.batch.rows.count;
+    this.#pacer.schedule(this.#waitingLoad());
+  }
+
+  #waitingLoad(): Load {
+    return { requests: this.#waiting.length, operations: this.#operationsWaiting };
   }
 
   #propose(): void {
-    const turn = this.#turn;
-    this.#turn = [];
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#operationsWaiting = 0;
     let entry: PendingWrite[] = [];
     let operations = 0;
     let bytes = 0;
-    for (const write of turn) {
+    for (const write of waiting) {
       const writeBytes = batchBytes(write.batch);
       const fits =
         operations + write.operations <= this.#deps.entryOperationsMax &&
@@ -103,7 +112,8 @@ export class WriteBatcher {
   async #proposeEntry(writes: readonly PendingWrite[], operations: number): Promise<void> {
     const { node, stateMachine, clock, leader, checkTerm, onLatency } = this.#deps;
     const term = stateMachine.leaderTerm;
-    if (term === undefined) {
+    // The checks of an earlier term, such as that of the lineage, may no longer hold.
+    if (term === undefined || term !== this.#waitingTerm) {
       failAll(writes, notLeader(leader()));
       return;
     }
@@ -111,6 +121,8 @@ export class WriteBatcher {
     const proposal: Proposal = { results, applied: false };
     const data = this.#encode(writes);
     const startedAt = clock.now();
+    const load = { requests: writes.length, operations };
+    this.#pacer.started(load);
     try {
       const expected = checkTerm ? { expectedTerm: term } : {};
       const applying = node.apply({ data, context: proposal, ...expected });
@@ -122,6 +134,9 @@ export class WriteBatcher {
         this.#deps.counts.recordRejection(failure, writes.length);
       failAll(writes, failure);
       return;
+    } finally {
+      this.#pacer.finished(load, this.#waitingLoad());
+      this.#pacer.schedule(this.#waitingLoad());
     }
     if (!proposal.applied) {
       failAll(writes, RESULT_LOST);
@@ -167,6 +182,7 @@ class PendingWrite implements Waiting {
   readonly columns: WriteColumns | undefined;
   readonly #request: WriteCall;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
+  readonly #deadlineLink: Link<Waiting>;
   #notified = false;
 
   constructor(
@@ -177,7 +193,7 @@ class PendingWrite implements Waiting {
     this.columns = columns;
     this.#request = request;
     this.#deps = deps;
-    deps.deadlines.add(this);
+    this.#deadlineLink = deps.deadlines.add(this);
   }
 
   get batch(): WriteBatch {
@@ -210,7 +226,7 @@ class PendingWrite implements Waiting {
 
   #finish(): void {
     this.#deps.admission.releaseWrite(this.#request.batch);
-    this.#deps.deadlines.remove(this);
+    this.#deps.deadlines.remove(this.#deadlineLink);
   }
 }
 

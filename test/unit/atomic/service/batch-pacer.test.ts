@@ -1,0 +1,101 @@
+import { describe, expect, it } from '@jest/globals';
+import { BatchPacer, type Load } from '../../../../server/atomic/service/batch-pacer.ts';
+import { ManualClock, settled } from '../../../support/manual-clock.ts';
+
+/** A queue that records the number of requests in each batch. */
+class Queue {
+  readonly clock = new ManualClock();
+  readonly batches: number[] = [];
+  readonly #inFlight: Load[] = [];
+  #waiting: Load = { requests: 0, operations: 0 };
+  readonly #pacer = new BatchPacer(this.clock, () => {
+    this.batches.push(this.#waiting.requests);
+    this.#inFlight.push(this.#waiting);
+    this.#pacer.started(this.#waiting);
+    this.#waiting = { requests: 0, operations: 0 };
+  });
+
+  async add(requests: number, operations = requests): Promise<void> {
+    this.#waiting = {
+      requests: this.#waiting.requests + requests,
+      operations: this.#waiting.operations + operations,
+    };
+    this.#pacer.schedule(this.#waiting);
+    await settled();
+  }
+
+  async finishAll(): Promise<void> {
+    for (const batch of this.#inFlight.splice(0)) this.#pacer.finished(batch, this.#waiting);
+    this.#pacer.schedule(this.#waiting);
+    await settled();
+  }
+}
+
+describe('BatchPacer', () => {
+  it('never delays a single caller', async () => {
+    const queue = new Queue();
+    for (const operations of [1, 100, 1, 20, 10]) {
+      await queue.add(1, operations);
+      await queue.finishAll();
+    }
+    expect(queue.batches).toEqual([1, 1, 1, 1, 1]);
+  });
+
+  it('delays nothing under light load', async () => {
+    const queue = new Queue();
+    await queue.add(3);
+    await queue.add(4);
+    await queue.finishAll();
+    await queue.add(1);
+    expect(queue.batches).toEqual([3, 4, 1]);
+  });
+
+  it('merges two groups of callers that take turns', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(20);
+    await queue.finishAll();
+    await queue.add(9);
+    expect(queue.batches).toEqual([10]);
+    await queue.add(1);
+    expect(queue.batches).toEqual([10, 30]);
+  });
+
+  it('sends a full batch while others are in flight', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(63);
+    await queue.add(1);
+    expect(queue.batches).toEqual([10, 64]);
+  });
+
+  it('waits 10 ms for a slow batch', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(1);
+    await queue.clock.advance(9, 9);
+    await queue.add(1);
+    await queue.clock.advance(1, 1);
+    expect(queue.batches).toEqual([10, 2]);
+  });
+
+  it('waits 1 ms for callers that do not return, and only once', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.add(2);
+    await queue.finishAll();
+    await queue.clock.advance(1, 1);
+    await queue.add(1);
+    await queue.clock.advance(20);
+    expect(queue.batches).toEqual([10, 2, 1]);
+  });
+
+  it('does not wait for callers that finished long ago', async () => {
+    const queue = new Queue();
+    await queue.add(10);
+    await queue.finishAll();
+    await queue.clock.advance(10);
+    await queue.add(1);
+    expect(queue.batches).toEqual([10, 1]);
+  });
+});
