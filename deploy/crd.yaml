@@ -628,7 +628,7 @@ spec:
                                   type: string
                                   maxLength: 65536
                               args:
-                                description: Arguments. Those of the server follow the operator's, have the form --name=value, and are limited to log_level, log_format, log_applied_task, reflection, map_capacity, message_bytes_max, entry_operations_max, connections_max, streams_max, pending_tasks_max, pending_bytes_max, raft_max_body_size, raft_max_segment_size, in_flight_entries_max, in_flight_bytes_max, scrub_interval_s, snapshot_log_bytes, snapshot_fetch_mib_per_second.
+                                description: Arguments. Those of the server follow the operator's, have the form --name=value, and are limited to log_level, log_format, log_applied_task, reflection, map_capacity, message_bytes_max, entry_operations_max, connections_max, resp_connections_max, streams_max, pending_tasks_max, pending_bytes_max, raft_max_body_size, raft_max_segment_size, in_flight_entries_max, in_flight_bytes_max, scrub_interval_s, snapshot_log_bytes, snapshot_fetch_mib_per_second.
                                 maxItems: 64
                                 type: array
                                 items:
@@ -678,7 +678,7 @@ spec:
                               - rule: self.name != 'server' || !has(self.ports) || false
                                 message: "the operator sets this field of the server container: remove it; spec.image and spec.version select the image, and env sets variables"
                                 fieldPath: .ports
-                              - rule: self.name != 'server' || !has(self.args) || self.args.all(arg, arg.split('=', 2)[0] in ['--log_level', '--log_format', '--log_applied_task', '--reflection', '--map_capacity', '--message_bytes_max', '--entry_operations_max', '--connections_max', '--streams_max', '--pending_tasks_max', '--pending_bytes_max', '--raft_max_body_size', '--raft_max_segment_size', '--in_flight_entries_max', '--in_flight_bytes_max', '--scrub_interval_s', '--snapshot_log_bytes', '--snapshot_fetch_mib_per_second'])
+                              - rule: self.name != 'server' || !has(self.args) || self.args.all(arg, arg.split('=', 2)[0] in ['--log_level', '--log_format', '--log_applied_task', '--reflection', '--map_capacity', '--message_bytes_max', '--entry_operations_max', '--connections_max', '--resp_connections_max', '--streams_max', '--pending_tasks_max', '--pending_bytes_max', '--raft_max_body_size', '--raft_max_segment_size', '--in_flight_entries_max', '--in_flight_bytes_max', '--scrub_interval_s', '--snapshot_log_bytes', '--snapshot_fetch_mib_per_second'])
                                 message: "the server accepts only tuning flags, written as --flag_name=value: kubectl explain atomicclusters.spec.podTemplate.spec.containers.args lists them"
                                 fieldPath: .args
                               - rule: self.name != 'server' || !has(self.env) || self.env.all(one, !one.name.matches('^((ATOMIC|NODE|UV|GRPC|OPENSSL|SSL|LD|GLIBC|GCONV)_.*|POD_NAME|PATH|HOSTALIASES|LOCALDOMAIN|RES_OPTIONS|(grpc|https?)_proxy)$') || one.name in ['NODE_NAME', 'NODE_IP', 'UV_THREADPOOL_SIZE', 'GRPC_TRACE', 'GRPC_VERBOSITY'] || (one.name == 'NODE_OPTIONS' && has(one.value) && one.value.matches('^( *--max-(old|semi)-space-size=[0-9]+)+$')))

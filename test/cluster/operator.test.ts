@@ -48,6 +48,8 @@ describe('an AtomicCluster on a real cluster', () => {
         faultTolerance: 0,
         quorum: 1,
       });
+      const protocols = '-o=jsonpath={.spec.ports[*].appProtocol}';
+      expect(await cluster.kubectl('get', 'svc/counters', protocols)).toBe('kubernetes.io/h2c');
     },
     5 * MINUTES,
   );

@@ -5,13 +5,16 @@ import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { installCrds } from './support/install.ts';
 import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
 import { OperatorProcess } from './support/operator-process.ts';
+import { RedisClient, SECURED_RESP } from './support/redis-client.ts';
 
 const NAMESPACE = 'pod-template-test';
 const MINUTES = 60_000;
 /** An ID from the range that OpenShift assigns. The test sets it as OpenShift's admission would. */
 const UID = 1_000_680_000;
+const PASSWORD = 'a-password-for-this-test';
 
 const cluster = new ClusterUnderTest(NAMESPACE);
+const redis = new RedisClient(cluster);
 const operator = new OperatorProcess('pod-template', [
   `--namespace=${NAMESPACE}`,
   `--lease-namespace=${NAMESPACE}`,
@@ -67,7 +70,10 @@ beforeAll(async () => {
         ?.slice(byDigest.length) ?? '';
     return digest !== '';
   });
+  await redis.start();
+  await redis.storePassword(PASSWORD);
   await cluster.apply({
+    ...SECURED_RESP,
     // No image has this tag, so only the digest can select one.
     version: 'named-only',
     image: { digest },
@@ -95,7 +101,7 @@ describe('a cluster with a pod template override', () => {
       expect(await inServer('cat /proc/1/cmdline')).toContain('--log_level=debug');
       expect(await field('pod/counters-0', '.spec.containers[*].name')).toBe('server agent');
       expect(await field('pod/counters-0', '.status.qosClass')).toBe('Burstable');
-      expect(await field('svc/counters', '.spec.ports[0].appProtocol')).toBe('kubernetes.io/h2c');
+      expect(await field('svc/counters', '.spec.ports[*].appProtocol')).toBe('tls tls');
       expect(await cluster.status()).toMatchObject({ version: 'named-only', imageDigest: digest });
     },
     5 * MINUTES,
@@ -146,4 +152,22 @@ describe('a cluster with a pod template override', () => {
     },
     5 * MINUTES,
   );
+});
+
+// These tests use the same cluster, because creating another one takes longer than they do.
+describe('a stock Redis client with TLS and a password', () => {
+  it('counts through the Service during a rolling restart, each call once', async () => {
+    expect((await cluster.status()).respEndpoint).toBe(`counters.${NAMESPACE}.svc:6379`);
+    const before = await podUids();
+    const { reconnections } = await redis.whileCounting(PASSWORD, async () => {
+      await cluster.patch({ pod: { annotations: { restarted: 'once' } } });
+      await cluster.ready(3);
+    });
+    expect((await podUids()).filter((uid) => before.includes(uid))).toEqual([]);
+    expect(reconnections).toBeGreaterThan(0);
+  });
+
+  it('is rejected without the password', async () => {
+    expect((await redis.errorsWith({})).join()).toContain('NOAUTH');
+  });
 });

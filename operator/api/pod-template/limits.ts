@@ -18,6 +18,7 @@ export const TUNING_FLAGS = [
   'message_bytes_max',
   'entry_operations_max',
   'connections_max',
+  'resp_connections_max',
   'streams_max',
   'pending_tasks_max',
   'pending_bytes_max',

@@ -1,0 +1,103 @@
+// Changes spec.resp on a running cluster. pod-template.test.ts covers a new cluster that has it.
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, restrictedNamespace } from '../support/kubectl.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
+import { RedisClient, SECURED_RESP } from '../support/redis-client.ts';
+
+const NAMESPACE = 'redis-test';
+const MINUTES = 60_000;
+const PASSWORD = 'the-first-test-password';
+const NEXT_PASSWORD = 'the-second-test-password';
+
+const cluster = new ClusterUnderTest(NAMESPACE);
+const redis = new RedisClient(cluster);
+const operator = new OperatorProcess('redis', [`--namespace=${NAMESPACE}`, '--no-leader-elect']);
+
+/** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
+async function podInstances(): Promise<readonly unknown[]> {
+  const pods = await Promise.all([0, 1, 2].map((ordinal) => cluster.pod(ordinal)));
+  return pods.map((pod) => [pod?.metadata.uid, pod?.status.containerStatuses?.[0]?.restartCount]);
+}
+
+const servicePorts = (): Promise<string> =>
+  cluster.kubectl('get', 'service/counters', '-o=jsonpath={.spec.ports[*].port}');
+
+/** Returns the pods to which the client Service routes Redis clients. */
+async function respEndpoints(): Promise<readonly string[]> {
+  type Slice = {
+    readonly ports?: readonly { readonly name: string }[] | null;
+    readonly endpoints?: readonly { readonly targetRef: { readonly name: string } }[] | null;
+  };
+  const selector = '--selector=kubernetes.io/service-name=counters';
+  const output = await cluster.kubectl('get', 'endpointslices', selector, '-o=json');
+  return (JSON.parse(output) as { readonly items: readonly Slice[] }).items
+    .filter(({ ports }) => ports?.some(({ name }) => name === 'resp') === true)
+    .flatMap(({ endpoints }) => (endpoints ?? []).map(({ targetRef }) => targetRef.name));
+}
+
+beforeAll(async () => {
+  await installCrds();
+  await apply(restrictedNamespace(NAMESPACE));
+  operator.start();
+  await redis.start();
+  await cluster.apply({ tls: SECURED_RESP.tls, updateStrategy: { type: 'OnDelete' } });
+  await cluster.ready(3);
+}, 5 * MINUTES);
+
+afterAll(async () => {
+  await cluster.kubectl('delete', 'namespace', NAMESPACE, '--wait=true');
+  await operator.stop();
+}, 5 * MINUTES);
+
+describe('the Redis protocol port of a running cluster', () => {
+  it('is not enabled while the Secret is missing', async () => {
+    const before = await podInstances();
+    await cluster.patch({ resp: SECURED_RESP.resp });
+    await cluster.conditionIs('Stalled', 'True/SpecInvalid');
+    expect(await cluster.message('Stalled')).toContain('does not exist: create it');
+    expect(await cluster.condition('Available')).toBe('True/Leader');
+    expect(await servicePorts()).toBe('8100');
+    expect(await podInstances()).toEqual(before);
+  });
+
+  it('gets clients only on the pods that listen, and serves them during the update', async () => {
+    await redis.storePassword(PASSWORD);
+    await cluster.eventually('the Service has the port', async () => {
+      return (await servicePorts()) === '8100 6379';
+    });
+    await cluster.kubectl('delete', 'pod', 'counters-1');
+    await cluster.eventually('a pod listens', async () => (await respEndpoints()).length > 0);
+    expect(await respEndpoints()).toEqual(['counters-1']);
+    await cluster.eventually('the pod serves', async () => {
+      return (await redis.errorsWith({ password: PASSWORD })).length === 0;
+    });
+    await redis.whileCounting(PASSWORD, async () => {
+      await cluster.patch({ updateStrategy: { type: 'LeaderLast' } });
+      await cluster.ready(3);
+    });
+  });
+
+  it('rejects a client without a certificate', async () => {
+    expect(await redis.errorsWith({ password: PASSWORD, tls: false })).not.toEqual([]);
+  });
+
+  it('takes a new password without a restart', async () => {
+    const before = await podInstances();
+    await redis.storePassword(NEXT_PASSWORD);
+    await cluster.eventually('all members accept the new password', async () => {
+      return (await redis.errorsWith({ password: NEXT_PASSWORD })).length === 0;
+    });
+    expect((await redis.errorsWith({ password: PASSWORD })).join()).toContain('WRONGPASS');
+    expect(await podInstances()).toEqual(before);
+  });
+
+  it('is disabled in a rolling update', async () => {
+    await cluster.patch({ resp: { enabled: false } });
+    await cluster.ready(3);
+    expect(await servicePorts()).toBe('8100');
+    expect(await cluster.status()).not.toHaveProperty('respEndpoint');
+    expect(JSON.stringify((await cluster.pod(0))?.spec)).not.toContain('resp');
+  });
+});
