@@ -2,12 +2,15 @@ import type { KubernetesApi } from '../controller/api-client.ts';
 import { PASSWORD_FIELD } from '../observation/resp-port.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import type { SecretKey } from '../resources/resp.ts';
-import { textIn, type SecretObject } from '../resources/secret-content.ts';
+import type { SecretObject } from '../resources/secret-content.ts';
 
 /** Minimum interval between reads of the Secret. */
 const RECHECK_MS = 60_000;
 /** The interval while the Secret is unusable. */
 const RECHECK_SOON_MS = 10_000;
+/** The limits of the server's password file. */
+const PASSWORDS_MAX = 2;
+const PASSWORD_BYTES_MAX = 4_096;
 
 /**
  * Checks the Secret with the password of one cluster's Redis protocol port, because a pod cannot
@@ -55,9 +58,16 @@ function problemOf(secret: SecretObject | undefined, { name, key }: SecretKey): 
   if (secret === undefined) {
     return `the Secret ${name} does not exist: create it with the key ${key}, or correct the name`;
   }
-  if (secret.data?.[key] === undefined) {
+  const encoded = secret.data?.[key];
+  if (encoded === undefined) {
     return `the Secret ${name} has no key ${key}: add it, or correct the key in the spec`;
   }
-  if (textIn(secret, key).trim() !== '') return undefined;
-  return `the key ${key} of the Secret ${name} is empty: store a password in it`;
+  const text = Buffer.from(encoded, 'base64').toString('latin1');
+  const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
+  const subject = `the key ${key} of the Secret ${name}`;
+  if (lines.length === 0) return `${subject} is empty: store a password in it`;
+  const fits = lines.every((line) => line.length <= PASSWORD_BYTES_MAX);
+  if (fits && lines.length <= PASSWORDS_MAX) return undefined;
+  const format = `one password of at most ${PASSWORD_BYTES_MAX} bytes, or two on separate lines`;
+  return `${subject} is too long: store ${format}`;
 }

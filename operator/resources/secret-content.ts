@@ -27,6 +27,6 @@ export function identityIn(object: SecretObject | undefined, names: string): Tls
 }
 
 /** Returns the decoded value of a key, or an empty string if it is missing. */
-export function textIn(object: SecretObject | undefined, key: string): string {
+function textIn(object: SecretObject | undefined, key: string): string {
   return Buffer.from(object?.data?.[key] ?? '', 'base64').toString('utf8');
 }

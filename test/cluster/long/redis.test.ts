@@ -94,7 +94,7 @@ describe('the Redis protocol port of a running cluster', () => {
   });
 
   it('is disabled in a rolling update', async () => {
-    await cluster.patch({ resp: { enabled: false } });
+    await cluster.patch({ resp: { enabled: false }, updateStrategy: { type: 'LeaderLast' } });
     await cluster.ready(3);
     expect(await servicePorts()).toBe('8100');
     expect(await cluster.status()).not.toHaveProperty('respEndpoint');

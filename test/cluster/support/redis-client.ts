@@ -12,6 +12,8 @@ import { LOAD_POD, startLoadPod } from './load.ts';
 import type { RedisReport } from './redis-client-main.ts';
 
 const PROGRAM = '/tmp/redis-client.mjs';
+/** Linux limits one argument to 128 KiB. */
+const ARGUMENT_LENGTH_MAX = 100_000;
 const PASSWORD_SECRET = 'redis-password';
 
 /** The part of a spec that uses the Secrets of `RedisClient`. */
@@ -48,7 +50,12 @@ export class RedisClient {
       await secret('client', ['app.test']),
     );
     await startLoadPod(this.#cluster, { secretName: 'client', serverNames });
-    await runInCluster(this.#exec('sh', '-c', `cat >${PROGRAM}`), await bundledProgram());
+    // Passed in arguments, because kubectl exec can lose the end of a large standard input.
+    const source = await bundledProgram();
+    for (let at = 0; at < source.length; at += ARGUMENT_LENGTH_MAX) {
+      const part = source.slice(at, at + ARGUMENT_LENGTH_MAX);
+      await runInCluster(this.#exec('sh', '-c', `printf %s "$0" >>${PROGRAM}`, part));
+    }
   }
 
   /** Creates or updates the Secret with the password. */
@@ -109,7 +116,7 @@ export class RedisClient {
 
   #exec(...command: readonly string[]): readonly string[] {
     const { namespace } = this.#cluster;
-    return [program('kubectl'), '-n', namespace, 'exec', '-i', LOAD_POD, '--', ...command];
+    return [program('kubectl'), '-n', namespace, 'exec', LOAD_POD, '--', ...command];
   }
 }
 
@@ -121,6 +128,6 @@ async function bundledProgram(): Promise<string> {
   });
   const outfile = join(folder, 'client.mjs');
   const entryPoints = [join(import.meta.dirname, 'redis-client-main.ts')];
-  await bundle({ entryPoints, outfile, format: 'esm' });
+  await bundle({ entryPoints, outfile, format: 'esm', minify: true });
   return readFileSync(outfile, 'utf8');
 }
