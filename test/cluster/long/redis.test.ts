@@ -79,7 +79,7 @@ describe('the Redis protocol port of a running cluster', () => {
     });
   });
 
-  it('rejects a client without a certificate', async () => {
+  it('rejects a client without TLS', async () => {
     expect(await redis.errorsWith({ password: PASSWORD, tls: false })).not.toEqual([]);
   });
 
