@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 
@@ -13,6 +14,9 @@ export class TcpProxy implements AsyncDisposable {
   readonly #targetPort: () => number;
   readonly #pairs = new Set<Pair>();
   readonly #blocked = new Set<Direction>();
+  /** The chunks that `hold` has kept back, by the socket to which they were going. */
+  readonly #held = new Map<Socket, Buffer>();
+  #marker: string | undefined;
   #delayMs = 0;
   #rejecting = false;
   /** Number of connections accepted so far. */
@@ -75,6 +79,28 @@ export class TcpProxy implements AsyncDisposable {
     this.#delayMs = delayMs;
   }
 
+  /**
+   * Keeps back each chunk to the target that contains `marker`. Its connection then stays open at the
+   * target, and passes nothing more.
+   */
+  hold(marker: string): void {
+    this.#marker = marker;
+  }
+
+  /** Delivers the held chunks, closes their connections, and returns how many there were. */
+  async release(): Promise<number> {
+    const held = [...this.#held];
+    this.#marker = undefined;
+    for (const [target, bytes] of held) {
+      // A response shows that the target has read the chunk.
+      target.write(bytes);
+      await once(target, 'data');
+      target.destroy();
+      this.#held.delete(target);
+    }
+    return held.length;
+  }
+
   /** Clears all faults. Resets the connections if bytes may have been dropped. */
   restore(): void {
     const lossy = this.#blocked.size > 0;
@@ -86,6 +112,7 @@ export class TcpProxy implements AsyncDisposable {
 
   async close(): Promise<void> {
     this.cut();
+    for (const target of this.#held.keys()) target.destroy();
     const closed = Promise.withResolvers<undefined>();
     this.#server.close(() => {
       closed.resolve(undefined);
@@ -116,7 +143,11 @@ export class TcpProxy implements AsyncDisposable {
       direction === 'toTarget' ? [pair.client, pair.target] : [pair.target, pair.client];
     from.setNoDelay(true);
     from.on('data', (bytes) => {
-      if (this.#blocked.has(direction)) return;
+      if (this.#blocked.has(direction) || this.#held.has(pair.target)) return;
+      if (direction === 'toTarget' && this.#marker !== undefined && bytes.includes(this.#marker)) {
+        this.#held.set(to, Buffer.from(bytes));
+        return;
+      }
       if (direction === 'toTarget') {
         this.bytesToTarget += bytes.length;
         this.onSent?.(pair.client, bytes);
@@ -128,7 +159,7 @@ export class TcpProxy implements AsyncDisposable {
     from.on('error', () => undefined);
     from.on('close', () => {
       this.#pairs.delete(pair);
-      to.destroy();
+      if (!this.#held.has(to)) to.destroy();
     });
   }
 }
