@@ -49,9 +49,12 @@ export class Availability {
 
   /**
    * Returns the voters among which to search for the leader, if Raft no longer tells this member
-   * who leads because it was removed or has stopped. Otherwise the list is empty.
+   * who leads because it was removed or has stopped. A follower usually does not learn of its
+   * removal, so a member also searches while it has no leader for long. Otherwise the list is empty.
    */
   leaderCandidates(): readonly PeerId[] {
+    // The search ends as soon as there is a leader, not only after the next periodic update.
+    if (this.#candidates.length > 0) this.update();
     return this.#candidates;
   }
 
@@ -78,7 +81,8 @@ export class Availability {
     const limitMs = Math.max(CUT_OFF_ELECTION_TIMEOUTS * status.electionTimeoutMs, CUT_OFF_MS_MIN);
     const isCutOff = now - this.#leaderSeenAt >= limitMs;
     const isRemoved = status.state === 'follower' && status.identity.joined && !isMember(status);
-    this.#candidates = isRemoved && !isCutOff ? otherVoters(status) : [];
+    const mayBeRemoved = this.#hasSeenLeader && isElectionSlow(status, now - this.#leaderSeenAt);
+    this.#candidates = (isRemoved || mayBeRemoved) && !isCutOff ? otherVoters(status) : [];
     if (isRemoved) this.#rejection = REMOVED;
     else this.#rejection = CLOSED_STATES[status.state] ?? (isCutOff ? CUT_OFF : undefined);
   }
@@ -96,6 +100,10 @@ export class Availability {
 export function isMember({ peer, configuration: { configuration } }: NodeStatus): boolean {
   const { voters, outgoing, learners } = configuration;
   return voters.has(peer) || outgoing?.has(peer) === true || learners.has(peer);
+}
+
+function isElectionSlow({ state, electionTimeoutMs }: NodeStatus, leaderlessMs: number): boolean {
+  return CLOSED_STATES[state] === undefined && leaderlessMs >= electionTimeoutMs;
 }
 
 function otherVoters({ peer, configuration: { configuration } }: NodeStatus): PeerId[] {

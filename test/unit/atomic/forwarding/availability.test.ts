@@ -56,6 +56,19 @@ describe('availability', () => {
     expect(availability.leaderCandidates()).toEqual([]);
   });
 
+  it('offers the voters while an election takes longer than the timeout', async () => {
+    const { node, clock, availability } = observe(follower(OTHER));
+    node.current = follower(undefined);
+    await clock.advance(500, 500);
+    availability.update();
+    expect(availability.leaderCandidates()).toEqual([]);
+    await clock.advance(500, 500);
+    availability.update();
+    expect(availability.leaderCandidates()).toEqual([OTHER]);
+    node.current = follower(OTHER);
+    expect(availability.leaderCandidates()).toEqual([]);
+  });
+
   it('offers the other voters after a stop, and rejects calls if there are none', () => {
     const { availability } = observe(follower(OTHER));
     availability.stop();
