@@ -27,7 +27,7 @@ type RespDependencies = Pick<ServerFacts, 'version' | 'acceptsPassword'> & {
  * @throws RaftError EBUSY if the server cannot listen on it.
  */
 export async function openRespPort(
-  { respPort, respConnectionsMax, listenAddress }: ServerOptions,
+  { respPort, respConnectionsMax, listenAddress, pendingBytesMax }: ServerOptions,
   group: GroupServer,
   deps: RespDependencies,
 ): Promise<RespPort | undefined> {
@@ -37,7 +37,12 @@ export async function openRespPort(
   const descriptors = new DescriptorBudget(clock);
   const port = new RespPort({
     clock,
-    dispatcher: new Dispatcher({ router, clock, hasVersion3: () => service.hasVersion3() }),
+    dispatcher: new Dispatcher({
+      router,
+      clock,
+      hasVersion3: () => service.hasVersion3(),
+      callBytesMax: pendingBytesMax,
+    }),
     server: serverFacts(group, deps),
     tls: deps.tls,
     stats: deps.stats,

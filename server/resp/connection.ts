@@ -11,6 +11,7 @@ import { PlanReader } from './plan-reader.ts';
 import type { Reply } from './protocol/reply.ts';
 import { ReplyWriter, type UnsentReplies } from './reply-writer.ts';
 import type { OperationOutcome, RespStats } from './stats.ts';
+import type { TurnBudget } from './turn-budget.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
@@ -18,6 +19,8 @@ export type ConnectionContext = {
   readonly clock: Clock;
   readonly server: ServerFacts;
   readonly unsent: UnsentReplies;
+  /** Connections with little input have their own budget, so that they do not wait for the others. */
+  readonly turns: { readonly light: TurnBudget; readonly heavy: TurnBudget };
   readonly owner?: ConnectionOwner;
 };
 
@@ -31,8 +34,9 @@ type ConnectionOwner = {
 
 /** go-redis up to 9.21 resends a command after 3 s, and later versions and redis-py after 5 s. */
 const COMMAND_TIMEOUT_MS = 2_800;
-/** A batch ends once it has this many commands or operations. */
-const BATCH_SIZE_MAX = 1_024;
+/** The size of a batch while other connections wait, which bounds their delay and the memory. */
+const CONTENDED_BATCH_SIZE = 16;
+const LIGHT_BYTES_MAX = 1_024;
 /** The socket is not read while more input than this waits. */
 const QUEUED_BYTES_MAX = 1 << 20;
 /** How long a closing connection waits for room in the socket for its last replies. */
@@ -53,8 +57,10 @@ export class Connection {
   #isBusy = false;
   /** A write has failed with an unknown outcome, and could still apply after a later command. */
   #needsFence = false;
-  /** Time that commands wait for their own client to read does not count towards their timeout. */
-  #unblockedAt = 0;
+  /** The pipeline is longer than the server reads ahead, so its commands have no true arrival time. */
+  #isStreaming = false;
+  /** Timeouts start again when a blocked client has read, and when a streaming one gets a result. */
+  #restartedAt = 0;
   #state: 'open' | 'inputEnded' | 'draining' | 'finishing' | 'closed' = 'open';
 
   /** @param socket - must allow half-open use, because a client may end its input and then read. */
@@ -63,7 +69,7 @@ export class Connection {
     this.#context = context;
     this.#plans = new PlanReader(new Interpreter(id, context.server));
     this.#replies = new ReplyWriter(socket, context.unsent, () => {
-      this.#unblockedAt = context.clock.now();
+      this.#restartedAt = context.clock.now();
       this.#advance();
     });
     socket.on('data', (chunk: Buffer) => {
@@ -120,7 +126,10 @@ export class Connection {
     if (this.#state === 'closed' || this.#state === 'finishing') return;
     this.#plans.push(chunk.toString('latin1'), this.#context.clock.now());
     this.#advance();
-    if (!this.#hasRoom()) this.#socket.pause();
+    if (!this.#hasRoom()) {
+      this.#socket.pause();
+      this.#isStreaming = true;
+    }
     this.#context.owner?.memory.received(chunk.length);
   }
 
@@ -132,18 +141,34 @@ export class Connection {
   /** Starts the next commands, unless the connection is waiting for something. */
   #advance(): void {
     if (this.#isBusy || this.#state === 'closed') return;
+    this.#isBusy = true;
+    const { light, heavy } = this.#context.turns;
+    (this.#plans.heldBytes <= LIGHT_BYTES_MAX ? light : heavy).run(this.#step);
+  }
+
+  readonly #step = (): void => {
+    this.#isBusy = false;
+    if (this.#state === 'closed') return;
     try {
       if (this.#state === 'finishing') this.#close();
       else if (!this.#replies.isBlocked) this.#startNext();
     } catch (thrown) {
       this.#crash(thrown);
     }
+  };
+
+  /** A batch ends once it has this many commands or operations. */
+  #batchSize(): number {
+    const { dispatcher, turns } = this.#context;
+    const isContended = dispatcher.isOverloaded || turns.heavy.isOverloaded;
+    return isContended ? CONTENDED_BATCH_SIZE : dispatcher.batchSizeMax;
   }
 
   #startNext(): void {
     this.#replies.write(this.#takeReadyReplies());
     const plan = this.#plans.peek();
     if (plan === undefined) {
+      this.#isStreaming &&= this.#plans.expectsMore;
       if (this.#isDone()) this.#close();
     } else {
       this.#isBusy = true;
@@ -180,7 +205,7 @@ export class Connection {
    */
   #takeReadyReplies(): Reply {
     let replies = '';
-    for (let count = 0; count < BATCH_SIZE_MAX; count++) {
+    for (let left = this.#batchSize(); left > 0; left--) {
       const plan = this.#plans.peek();
       if (typeof plan !== 'string') break;
       replies += plan;
@@ -209,6 +234,7 @@ export class Connection {
         isIsolated,
         succeeded: (results, at) => {
           this.#count(batch, 'succeeded');
+          if (this.#isStreaming) this.#restartedAt = this.#context.clock.now();
           this.#complete(() => batch.replies(results, at));
         },
         failed,
@@ -218,7 +244,8 @@ export class Connection {
 
   /** Adds the following commands that can share the batch. */
   #fill(batch: Batch, deadline: number): void {
-    while (Math.max(batch.commands, batch.operations.length) < BATCH_SIZE_MAX) {
+    const size = this.#batchSize();
+    while (Math.max(batch.commands, batch.operations.length) < size) {
       const plan = this.#plans.peek();
       if (plan === undefined || this.#deadline() > deadline + DEADLINE_SPREAD_MS_MAX) return;
       if (typeof plan !== 'string') {
@@ -264,7 +291,7 @@ export class Connection {
       failed: ({ status, reason }) => {
         const message =
           'the outcome of an earlier write on this connection is still unknown, because the ' +
-          `group does not accept writes (${reason}); try again later`;
+          `group does not accept writes (${reason}); try again later, or read on a new connection`;
         failed({ outcome: 'notProposed', status, reason, message });
       },
     });
@@ -272,7 +299,7 @@ export class Connection {
 
   /** Returns the deadline of the first queued command. */
   #deadline(): number {
-    return Math.max(this.#plans.arrivedAt, this.#unblockedAt) + COMMAND_TIMEOUT_MS;
+    return Math.max(this.#plans.arrivedAt, this.#restartedAt) + COMMAND_TIMEOUT_MS;
   }
 
   /** Whether an idle connection should be closed. */

@@ -1,7 +1,8 @@
 import type { ResultColumns } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import type { RowOperation, Rows } from '../../proto/counters/rows.ts';
-import { DEADLINE_PASSED, type Failure } from '../atomic/grpc/failure.ts';
+import { messageOf } from '../../proto/model/error.ts';
+import { DEADLINE_PASSED, invalid, type Failure } from '../atomic/grpc/failure.ts';
 import { BatchPacer, type Load } from '../atomic/service/batch-pacer.ts';
 import type { Call } from '../atomic/service/counter-service.ts';
 import type { Clock } from '../raft/index.ts';
@@ -23,8 +24,8 @@ export type Submission = {
  * them.
  */
 export const DEADLINE_SPREAD_MS_MAX = 250;
-/** A larger batch is not split; it gets a call of its own. */
-const CALL_OPERATIONS_MAX = 2_048;
+/** A batch with less time is not sent, because "not applied" is more useful than an unknown outcome. */
+const CALL_MS_MIN = 200;
 /** A call has a large fixed cost, so under load it is faster to let the next one grow. */
 const CALLS_IN_FLIGHT_MAX = 2;
 /** How often the deadlines of waiting batches are checked. */
@@ -40,16 +41,23 @@ type Send = (rows: Rows, call: Call<ResultColumns>) => void;
 export class Lane {
   readonly #clock: Clock;
   readonly #send: Send;
+  readonly #operationsMax: number;
   readonly #pacer: BatchPacer;
   #waiting: Submission[] = [];
   #operationsWaiting = 0;
   #inFlight = 0;
   #isSweepScheduled = false;
 
-  constructor(clock: Clock, send: Send) {
+  /** @param operationsMax - the size of a call. A larger batch gets a call of its own. */
+  constructor(clock: Clock, operationsMax: number, send: Send) {
     this.#clock = clock;
+    this.#operationsMax = operationsMax;
     this.#send = send;
     this.#pacer = new BatchPacer(clock, this.#flush);
+  }
+
+  get operationsWaiting(): number {
+    return this.#operationsWaiting;
   }
 
   submit(submission: Submission): void {
@@ -74,20 +82,26 @@ export class Lane {
 
   /** Sends one call per turn, so that calls that fail at once cannot occupy the event loop. */
   readonly #flush = (): void => {
+    this.#failLate();
     const { merged, deadline } = this.#takeMerged();
     if (merged.length > 0) this.#call(merged, deadline);
     this.#schedule();
   };
 
   readonly #sweep = (): void => {
-    const now = this.#clock.now();
-    const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
-    if (expired.length > 0) this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
-    for (const { operations } of expired) this.#operationsWaiting -= operations.length;
-    for (const submission of expired) submission.failed(DEADLINE_PASSED);
+    this.#failLate();
     this.#isSweepScheduled = false;
     this.#schedule();
   };
+
+  #failLate(): void {
+    const limit = this.#clock.now() + CALL_MS_MIN;
+    const late = this.#waiting.filter(({ deadline }) => deadline <= limit);
+    if (late.length === 0) return;
+    this.#waiting = this.#waiting.filter(({ deadline }) => deadline > limit);
+    for (const { operations } of late) this.#operationsWaiting -= operations.length;
+    for (const submission of late) submission.failed(DEADLINE_PASSED);
+  }
 
   /** Removes the oldest batch and all that can share its call. */
   #takeMerged(): { merged: Submission[]; deadline: number } {
@@ -98,7 +112,7 @@ export class Lane {
     for (const submission of this.#waiting) {
       const [first] = merged;
       const total = operations + submission.operations.length;
-      if (first === undefined || (total <= CALL_OPERATIONS_MAX && canMerge(first, submission))) {
+      if (first === undefined || (total <= this.#operationsMax && canMerge(first, submission))) {
         merged.push(submission);
         operations = total;
         deadline = Math.min(deadline, submission.deadline);
@@ -116,6 +130,15 @@ export class Lane {
     for (const submission of merged) {
       for (const operation of submission.operations) operations.push(operation);
     }
+    let rows: Rows;
+    try {
+      rows = encodeRows(operations);
+    } catch (thrown) {
+      // Only a bug in a command can cause this, and nothing has been sent, so the member continues.
+      const failure = invalid(`the server cannot encode a command: ${messageOf(thrown)}`);
+      for (const submission of merged) submission.failed(failure);
+      return;
+    }
     const load = { requests: merged.length, operations: operations.length };
     const finish = (): void => {
       this.#inFlight--;
@@ -123,7 +146,7 @@ export class Lane {
     };
     this.#inFlight++;
     this.#pacer.started(load);
-    this.#send(encodeRows(operations), {
+    this.#send(rows, {
       deadline,
       succeeded: (results) => {
         finish();

@@ -89,7 +89,7 @@ export class PlanReader {
       const request = this.#parser.next(this.#interpreter.limits);
       if (request !== undefined) {
         if (!this.#interpreter.isInTransaction) this.#retainedBytes = this.#lastChunkBytes;
-        return this.#interpreter.plan(request);
+        return request === 'empty' ? '' : this.#interpreter.plan(request);
       }
       const chunk = this.#chunks.shift();
       if (chunk === undefined) return undefined;

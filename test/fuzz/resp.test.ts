@@ -20,10 +20,14 @@ const corrupted = respInputs().map((bytes) => Buffer.from(bytes).toString('latin
 function parse(chunks: readonly string[], limits = LIMITS): (Request | string)[] {
   const parser = new RequestParser();
   const requests: Request[] = [];
+  const nextRequest = (): Request | undefined => {
+    const next = parser.next(limits);
+    return next === 'empty' ? nextRequest() : next;
+  };
   try {
     for (const chunk of chunks) {
       parser.push(chunk);
-      for (let next = parser.next(limits); next; next = parser.next(limits)) requests.push(next);
+      for (let next = nextRequest(); next; next = nextRequest()) requests.push(next);
     }
     return requests;
   } catch (thrown) {

@@ -57,6 +57,14 @@ export type Commands = Readonly<Record<string, Command>>;
 /** A command is rejected. The message is the error reply, including its code. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
+
+  /** Records no stack trace, which nothing reads and which costs more than executing a command. */
+  constructor(message: string) {
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    super(message);
+    Error.stackTraceLimit = stackTraceLimit;
+  }
 }
 
 /** Returns the plan of a command that consists of one operation. */

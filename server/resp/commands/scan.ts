@@ -25,14 +25,16 @@ function planScan(request: Request): Reply | ScanPlan {
   const cursor = cursorOf(argument(request, 1));
   const { pattern, count, type } = parseOptions(request);
   if (type !== 'string' || cursor > POSITION_MAX) return pageReply(0, []);
-  const matches = globMatcher(pattern);
   const prefix = LITERAL_PREFIX.exec(pattern)?.[0] ?? '';
   const affordable = Math.ceil(MATCH_WORK_MAX / (pattern.length - prefix.length));
   const pageSize = Math.min(Number(count), PAGE_SIZE_MAX, affordable);
   return {
     query: { prefix, position: Number(cursor), pageSize },
     reply: ({ counters, nextPosition = 0 }) =>
-      pageReply(nextPosition, counters.map(({ name }) => utf8Bytes(name)).filter(matches)),
+      pageReply(
+        nextPosition,
+        counters.map(({ name }) => utf8Bytes(name)).filter(globMatcher(pattern)),
+      ),
   };
 }
 

@@ -52,15 +52,16 @@ export class RequestParser {
   }
 
   /**
-   * Returns the next request, or undefined if that needs more input. Skips empty requests.
+   * Returns the next request, or undefined if that needs more input. An empty request is
+   * returned too, so that the caller can limit its work on a long run of them.
    *
    * @throws ProtocolError if the input is malformed or exceeds a limit. The parser is then unusable.
    */
-  next(limits: RequestLimits): Request | undefined {
-    while (!this.isEmpty) {
+  next(limits: RequestLimits): Request | 'empty' | undefined {
+    if (!this.isEmpty) {
       const isArray = this.#missing > 0 || this.#input[this.#at] === '*';
       const words = isArray ? this.#readArray(limits) : this.#readInline(limits);
-      if (words === undefined || isRequest(words)) return words;
+      return words === undefined || isRequest(words) ? words : 'empty';
     }
     // An idle connection must not keep its last request in memory.
     this.#input = '';

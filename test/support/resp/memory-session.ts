@@ -43,7 +43,7 @@ export class MemorySession {
     this.#plans.push(bytes, 0);
     const replies: string[] = [];
     for (let plan = this.#plans.peek(); plan !== undefined; plan = this.#plans.peek()) {
-      replies.push(this.#execute(plan));
+      if (plan !== '') replies.push(this.#execute(plan));
       this.#plans.advance();
     }
     return replies;

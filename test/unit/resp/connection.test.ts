@@ -10,6 +10,7 @@ import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../server/resp/connection.ts';
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
+import { TurnBudget } from '../../../server/resp/turn-budget.ts';
 import { ManualClock, settled } from '../../support/manual-clock.ts';
 
 const SETTINGS = { memoryBudgetBytes: 1 << 30, requestWindowMs: 1, requestBytesMax: 1 };
@@ -24,11 +25,12 @@ class Server {
   hasVersion3 = true;
   readonly #state = new AtomicState();
 
-  constructor() {
+  constructor(callBytesMax = Infinity) {
     const { clock } = this;
     this.#state.configureNow({ low: 1, high: 2 }, SETTINGS);
     const dispatcher = new Dispatcher({
       clock,
+      callBytesMax,
       hasVersion3: () => this.hasVersion3,
       router: {
         write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
@@ -45,7 +47,14 @@ class Server {
       quorumSize: () => 2,
       acceptsPassword: undefined,
     };
-    this.context = { dispatcher, clock, server, unsent: { bytes: 0 } };
+    const turns = { light: new TurnBudget(clock), heavy: new TurnBudget(clock) };
+    this.context = {
+      dispatcher,
+      clock,
+      server,
+      unsent: { bytes: 0 },
+      turns,
+    };
   }
 
   /** Describes the calls in flight, such as `write add get`. */
@@ -232,6 +241,27 @@ describe('timeouts', () => {
     expect(server.calls.map(({ deadline }) => deadline)).toEqual([5_800]);
   });
 
+  it('does not send a write whose deadline is about to pass', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('INCR k');
+    await server.clock.advance(2_790, 2_790);
+    await server.commit();
+    expect([server.inFlight(), client.lines()]).toEqual([[], [':1', NOT_APPLIED]]);
+  });
+
+  it('does not time out a very long pipeline while it gets results', async () => {
+    const { server, client } = connected();
+    const commands = Array.from({ length: 100 }, () => `INCR ${'k'.repeat(200)}`);
+    for (let count = 0; count < 60; count++) client.write(...commands);
+    await settled();
+    while (server.calls.length > 0) {
+      await server.clock.advance(1_000, 1_000);
+      await server.commit();
+    }
+    expect(client.lines().at(-1)).toBe(':6000');
+  });
+
   it('fails a batch that is still waiting for other calls at its deadline', async () => {
     const { server, client } = connected();
     for (let count = 0; count < 10; count++) await new Client(server).send('INCR k');
@@ -252,6 +282,21 @@ describe('merging', () => {
     expect(writers.map((writer) => writer.lines().join())).toEqual([':1,:2', ':3,:4']);
   });
 
+  it('fails a call that cannot be encoded, and continues', async () => {
+    const { server, client } = connected();
+    server.context.dispatcher.submit('write', {
+      operations: [{ type: 'expire', key: 'k', ttlMs: NaN }],
+      deadline: 2_800,
+      isIsolated: false,
+      succeeded: () => undefined,
+      failed: () => undefined,
+    });
+    await client.send('INCR k');
+    await client.send('INCR k');
+    await server.commit();
+    expect(client.lines()).toEqual([NOT_APPLIED, ':1']);
+  });
+
   it('isolates a command that the group may not support', async () => {
     const { server, client } = connected();
     server.hasVersion3 = false;
@@ -261,6 +306,63 @@ describe('merging', () => {
     await server.commit();
     await server.commit();
     expect(server.inFlight()).toEqual(['write add']);
+  });
+});
+
+describe('many busy connections', () => {
+  it('never makes a call larger than the leader accepts', async () => {
+    const server = new Server(65_536);
+    const commands = Array.from({ length: 200 }, () => `SET ${'k'.repeat(512)} 1 IFEQ 2 EX 3`);
+    for (let count = 0; count < 3; count++) new Client(server).write(...commands);
+    await settled();
+    for (let [call] = server.calls; call !== undefined; [call] = server.calls) {
+      expect(call.rows.bytes.length).toBeLessThan(65_000);
+      await server.commit();
+    }
+  });
+
+  it('defers connections to a later turn when the time of this one is used up', async () => {
+    const clock = new ManualClock();
+    const turns = new TurnBudget(clock);
+    const steps: number[] = [];
+    for (const step of [1, 2, 3]) {
+      turns.run(() => {
+        steps.push(step);
+        void clock.advance(15, 15);
+      });
+    }
+    expect(steps).toEqual([1, 2]);
+    await settled();
+    expect(steps).toEqual([1, 2, 3]);
+  });
+
+  it('serves a short command while long input waits for its turn', async () => {
+    const { server, client } = connected();
+    const other = new Client(server);
+    await settled();
+    server.context.turns.heavy.run(() => void server.clock.advance(30, 30));
+    other.socket.emit('data', Buffer.from('PING\r\n'.repeat(500)));
+    client.socket.emit('data', Buffer.from('PING\r\n'));
+    expect([client.lines(), other.lines()]).toEqual([['+PONG'], []]);
+    await settled();
+    expect(other.lines()).toHaveLength(500);
+  });
+
+  it('shortens the batches, so that a single command does not wait for all pipelines', async () => {
+    const { server, client } = connected();
+    for (let count = 0; count < 40; count++) new Client(server).write('INCR k\r\n'.repeat(1_024));
+    await client.send('INCR k');
+    for (let count = 0; count < 8; count++) await server.commit();
+    expect(client.lines()).toEqual([expect.stringMatching(/^:/)]);
+  });
+
+  it('rejects large commands, but not small ones, while very many operations wait', async () => {
+    const { server, client } = connected();
+    const large = `MGET${' k'.repeat(16_000)}`;
+    for (let count = 0; count < 20; count++) await new Client(server).send(large);
+    await client.send(large, 'INCR k');
+    await settled();
+    expect([client.lines(), server.calls.at(-1)?.kind]).toEqual([[NOT_APPLIED], 'write']);
   });
 });
 

@@ -52,7 +52,7 @@ async function open(limits: Partial<RespPortLimits>, password?: string) {
     clock,
     stats,
     tls: undefined,
-    dispatcher: new Dispatcher({ clock, router, hasVersion3: () => true }),
+    dispatcher: new Dispatcher({ clock, router, callBytesMax: Infinity, hasVersion3: () => true }),
     server: {
       version: '0',
       wallTimeMs: () => 0,
