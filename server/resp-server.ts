@@ -67,12 +67,18 @@ export async function openRespPort(
   return port;
 }
 
-function serverFacts({ node }: GroupServer, deps: RespDependencies): ServerFacts {
+function serverFacts({ node, stateMachine }: GroupServer, deps: RespDependencies): ServerFacts {
   const { version, acceptsPassword, stats } = deps;
   return {
     version,
     wallTimeMs: Date.now,
     quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
+    usage: () => {
+      const { keys, expiringKeys, allocatedBytes } = stateMachine.state.usage();
+      const uptimeSeconds = Math.floor(process.uptime());
+      return { uptimeSeconds, connections: stats.connections, allocatedBytes, keys, expiringKeys };
+    },
+    received: { connections: 0, commands: 0 },
     acceptsPassword:
       acceptsPassword &&
       ((password) => {

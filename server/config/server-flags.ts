@@ -92,7 +92,7 @@ const ADDRESSING_FLAGS = {
       help:
         'File with the shared secret (16 to 1024 characters) that authenticates peers and ' +
         'administrators. To rotate it, use two lines: the first is sent and both are accepted. ' +
-        'Reloaded when it changes. If empty, no secret is required.',
+        'Reloaded when it changes. Without this flag, none is required.',
     },
   ),
   respPasswordFile: text(
@@ -101,7 +101,7 @@ const ADDRESSING_FLAGS = {
       section: addressing,
       help:
         'File with the password that clients of --resp_port must send. To rotate it, use two ' +
-        'lines: both are accepted. Reloaded when it changes. If empty, no password is required.',
+        'lines: both are accepted. Reloaded when it changes. Without this flag, none is required.',
     },
   ),
   config: text(

@@ -78,8 +78,12 @@ export class TlsAcceptor {
 
   #admit(socket: TLSSocket): void {
     if (!socket.authorized) {
-      const reason = String(socket.authorizationError);
-      this.#events.rejected(socket, `its certificate is missing or not trusted: ${reason}`);
+      // Without a certificate, Node.js reports UNABLE_TO_GET_ISSUER_CERT, which suggests a wrong CA.
+      const reason =
+        socket.getPeerX509Certificate() === undefined
+          ? 'it did not send a client certificate'
+          : `its certificate is not trusted: ${String(socket.authorizationError)}`;
+      this.#events.rejected(socket, reason);
       socket.destroy();
       return;
     }

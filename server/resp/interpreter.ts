@@ -23,6 +23,7 @@ export class Interpreter {
 
   constructor(id: number, server: ServerFacts) {
     this.#client = newClient(id, server);
+    server.received.connections++;
   }
 
   /** The limits of the next request. */
@@ -54,6 +55,7 @@ export class Interpreter {
    * @throws ProtocolError if the caller uses HTTP.
    */
   plan(request: Request): Plan {
+    this.#client.server.received.commands++;
     const name = request[0].toLowerCase();
     // A web page can send a request to a local port, whose body would be read as inline commands.
     if (name === 'post' || name === 'host:')

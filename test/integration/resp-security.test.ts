@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -65,6 +66,16 @@ describe('the RESP port with TLS and a password', () => {
     expect(await exchange(`${login}INCR a\r\n`, offering)).toBe('+OK\r\n:2\r\n');
   });
 
+  it('reports in INFO what valkey-cli --stat prints', async () => {
+    await exchange(`${login}INCR info\r\n`, app);
+    const info = await exchange(`${login}INFO\r\n`, app);
+    const totals = ['total_connections_received', 'total_commands_processed'];
+    for (const field of ['connected_clients', 'used_memory', ...totals]) {
+      expect(info).toMatch(new RegExp(`\n${field}:[1-9]\\d*\r`));
+    }
+    expect(info).toMatch(/\ndb0:keys=\d+,expires=0,/);
+  });
+
   it('executes nothing without both', async () => {
     const commands = `${login}INCR b\r\n`;
     const foreign = await certify('app.test', await TestAuthority.create('foreign'));
@@ -78,6 +89,10 @@ describe('the RESP port with TLS and a password', () => {
     expect(metrics).toContain('atomic_resp_rejected_connections_total{reason="tls"} 4\n');
     expect(metrics).toContain('atomic_resp_wrong_passwords_total 1\n');
     expect(metrics).toMatch(/^atomic_resp_operations_total{outcome="succeeded"} [1-9]/m);
+    await cluster.until('the log names the cause', async () => {
+      const log = await readFile(cluster.server(0).log, 'utf8');
+      return log.includes('it did not send a client certificate');
+    });
   });
 
   it('reloads the passwords and the certificate, and logs no password', async () => {

@@ -7,6 +7,17 @@ import type { Request } from '../protocol/request-parser.ts';
 
 const OOM = error(`OOM ${MEMORY_FULL_TEXT}`);
 
+/** The measurements that INFO reports. They describe this member, whose state may lag behind. */
+export type ServerUsage = {
+  readonly uptimeSeconds: number;
+  /** The open RESP connections. */
+  readonly connections: number;
+  /** The memory that is allocated for the state. */
+  readonly allocatedBytes: number;
+  readonly keys: number;
+  readonly expiringKeys: number;
+};
+
 /** What commands know about the server. */
 export type ServerFacts = {
   /** The version of Atomicraft. */
@@ -15,6 +26,9 @@ export type ServerFacts = {
   readonly wallTimeMs: () => number;
   /** Returns how many members have synced a write before it is acknowledged. */
   readonly quorumSize: () => number;
+  readonly usage: () => ServerUsage;
+  /** Totals for INFO since the server started, which the interpreters count. */
+  readonly received: { connections: number; commands: number };
   /** Checks a password, given as a byte string. Undefined if none is required. */
   readonly acceptsPassword: ((password: string) => boolean) | undefined;
 };

@@ -20,6 +20,9 @@ export const HANDSHAKE_COMMANDS: Commands = {
   hello: { arity: -1, plan: hello },
   auth: { arity: -2, plan: auth },
   select: { arity: 2, plan: select },
+  // These have no effect outside cluster mode. Some modes of valkey-cli send them anyway.
+  readonly: { arity: 1, plan: () => OK },
+  readwrite: { arity: 1, plan: () => OK },
   'client|help': {
     arity: 2,
     plan: () => array(['ID', 'GETNAME', 'SETNAME <name>', 'SETINFO <option> <value>'].map(simple)),
@@ -34,6 +37,8 @@ export const HANDSHAKE_COMMANDS: Commands = {
 };
 
 const DEFAULT_USER = 'default';
+/** Valkey has this many databases by default, so a URL may well name one of them. */
+const VALKEY_DATABASES = 16;
 const PRINTABLE = /^[!-~]*$/;
 
 type Credentials = { readonly user: string; readonly password: string };
@@ -105,8 +110,14 @@ function authenticate({ user, password }: Credentials, client: Client): void {
 }
 
 function select(request: Request): Reply {
-  if (integerBetween(argument(request, 1), -(2 ** 31), 2 ** 31 - 1) === 0) return OK;
-  throw new CommandError('ERR DB index is out of range');
+  const index = integerBetween(argument(request, 1), -(2 ** 31), 2 ** 31 - 1);
+  if (index === 0) return OK;
+  const message = 'ERR DB index is out of range';
+  if (index < 0 || index >= VALKEY_DATABASES) throw new CommandError(message);
+  throw new CommandError(
+    `${message}; only database 0 exists, and this connection still uses it; remove the number ` +
+      'from the URL and use a key prefix',
+  );
 }
 
 function setName(request: Request, client: Client): Reply {

@@ -25,16 +25,27 @@ function ping(request: Request): Reply {
 
 /** Every member accepts writes, so each one reports the role `master`, which clients require. */
 function info(request: Request, { server, protocol }: Client): Reply {
+  const usage = server.usage();
   const sections = {
     Server: [
       `redis_version:${REDIS_VERSION}`,
       'redis_mode:standalone',
       'server_name:atomicraft',
       `atomicraft_version:${server.version}`,
+      `uptime_in_seconds:${usage.uptimeSeconds}`,
     ],
+    Clients: [`connected_clients:${usage.connections}`, 'blocked_clients:0'],
+    Memory: [`used_memory:${usage.allocatedBytes}`],
     Persistence: ['loading:0'],
+    Stats: [
+      `total_connections_received:${server.received.connections}`,
+      `total_commands_processed:${server.received.commands}`,
+    ],
     Replication: ['role:master'],
     Cluster: ['cluster_enabled:0'],
+    // In Redis, an average TTL of 0 means that there is no estimate. Parsers expect the field.
+    Keyspace:
+      usage.keys === 0 ? [] : [`db0:keys=${usage.keys},expires=${usage.expiringKeys},avg_ttl=0`],
   };
   const names = request.slice(1).map((name) => name.toLowerCase());
   const selectsAll = names.length === 0 || names.some((name) => ALL_SECTIONS.has(name));

@@ -15,8 +15,12 @@ const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
   ['msetnx msetex', 'this command is not supported; use SET in MULTI'],
   ['delex', 'DELEX is not supported; use DEL or DELIFEQ'],
   [
-    'rename renamenx copy move swapdb dump restore',
-    'keys cannot be moved or copied; use GET and SET',
+    'rename renamenx copy move swapdb dump restore migrate',
+    'keys cannot be moved or copied; use GET and PTTL, then SET with PX to keep the TTL',
+  ],
+  [
+    'sync psync replconf save bgsave bgrewriteaof',
+    'RDB and AOF files and Redis replication are not supported; use `atomic admin backup`',
   ],
   [
     'append strlen getrange setrange substr lcs digest setbit getbit bitcount bitpos bitop ' +
@@ -45,11 +49,11 @@ const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
     'Pub/Sub is not supported; use Redis or Valkey for messages',
   ],
   [
-    'cluster readonly readwrite asking sentinel',
+    'cluster asking sentinel',
     'This instance has cluster support disabled; connect to any member as a standalone server',
   ],
   [
-    'config acl save bgsave bgrewriteaof replicaof slaveof failover shutdown monitor debug',
+    'config acl replicaof slaveof failover shutdown monitor debug',
     'administration commands are not supported; use the server flags and `atomic admin`',
   ],
 ];

@@ -9,6 +9,7 @@ import type { Plan } from '../../../server/resp/commands/command.ts';
 import { Interpreter } from '../../../server/resp/interpreter.ts';
 import { PlanReader } from '../../../server/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
+import { serverFacts } from './server-facts.ts';
 
 /** One connection's parser and commands on real counters, without a group and with manual clocks. */
 export class MemorySession {
@@ -22,12 +23,7 @@ export class MemorySession {
   /** The number of plans that had operations. Each is part of a single log entry. */
   executions = 0;
   readonly #plans = new PlanReader(
-    new Interpreter(1, {
-      version: 'test',
-      wallTimeMs: () => this.wallTimeMs,
-      quorumSize: () => 2,
-      acceptsPassword: undefined,
-    }),
+    new Interpreter(1, serverFacts({ wallTimeMs: () => this.wallTimeMs })),
   );
 
   call(...request: readonly string[]): string {

@@ -110,6 +110,7 @@ const helloOptions = upTo(2, words('auth', credentials), words('setname', text),
 
 const otherCommand = fc.oneof(
   words('dbsize'),
+  words('readonly readwrite'),
   words('scan', mostly(oneOf('0'), oneOf('x', '1.0', '18446744073709551616'), 2), scanOptions),
   words('ping echo', upTo(1, text)),
   words('hello', upTo(1, words(mostly(oneOf('2', '3'), number, 3), helloOptions))),

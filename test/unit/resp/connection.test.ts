@@ -12,6 +12,7 @@ import { Connection, type ConnectionContext } from '../../../server/resp/connect
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
 import { TurnBudget } from '../../../server/resp/turn-budget.ts';
 import { ManualClock, settled } from '../../support/manual-clock.ts';
+import { serverFacts } from '../../support/resp/server-facts.ts';
 
 const SETTINGS = { memoryBudgetBytes: 1 << 30, requestWindowMs: 1, requestBytesMax: 1 };
 
@@ -41,20 +42,8 @@ class Server {
         },
       },
     });
-    const server = {
-      version: '0',
-      wallTimeMs: () => 0,
-      quorumSize: () => 2,
-      acceptsPassword: undefined,
-    };
     const turns = { light: new TurnBudget(clock), heavy: new TurnBudget(clock) };
-    this.context = {
-      dispatcher,
-      clock,
-      server,
-      unsent: { bytes: 0 },
-      turns,
-    };
+    this.context = { dispatcher, clock, server: serverFacts(), unsent: { bytes: 0 }, turns };
   }
 
   /** Describes the calls in flight, such as `write add get`. */

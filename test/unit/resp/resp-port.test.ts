@@ -8,6 +8,7 @@ import { RespPort, type RespPortLimits } from '../../../server/resp/resp-port.ts
 import { newRespStats } from '../../../server/resp/stats.ts';
 import { STOPPING } from '../../../server/atomic/grpc/failure.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { serverFacts } from '../../support/resp/server-facts.ts';
 
 const PONG = '+PONG\r\n';
 const cleanups: (() => unknown)[] = [];
@@ -53,14 +54,12 @@ async function open(limits: Partial<RespPortLimits>, password?: string) {
     stats,
     tls: undefined,
     dispatcher: new Dispatcher({ clock, router, callBytesMax: Infinity, hasVersion3: () => true }),
-    server: {
-      version: '0',
-      wallTimeMs: () => 0,
+    server: serverFacts({
       quorumSize: () => {
         throw new Error('a bug');
       },
       acceptsPassword: password === undefined ? undefined : (given) => given === password,
-    },
+    }),
     limits: {
       connectionsMax: 100,
       affordable: () => Infinity,

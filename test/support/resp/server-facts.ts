@@ -1,0 +1,20 @@
+import type { ServerFacts } from '../../../server/resp/commands/command.ts';
+
+/** Returns the facts of an idle member of a group of three that requires no password. */
+export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
+  return {
+    version: '0',
+    wallTimeMs: () => 0,
+    quorumSize: () => 2,
+    usage: () => ({
+      uptimeSeconds: 0,
+      connections: 1,
+      allocatedBytes: 0,
+      keys: 0,
+      expiringKeys: 0,
+    }),
+    received: { connections: 0, commands: 0 },
+    acceptsPassword: undefined,
+    ...overrides,
+  };
+}
