@@ -49,7 +49,7 @@ async function main(argv: readonly string[]): Promise<number> {
 }
 
 async function runCluster(flags: StartFlags): Promise<number> {
-  const servers = plannedServers(flags, await firstRespPort(flags));
+  const servers = plannedServers(flags, await firstRespPort(flags, print));
   const prepared = prepareFolders(servers, flags);
   const cluster = new LocalCluster(servers, {
     isNewGroup: prepared.isNewGroup,

@@ -7,6 +7,7 @@ Only the cache's LOCATION refers to Atomicraft.
 """
 
 import os
+import sys
 from wsgiref.simple_server import make_server
 
 from django.conf import settings
@@ -14,6 +15,9 @@ from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse
 from django.urls import path
 from django_ratelimit.decorators import ratelimit
+from redis import Redis
+
+REDIS_URL = os.environ.get("REDIS_URL", "redis://127.0.0.1:6379")
 
 settings.configure(
     ROOT_URLCONF=__name__,
@@ -22,7 +26,7 @@ settings.configure(
         # A cache of its own, because Atomicraft stores only integers.
         "counters": {
             "BACKEND": "django.core.cache.backends.redis.RedisCache",
-            "LOCATION": os.environ.get("REDIS_URL", "redis://127.0.0.1:6379"),
+            "LOCATION": REDIS_URL,
         },
     },
     RATELIMIT_USE_CACHE="counters",
@@ -39,6 +43,10 @@ def hello(request):
 urlpatterns = [path("", hello)]
 
 if __name__ == "__main__":
+    # The default port may belong to a real Redis, which this example must not write to.
+    with Redis.from_url(REDIS_URL) as redis:
+        if redis.info("server").get("server_name") != "atomicraft":
+            sys.exit("this is not an Atomicraft server; set REDIS_URL to redis://HOST:PORT of one")
     port = int(os.environ.get("PORT", "3000"))
     with make_server("127.0.0.1", port, get_wsgi_application()) as server:
         print(f"http://127.0.0.1:{server.server_port}/", flush=True)

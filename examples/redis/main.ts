@@ -19,6 +19,10 @@ async function allowLogin(user: string): Promise<boolean> {
 }
 
 try {
+  // The default port may belong to a real Redis, which this example must not write to.
+  if (!(await redis.info('server')).includes('server_name:atomicraft')) {
+    throw new Error('this is not an Atomicraft server; set REDIS_URL to redis://HOST:PORT of one');
+  }
   console.log(`page views: ${await redis.incr('page-views')}`);
   for (let attempt = 0; attempt <= LOGINS_MAX; attempt++) {
     console.log(`login allowed: ${await allowLogin('ada')}`);

@@ -7,13 +7,24 @@ const RESP_PORT_OFFSET = 50;
 /**
  * Returns the RESP port of the first server, or 0 for none. Only the cluster on the default gRPC
  * port takes the usual port of Redis, so that clusters that start together do not compete for it.
+ * Prints the reason if the usual ports are in use.
  */
-export async function firstRespPort({ respPort, port, serverNum }: StartFlags): Promise<number> {
+export async function firstRespPort(
+  { respPort, port, serverNum }: StartFlags,
+  print: (line: string) => void,
+): Promise<number> {
   if (respPort !== 'auto') return Number(respPort);
   if (port !== DEFAULT_PORT) return port + RESP_PORT_OFFSET;
   const usual = Array.from({ length: serverNum }, (_, number) => REDIS_PORT + number);
   const areTaken = await Promise.all(usual.map(isListening));
-  return areTaken.includes(true) ? port + RESP_PORT_OFFSET : REDIS_PORT;
+  const taken = usual.find((_, number) => areTaken[number]);
+  if (taken === undefined) return REDIS_PORT;
+  const other = port + RESP_PORT_OFFSET;
+  print(
+    `Another program uses port ${taken}, so Redis clients must connect to port ${other}. ` +
+      `For the examples, set REDIS_URL=redis://127.0.0.1:${other}`,
+  );
+  return other;
 }
 
 /** Returns whether a process accepts connections at this port of 127.0.0.1. */

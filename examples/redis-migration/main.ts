@@ -1,0 +1,54 @@
+// Copies integers and their TTLs from Redis or Valkey. Stop all writers first; see docs/redis.md.
+import { Redis } from 'ioredis';
+
+const { SOURCE_URL, REDIS_URL, MATCH = '*' } = process.env;
+if (SOURCE_URL === undefined || REDIS_URL === undefined) {
+  throw new Error('set SOURCE_URL to the URL of Redis, and REDIS_URL to that of Atomicraft');
+}
+
+const NO_TTL = -1;
+
+const source = new Redis(SOURCE_URL);
+const target = new Redis(REDIS_URL);
+
+function isInt64(text: string): boolean {
+  return /^-?\d{1,19}$/.test(text) && String(BigInt.asIntN(64, BigInt(text))) === text;
+}
+
+/** Returns false if the key is not an integer or has expired. */
+async function copy(key: Buffer): Promise<boolean> {
+  // Unlike GET, MGET returns null for other data types.
+  const [[value], ttlMs] = await Promise.all([source.mget(key), source.pttl(key)]);
+  if (typeof value !== 'string' || !isInt64(value)) return false;
+  if (ttlMs <= 0 && ttlMs !== NO_TTL) return false;
+  // With NX, a second run cannot set back a counter that is already in use.
+  const expiry = ttlMs === NO_TTL ? [] : ['PX', ttlMs];
+  const existing = await target.call('SET', key, value, 'NX', 'GET', ...expiry);
+  if (existing === null || existing === value) return true;
+  throw new Error('Atomicraft has another value; delete it if it is from a trial run');
+}
+
+try {
+  if (!(await target.info('server')).includes('server_name:atomicraft')) {
+    throw new Error('REDIS_URL is not an Atomicraft server');
+  }
+  const counts = { copied: 0, skipped: 0, failed: 0 };
+  const copyAndCount = async (key: Buffer): Promise<void> => {
+    try {
+      const isCopied = await copy(key);
+      counts[isCopied ? 'copied' : 'skipped']++;
+      if (!isCopied) console.log(`skipped ${key.toString()}`);
+    } catch (error) {
+      counts.failed++;
+      console.error(`failed ${key.toString()}: ${String(error)}`);
+    }
+  };
+  for await (const keys of source.scanBufferStream({ match: MATCH, count: 500 })) {
+    await Promise.all((keys as Buffer[]).map(copyAndCount));
+  }
+  console.log(`${counts.copied} copied, ${counts.skipped} skipped, ${counts.failed} failed`);
+  if (counts.failed > 0) process.exitCode = 1;
+} finally {
+  source.disconnect();
+  target.disconnect();
+}
