@@ -61,7 +61,7 @@ export class Activation {
 
   /** Returns a failure if the rows need format version 3 and a member cannot read that yet. */
   checkRows(rows: Rows): Failure | undefined {
-    if (this.hasVersion3() || formatOfRows(rows) < 3) return undefined;
+    if (formatOfRows(rows) < 3 || this.hasVersion3()) return undefined;
     return version3Pending(oldMembers(this.#node.formatStatus()));
   }
 
