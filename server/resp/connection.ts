@@ -11,7 +11,7 @@ import { PlanReader } from './plan-reader.ts';
 import type { Reply } from './protocol/reply.ts';
 import { ReplyWriter, type UnsentReplies } from './reply-writer.ts';
 import type { OperationOutcome, RespStats } from './stats.ts';
-import type { TurnBudget } from './turn-budget.ts';
+import type { TurnQueue } from './turn-queue.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
@@ -20,7 +20,7 @@ export type ConnectionContext = {
   readonly server: ServerFacts;
   readonly unsent: UnsentReplies;
   /** Connections with little input have their own budget, so that they do not wait for the others. */
-  readonly turns: { readonly light: TurnBudget; readonly heavy: TurnBudget };
+  readonly turns: { readonly light: TurnQueue; readonly heavy: TurnQueue };
   readonly owner?: ConnectionOwner;
 };
 

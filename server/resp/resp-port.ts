@@ -10,7 +10,7 @@ import { MemoryLimit } from './memory-limit.ts';
 import { error, type Reply } from './protocol/reply.ts';
 import { Rejections } from './rejections.ts';
 import type { RejectionReason, RespStats } from './stats.ts';
-import { TurnBudget } from './turn-budget.ts';
+import { TurnQueue } from './turn-queue.ts';
 
 /** How long a draining connection may continue to start commands. */
 const DRAIN_GRACE_MS = 500;
@@ -66,7 +66,7 @@ export class RespPort {
       this.#report('bug', this.#connections.get(connection), stack ?? messageOf(thrown));
     };
     const owner = { memory: this.#memory, operations: stats.operations, crashed };
-    const turns = { light: new TurnBudget(clock), heavy: new TurnBudget(clock) };
+    const turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
     this.#context = { clock, dispatcher, server, unsent: { bytes: 0 }, turns, owner };
     const accept = createAcceptor({
       tls,

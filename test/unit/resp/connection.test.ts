@@ -10,7 +10,7 @@ import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../server/resp/connection.ts';
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
-import { TurnBudget } from '../../../server/resp/turn-budget.ts';
+import { TurnQueue } from '../../../server/resp/turn-queue.ts';
 import { ManualClock, settled } from '../../support/manual-clock.ts';
 import { serverFacts } from '../../support/resp/server-facts.ts';
 
@@ -42,7 +42,7 @@ class Server {
         },
       },
     });
-    const turns = { light: new TurnBudget(clock), heavy: new TurnBudget(clock) };
+    const turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
     this.context = { dispatcher, clock, server: serverFacts(), unsent: { bytes: 0 }, turns };
   }
 
@@ -312,7 +312,7 @@ describe('many busy connections', () => {
 
   it('defers connections to a later turn when the time of this one is used up', async () => {
     const clock = new ManualClock();
-    const turns = new TurnBudget(clock);
+    const turns = new TurnQueue(clock);
     const steps: number[] = [];
     for (const step of [1, 2, 3]) {
       turns.run(() => {

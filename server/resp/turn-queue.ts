@@ -7,7 +7,7 @@ const TURN_MS_MAX = 20;
  * Limits the time that connections together take of one event loop turn. Input that arrives on
  * many connections at once would otherwise delay the heartbeats and cause an election.
  */
-export class TurnBudget {
+export class TurnQueue {
   readonly #clock: Clock;
   /** Oldest first. */
   readonly #deferred = new Set<() => void>();
