@@ -8,6 +8,7 @@ import { RaftError, systemClock, type Logger } from './raft/index.ts';
 import { TrafficLog } from './raft/transport/peer/traffic-log.ts';
 import type { ServerFacts } from './resp/commands/command.ts';
 import { Dispatcher } from './resp/dispatcher.ts';
+import { heldBytesMaxFor } from './resp/memory-limit.ts';
 import { RespPort, type RespPortOptions } from './resp/resp-port.ts';
 import type { RespStats } from './resp/stats.ts';
 
@@ -49,7 +50,7 @@ export async function openRespPort(
     limits: {
       connectionsMax: respConnectionsMax,
       affordable: (open) => descriptors.connectionsMax(open),
-      heldBytesMax: DEFAULT_GRPC_PORT_LIMITS.unfinishedBytesMax,
+      heldBytesMax: heldBytesMaxFor(process.constrainedMemory()),
       authenticationTimeoutMs: DEFAULT_GRPC_PORT_LIMITS.handshakeTimeoutMs,
     },
     ...reporters(deps),

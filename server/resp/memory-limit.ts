@@ -5,6 +5,15 @@ const CHECK_SHARE = 1 / 32;
 /** Above this share of the limit, a connection reads only when it has nothing to execute. */
 const TIGHT_SHARE = 1 / 4;
 
+const BYTES_MAX = 128 * (1 << 20);
+/** With garbage, held bytes take about three times their size of resident memory. */
+const MEMORY_LIMIT_SHARE = 1 / 16;
+
+/** Returns the limit for a process with a memory limit in bytes, which is 0 if it has none. */
+export function heldBytesMaxFor(memoryLimitBytes: number): number {
+  return Math.min(BYTES_MAX, Math.floor(memoryLimitBytes * MEMORY_LIMIT_SHARE) || Infinity);
+}
+
 type Holder = Pick<Connection, 'heldBytes'>;
 
 /**
