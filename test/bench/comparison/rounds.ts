@@ -11,8 +11,11 @@ import type { CountingSlot, Measurements, Part, PeakMemory } from './workloads.t
 
 /** Shorter than in the other modes, because there are many workloads. */
 export const COMPARISON_SLOT: SlotLength = { warmUpMs: 500, durationMs: 2_000 };
-/** Length of each system's initial warm-up, as a multiple of a slot's warm-up. */
-const COLD_WARM_UPS = 12;
+/**
+ * Length of each system's initial warm-up, as a multiple of a slot's warm-up. On two busy cores, V8
+ * needs more than ten seconds to optimize the code that runs once per batch.
+ */
+const COLD_WARM_UPS = 40;
 
 /**
  * Compares our servers with Valkey, etcd and an earlier build, one part after the other. Each
