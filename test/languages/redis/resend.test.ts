@@ -92,11 +92,14 @@ describe('while a write cannot commit', () => {
       const replies = await Promise.all(calls.map((call) => call.catch(String)));
       for (const { child } of followers) child.kill('SIGCONT');
 
-      expect(replies).toEqual(calls.map(() => expect.stringContaining('outcome unknown: ')));
+      // A command that arrives after others may wait for them, and is then never proposed.
+      const serverError = expect.stringMatching(/(outcome unknown|not applied): /);
+      expect(replies).toEqual(calls.map(() => serverError));
       await group.counters.add('recovered', 1n);
-      for (const { key, driver } of clients) {
+      for (const [index, { key, driver }] of clients.entries()) {
         const [value] = await driver.increment('single', key, 1);
-        expect([1, 2]).toContain(value);
+        const mayBeApplied = String(replies[index]).includes('outcome unknown');
+        expect(mayBeApplied ? [1, 2] : [1]).toContain(value);
       }
     },
   );
