@@ -318,11 +318,19 @@ function counter(value: number): number {
   return value;
 }
 
+/** Every message names its sender and its receiver, and parsing them took 2 % of a leader's time. */
+const knownPeers = new Map<string, PeerId>();
+const KNOWN_PEERS_MAX = 256;
+
 /** Parses a received peer ID. Requires the canonical form, so that IDs compare as strings. */
 export function peer(text: string): PeerId {
+  const known = knownPeers.get(text);
+  if (known !== undefined) return known;
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new WireError(parsed.reason);
   if (parsed.peer !== text) throw new WireError('a peer id is not in canonical form');
+  if (knownPeers.size === KNOWN_PEERS_MAX) knownPeers.clear();
+  knownPeers.set(text, parsed.peer);
   return parsed.peer;
 }
 
