@@ -9,10 +9,17 @@ const FLAGS = [
   '--invocation-count-for-maglev=150',
   '--minimum-invocations-after-ic-update=100',
   '--invocation-count-for-turbofan=800',
-  // Heap growth between two full collections. Every HTTP/2 stream reaches the old generation, so
-  // unary calls always fill this allowance.
-  '--heap-growing-percent=20',
 ];
+
+/**
+ * Heap growth between two full collections. Every HTTP/2 stream reaches the old generation, so
+ * unary calls always fill this allowance.
+ */
+const GROWTH_PERCENT = 50;
+/** The growth once garbage of `GROWTH_PERCENT` could exceed the container's memory limit. */
+const GROWTH_PERCENT_NEAR_LIMIT = 20;
+const NEAR_LIMIT_SHARE = 0.25;
+const CHECK_INTERVAL_MS = 1_000;
 
 /**
  * The young generation stops doubling once each of its two halves is larger than this. V8 would let
@@ -24,6 +31,7 @@ const SEMI_SPACE_GROWTH_BYTES_MAX = 3 * (1 << 20);
 export function tuneEngine(): void {
   for (const flag of FLAGS) setFlagsFromString(flag);
   limitYoungGeneration();
+  limitOldGeneration();
 }
 
 /**
@@ -33,11 +41,9 @@ export function tuneEngine(): void {
 function limitYoungGeneration(): void {
   const nodeOptions = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
   if (/semi[-_]space/.test(nodeOptions)) return;
-  let current: number | undefined;
+  const setFactor = flagSetter('--semi-space-growth-factor');
   const adapt = (): void => {
-    const factor = semiSpaceBytes() > SEMI_SPACE_GROWTH_BYTES_MAX ? 1 : 2;
-    if (factor !== current) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
-    current = factor;
+    setFactor(semiSpaceBytes() > SEMI_SPACE_GROWTH_BYTES_MAX ? 1 : 2);
   };
   adapt();
   new PerformanceObserver(adapt).observe({ type: 'gc' });
@@ -46,4 +52,24 @@ function limitYoungGeneration(): void {
 function semiSpaceBytes(): number {
   const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
   return space === undefined ? 0 : space.space_used_size + space.space_available_size;
+}
+
+function limitOldGeneration(): void {
+  const limitBytes = process.constrainedMemory() || Infinity;
+  const setGrowth = flagSetter('--heap-growing-percent');
+  const adapt = (): void => {
+    const isNearLimit = process.memoryUsage.rss() > NEAR_LIMIT_SHARE * limitBytes;
+    setGrowth(isNearLimit ? GROWTH_PERCENT_NEAR_LIMIT : GROWTH_PERCENT);
+  };
+  adapt();
+  setInterval(adapt, CHECK_INTERVAL_MS).unref();
+}
+
+/** Returns a function that sets a V8 flag if the value differs from the previous one. */
+function flagSetter(flag: string): (value: number) => void {
+  let current: number | undefined;
+  return (value) => {
+    if (value !== current) setFlagsFromString(`${flag}=${value}`);
+    current = value;
+  };
 }
