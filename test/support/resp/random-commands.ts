@@ -147,8 +147,9 @@ function withAnyArity(command: Part): Part {
   return mostly(command, fc.oneof(shorter, words(command, oneOf('x'))), 12);
 }
 
-function sequencesOf(command: Part): fc.Arbitrary<readonly Words[]> {
-  const end = withAnyArity(mostly(words('exec'), words('discard')));
+const transactionEnd = mostly(words('exec'), words('discard'));
+
+function sequencesOf(command: Part, end: Part): fc.Arbitrary<readonly Words[]> {
   const transaction = fc
     .tuple(words('multi'), fc.array(command, { maxLength: 6 }), end)
     .map(([multi, queued, last]) => [multi, ...queued, last]);
@@ -157,7 +158,10 @@ function sequencesOf(command: Part): fc.Arbitrary<readonly Words[]> {
 }
 
 /** Sequences of all supported commands, except INCREX and QUIT. */
-export const valkeySequences = sequencesOf(withAnyArity(mostly(dataCommand, otherCommand, 4)));
+export const valkeySequences = sequencesOf(
+  withAnyArity(mostly(dataCommand, otherCommand, 4)),
+  withAnyArity(transactionEnd),
+);
 
 /** Sequences of INCREX and of commands that behave alike in Redis and Valkey. */
 export const increxSequences = sequencesOf(
@@ -166,4 +170,6 @@ export const increxSequences = sequencesOf(
     words('set', key, value, upTo(1, expiry)),
     words('get pttl del', key),
   ),
+  // An invalid DISCARD would leave the transaction open, and the two differ on a nested MULTI.
+  transactionEnd,
 );
