@@ -2,11 +2,10 @@ import type { Plan } from './commands/command.ts';
 import type { Interpreter } from './interpreter.ts';
 import { ProtocolError } from './protocol/protocol-error.ts';
 import { error } from './protocol/reply.ts';
-import { RequestParser } from './protocol/request-parser.ts';
+import { ARGUMENT_OVERHEAD_BYTES, RequestParser } from './protocol/request-parser.ts';
 
 /** The memory that a chunk takes in addition to its content. */
 const CHUNK_OVERHEAD_BYTES = 256;
-const ARGUMENT_OVERHEAD_BYTES = 32;
 
 type Chunk = { readonly bytes: string; readonly arrivedAt: number };
 

@@ -6,13 +6,11 @@ import {
   type Plan,
 } from './commands/command.ts';
 import { array, error, simple, type Reply } from './protocol/reply.ts';
-import type { Request } from './protocol/request-parser.ts';
+import { ARGUMENT_OVERHEAD_BYTES, type Request } from './protocol/request-parser.ts';
 
 /** A command counts as one operation for each of its keys, and as at least one. */
 const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
-/** The memory that a queued argument takes in addition to its content. */
-const ARGUMENT_OVERHEAD_BYTES = 32;
 
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no

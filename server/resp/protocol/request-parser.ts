@@ -17,6 +17,9 @@ export type RequestLimits = {
   readonly bytesMax: number;
 };
 
+/** The memory that a parsed argument takes in addition to its content. */
+export const ARGUMENT_OVERHEAD_BYTES = 32;
+
 const INLINE_BYTES_MAX = 64 * 1024;
 /** A type byte, a sign, 19 digits and CRLF. */
 const HEADER_BYTES_MAX = 23;
