@@ -38,7 +38,7 @@ export type AdminRelayOptions = {
  * Passes administrative calls that carry `RELAY_METADATA` to another member, so that one reachable
  * address is enough to administer a group.
  *
- * The port has checked the caller's role before a call arrives here. The relayed call carries the
+ * The port has checked the caller's role and secret before a call arrives here. The relayed call carries the
  * caller's secret, never this server's, and not the relay key, so it takes at most one hop.
  */
 export class AdminRelay {

@@ -33,7 +33,6 @@ import { RaftError, systemClock, type Incarnation, type Logger } from './raft/in
 import { cliService } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
 import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
-import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer/peer-channel-options.ts';
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openRespPassword } from './config/resp-password.ts';
@@ -42,7 +41,8 @@ import { openRespPort } from './resp-server.ts';
 import { watchMember } from './resp/member-watch.ts';
 import type { RespPort } from './resp/resp-port.ts';
 import { newRespStats } from './resp/stats.ts';
-import { REQUIRED_ROLE } from './grpc/service-roles.ts';
+import { MemoryBudget } from './grpc/memory-budget.ts';
+import { METHOD_RULES } from './grpc/method-rules.ts';
 import type { ServerTls } from './grpc/tls-acceptor.ts';
 import { dialingTls, serverTls } from './config/tls.ts';
 
@@ -50,11 +50,6 @@ const ACTIVITY_INTERVAL_MS = 1_000;
 const HEALTH_INTERVAL_MS = 250;
 /** How often a member that cannot serve tells its clients to reconnect. */
 const DISMISS_INTERVAL_MS = 500;
-/**
- * Headroom above --message_bytes_max, so that a slightly oversized message gets an error that
- * states the limit.
- */
-const MESSAGE_HEADROOM_BYTES = 65_536;
 /**
  * Maximum wait for in-flight operations at shutdown. A leader with a quorum finishes much sooner;
  * one without never does.
@@ -89,6 +84,7 @@ export class AtomicServer {
   readonly #secret: SharedSecret | undefined;
   readonly #tls: ServerTls | undefined;
   readonly #acceptsPassword: ((password: string) => boolean) | undefined;
+  readonly #memory = new MemoryBudget();
   readonly #respStats = newRespStats();
   readonly #health = new HealthImplementation({ '': 'NOT_SERVING' });
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });
@@ -133,8 +129,6 @@ export class AtomicServer {
       channelOptions: peerAccess(secret).channelOptions,
     });
     const limits = {
-      receiveBytesMax: Math.max(options.messageBytesMax, PEER_MESSAGE_BYTES_MAX),
-      clientBytesMax: options.messageBytesMax + MESSAGE_HEADROOM_BYTES,
       concurrentStreamsMax: options.streamsMax,
       connectionsMax: options.connectionsMax,
     };
@@ -143,6 +137,8 @@ export class AtomicServer {
       logger,
       limits,
       tls,
+      secret,
+      memory: this.#memory,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
       },
@@ -223,9 +219,9 @@ export class AtomicServer {
   }
 
   async #start(): Promise<void> {
-    const { listenAddress, port, peer, healthPort, respPort } = this.#options;
+    const { listenAddress, port, peer, respPort } = this.#options;
     this.#loopDelay.enable();
-    if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
+    this.#healthPort = await HealthPort.open(this.#options, this.#memory);
     // Quarantine before opening any storage, because the data to discard may be corrupt.
     for (const group of this.#options.groups) {
       await quarantineIfRequested(group, this.#logger).catch(rethrowWithAdvice(group.dataPath));
@@ -236,6 +232,7 @@ export class AtomicServer {
         logger: this.#logger,
         credentials: this.#transport.credentials,
         access: peerAccess(this.#secret),
+        callBytesMax: this.#memory.bytesMax,
         loopDelayMaxMs: () => this.#takeLoopDelay(),
         recorder: this.#metrics,
       };
@@ -268,17 +265,16 @@ export class AtomicServer {
   }
 
   #addServices(): void {
-    this.#port.addService(RAFT_SERVICE, raftService(this.#transport), REQUIRED_ROLE.raft);
+    this.#port.addService(RAFT_SERVICE, raftService(this.#transport), METHOD_RULES.raft);
     const groups = new Map(this.#groups.map((group) => [group.group, group]));
-    this.#forwarding = new ForwardingService(groups, peerAccess(this.#secret));
+    this.#forwarding = new ForwardingService(groups);
     const { handlers } = this.#forwarding;
-    this.#port.addService(ForwardingServiceService, handlers, REQUIRED_ROLE.forwarding);
+    this.#port.addService(ForwardingServiceService, handlers, METHOD_RULES.forwarding);
     const findNodes = (group: string) =>
       this.#groups.filter((one) => one.group === group).map(({ node }) => node);
     const admin = cliService({
       findNodes,
       disabled: this.#options.disableCli,
-      secret: this.#secret,
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
       stateHash: (group) => this.#groupOf(group)?.stateMachine.stateHash(),
@@ -288,10 +284,13 @@ export class AtomicServer {
       },
     });
     const cli = this.#options.disableCli ? admin : this.#relay.wrap(CliServiceService, admin);
-    this.#port.addService(CliServiceService, cli, REQUIRED_ROLE.cli);
+    this.#port.addService(CliServiceService, cli, METHOD_RULES.cli);
     const monitoring = monitoringService(this.#monitored());
-    this.#port.addService(MonitoringServiceService, monitoring, REQUIRED_ROLE.monitoring);
-    addCounterServices(this.#port, this.#groups, this.#relay);
+    this.#port.addService(MonitoringServiceService, monitoring, METHOD_RULES.monitoring);
+    addCounterServices(this.#port, this.#groups, {
+      relay: this.#relay,
+      messageBytesMax: this.#options.messageBytesMax,
+    });
     this.#health.addToServer(this.#port);
     addReflection(this.#port, { allServices: this.#options.reflection });
   }
@@ -315,6 +314,7 @@ export class AtomicServer {
       tls: this.#tls,
       acceptsPassword: this.#acceptsPassword,
       stats: this.#respStats,
+      memory: this.#memory,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
       },
@@ -332,7 +332,10 @@ export class AtomicServer {
     const routes = monitoringRoutes(
       monitoringSource(this.#monitored(), this.#observer, this.#metrics),
     );
-    this.#http = await openHttpPort(this.#options, routes, this.#logger);
+    this.#http = await openHttpPort(this.#options, routes, {
+      logger: this.#logger,
+      memory: this.#memory,
+    });
   }
 
   #monitored() {

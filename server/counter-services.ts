@@ -8,30 +8,31 @@ import { createAtomicCalls, createAtomicStreams } from './atomic/grpc/service.ts
 import { ATOMIC_SERVICE } from './atomic/grpc/definition.ts';
 import type { GroupServer } from './group-server.ts';
 import type { GrpcPort } from './grpc/grpc-port.ts';
-import { REQUIRED_ROLE } from './grpc/service-roles.ts';
+import { METHOD_RULES } from './grpc/method-rules.ts';
 
 /** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(
   port: GrpcPort,
   groups: readonly GroupServer[],
-  relay: AdminRelay,
+  { relay, messageBytesMax }: { readonly relay: AdminRelay; readonly messageBytesMax: number },
 ): void {
   const served = groups.map(
     ({ group, service, router }) => [group, { core: service, service: router }] as const,
   );
-  addServedGroups(port, new ServedGroups(new Map(served)));
+  addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));
   const maintenance = relay.wrap(MaintenanceServiceService, createMaintenanceService(maintained));
-  port.addService(MaintenanceServiceService, maintenance, REQUIRED_ROLE.maintenance);
+  port.addService(MaintenanceServiceService, maintenance, METHOD_RULES.maintenance);
 }
 
 /** Registers the services that any client may call. */
-export function addServedGroups(port: GrpcPort, groups: ServedGroups): void {
-  const calls = createAtomicCalls(groups);
-  const streams = createAtomicStreams(groups);
-  port.addService(ATOMIC_SERVICE, { ...calls, ...streams });
-  port.addUnaryCalls(ATOMIC_SERVICE, calls);
-  const braft = createBraftService(groups);
-  port.addService(BraftServiceService, braft);
-  port.addUnaryCalls(BraftServiceService, braft);
+export function addServedGroups(
+  port: GrpcPort,
+  groups: ServedGroups,
+  messageBytesMax: number,
+): void {
+  const rules = METHOD_RULES.counters(messageBytesMax);
+  port.addUnaryCalls(ATOMIC_SERVICE, createAtomicCalls(groups), rules);
+  port.addService(ATOMIC_SERVICE, createAtomicStreams(groups), rules);
+  port.addUnaryCalls(BraftServiceService, createBraftService(groups));
 }

@@ -67,6 +67,8 @@ export type GroupDependencies = {
   /** Credentials for channels to other servers. */
   readonly credentials: ChannelCredentials;
   readonly access: PeerAccess;
+  /** The memory of the calls that a group has accepted and not yet completed. */
+  readonly callBytesMax: number;
   readonly loopDelayMaxMs: () => number;
   readonly recorder: Recorder;
 };
@@ -185,7 +187,7 @@ function serve(
     appliedOperations: () => stateMachine.appliedOperations,
     loopDelayMaxMs: deps.loopDelayMaxMs,
   });
-  const hashes = new HashClient(group, deps.credentials);
+  const hashes = new HashClient(group, deps.credentials, deps.access.metadata);
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   const service = new AtomicServiceCore({
@@ -215,7 +217,14 @@ function serve(
   const availability = new Availability(node, clock);
   const { credentials, access } = deps;
   const transport = grpcForwardingTransport({ group, clock, credentials, access });
-  const router = new ForwardingRouter({ node, local: service, transport, clock, availability });
+  const router = new ForwardingRouter({
+    node,
+    local: service,
+    transport,
+    clock,
+    availability,
+    limits: { bytesMax: deps.callBytesMax },
+  });
   const selfCheck = new SelfCheck({
     node,
     stateMachine,

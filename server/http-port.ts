@@ -1,5 +1,6 @@
 import type { ServerOptions } from './config/server-options.ts';
 import { monitoringConnectionsMax } from './grpc/descriptors.ts';
+import type { MemoryBudget } from './grpc/memory-budget.ts';
 import { MonitoringHttpServer, type HttpRoutes } from './http/http-server.ts';
 import { RaftError, type Logger } from './raft/index.ts';
 import { messageOf } from '../proto/model/error.ts';
@@ -12,10 +13,13 @@ import { messageOf } from '../proto/model/error.ts';
 export async function openHttpPort(
   { httpPort, httpAddress }: Pick<ServerOptions, 'httpPort' | 'httpAddress'>,
   routes: HttpRoutes,
-  logger: Logger,
+  deps: { readonly logger: Logger; readonly memory: MemoryBudget },
 ): Promise<MonitoringHttpServer | undefined> {
   if (httpPort === 0) return undefined;
-  const http = new MonitoringHttpServer(routes, logger, monitoringConnectionsMax());
+  const http = new MonitoringHttpServer(routes, {
+    ...deps,
+    connectionsMax: monitoringConnectionsMax(),
+  });
   try {
     await http.listen(httpPort, httpAddress);
   } catch (cause) {

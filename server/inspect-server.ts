@@ -21,7 +21,8 @@ import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import { rejectingService } from './grpc/rejecting-service.ts';
 import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
 import { openSecret } from './config/secret.ts';
-import { REQUIRED_ROLE } from './grpc/service-roles.ts';
+import { MemoryBudget } from './grpc/memory-budget.ts';
+import { METHOD_RULES } from './grpc/method-rules.ts';
 import { serverTls } from './config/tls.ts';
 
 /**
@@ -36,6 +37,7 @@ export class InspectServer {
   readonly stopRequested: Promise<string>;
   readonly #options: ServerOptions;
   readonly #groups: ReadonlyMap<string, InspectedDirectory>;
+  readonly #memory = new MemoryBudget();
   readonly #port: GrpcPort;
   readonly #logger: Logger;
   readonly #requestStop: (reason: string) => void;
@@ -51,7 +53,10 @@ export class InspectServer {
     this.#groups = groups;
     this.#logger = logger;
     const tls = serverTls(options.tls, logger);
-    this.#port = new GrpcPort({ clock: systemClock, logger, tls });
+    const secret = openSecret(options, logger);
+    const limits = { connectionsMax: options.connectionsMax };
+    const memory = this.#memory;
+    this.#port = new GrpcPort({ clock: systemClock, logger, limits, tls, secret, memory });
     const stop = Promise.withResolvers<string>();
     this.stopRequested = stop.promise;
     this.#requestStop = stop.resolve;
@@ -85,11 +90,12 @@ export class InspectServer {
   }
 
   async #open(cause: RaftError): Promise<void> {
-    const { listenAddress, port, healthPort } = this.#options;
+    const { listenAddress, port } = this.#options;
+    const deps = { logger: this.#logger, memory: this.#memory };
     this.#addServices(cause);
-    if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
+    this.#healthPort = await HealthPort.open(this.#options, this.#memory);
     await this.#port.listen(listenAddress, port);
-    this.#http = await openHttpPort(this.#options, routesOf(cause.message), this.#logger);
+    this.#http = await openHttpPort(this.#options, routesOf(cause.message), deps);
     // Pass the startup probe; otherwise the kubelet would eventually kill the process.
     this.#healthPort?.started();
     const advice = `fix the cause and restart the server; or, ${REPLACE_MEMBER}`;
@@ -108,9 +114,9 @@ export class InspectServer {
       notProposed({ status: status.UNAVAILABLE, reason: 'EIO', message }),
     );
     const { disableCli: disabled } = this.#options;
-    const guarded = guardedBy({ disabled }, openSecret(this.#options, this.#logger));
+    const guarded = guardedBy({ disabled });
     const raft = rejectingService(RAFT_SERVICE, rejection);
-    this.#port.addService(RAFT_SERVICE, raft, REQUIRED_ROLE.raft);
+    this.#port.addService(RAFT_SERVICE, raft, METHOD_RULES.raft);
     const admin = {
       ...rejectingService(CliServiceService, rejection),
       getReplica: guarded(async ({ groupId }: GetReplicaRequest) => {
@@ -119,12 +125,21 @@ export class InspectServer {
       }),
       joinFresh: guarded((request: JoinFreshRequest) => this.#joinFresh(request)),
     };
-    this.#port.addService(CliServiceService, admin, REQUIRED_ROLE.cli);
-    for (const service of [ATOMIC_SERVICE, BraftServiceService, MaintenanceServiceService]) {
-      this.#port.addService(service, rejectingService(service, counterRejection));
-    }
+    this.#port.addService(CliServiceService, admin, METHOD_RULES.cli);
+    const counters = rejectingService(ATOMIC_SERVICE, counterRejection);
+    this.#port.addService(
+      ATOMIC_SERVICE,
+      counters,
+      METHOD_RULES.counters(this.#options.messageBytesMax),
+    );
+    this.#port.addService(
+      BraftServiceService,
+      rejectingService(BraftServiceService, counterRejection),
+    );
+    const maintenance = rejectingService(MaintenanceServiceService, counterRejection);
+    this.#port.addService(MaintenanceServiceService, maintenance, METHOD_RULES.maintenance);
     const monitoring = rejectingService(MonitoringServiceService, rejection);
-    this.#port.addService(MonitoringServiceService, monitoring, REQUIRED_ROLE.monitoring);
+    this.#port.addService(MonitoringServiceService, monitoring, METHOD_RULES.monitoring);
     new HealthImplementation({ '': 'NOT_SERVING' }).addToServer(this.#port);
   }
 

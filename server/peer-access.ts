@@ -1,19 +1,14 @@
 import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
-import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import {
   PEER_MESSAGE_BYTES_MAX,
   peerChannelOptions,
 } from './raft/transport/peer/peer-channel-options.ts';
-import { metadataWith, missingSecret, type SharedSecret } from './raft/transport/shared-secret.ts';
+import { metadataWith, type SharedSecret } from './raft/transport/shared-secret.ts';
 
 /** Gives calls between members the channel settings and the authentication of Raft's streams. */
 export function peerAccess(secret: SharedSecret | undefined): PeerAccess {
   return {
     channelOptions: (address) => peerChannelOptions(address, PEER_MESSAGE_BYTES_MAX),
     metadata: () => metadataWith(secret),
-    check: (metadata) => {
-      const error = missingSecret(secret, metadata);
-      return error && grpcErrorOf(error);
-    },
   };
 }

@@ -1,14 +1,15 @@
 import { messageOf, systemErrorCode } from '../proto/model/error.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
+import { CONNECTION_BYTES, withinMemory } from './grpc/connection-memory.ts';
 import { DescriptorBudget } from './grpc/descriptors.ts';
-import { DEFAULT_GRPC_PORT_LIMITS } from './grpc/role-server.ts';
+import type { MemoryBudget } from './grpc/memory-budget.ts';
+import { DEFAULT_GRPC_PORT_LIMITS } from './grpc/port-limits.ts';
 import type { ServerTls } from './grpc/tls-acceptor.ts';
 import { RaftError, systemClock, type Logger } from './raft/index.ts';
 import { TrafficLog } from './raft/transport/peer/traffic-log.ts';
 import type { ServerFacts } from './resp/commands/command.ts';
 import { Dispatcher } from './resp/dispatcher.ts';
-import { heldBytesMaxFor } from './resp/memory-limit.ts';
 import { RespPort, type RespPortOptions } from './resp/resp-port.ts';
 import type { RespStats } from './resp/stats.ts';
 
@@ -18,6 +19,7 @@ type RespDependencies = Pick<ServerFacts, 'version' | 'acceptsPassword'> & {
   readonly logger: Logger;
   readonly tls: ServerTls | undefined;
   readonly stats: RespStats;
+  readonly memory: MemoryBudget;
   /** Called for each connection that a connection limit closes or rejects. */
   readonly onConnectionLimit: (reason: string) => void;
 };
@@ -47,10 +49,13 @@ export async function openRespPort(
     server: serverFacts(group, deps),
     tls: deps.tls,
     stats: deps.stats,
+    memory: deps.memory,
     limits: {
-      connectionsMax: respConnectionsMax,
+      ...withinMemory(
+        { connectionsMax: respConnectionsMax, connectionsSetting: '--resp_connections_max' },
+        deps.tls === undefined ? CONNECTION_BYTES.tcp : CONNECTION_BYTES.tls,
+      ),
       affordable: (open) => descriptors.connectionsMax(open),
-      heldBytesMax: heldBytesMaxFor(process.constrainedMemory()),
       authenticationTimeoutMs: DEFAULT_GRPC_PORT_LIMITS.handshakeTimeoutMs,
     },
     ...reporters(deps),
@@ -80,13 +85,7 @@ function serverFacts({ node, stateMachine }: GroupServer, deps: RespDependencies
       return { uptimeSeconds, connections: stats.connections, allocatedBytes, keys, expiringKeys };
     },
     received: { connections: 0, commands: 0 },
-    acceptsPassword:
-      acceptsPassword &&
-      ((password) => {
-        const isAccepted = acceptsPassword(password);
-        if (!isAccepted) stats.wrongPasswords++;
-        return isAccepted;
-      }),
+    acceptsPassword,
   };
 }
 
@@ -94,7 +93,7 @@ function serverFacts({ node, stateMachine }: GroupServer, deps: RespDependencies
 function reporters({
   logger,
   onConnectionLimit,
-}: RespDependencies): Pick<RespPortOptions, 'onRejected' | 'onUnencrypted'> {
+}: RespDependencies): Pick<RespPortOptions, 'onRejected' | 'onWrongPassword' | 'onUnencrypted'> {
   const traffic = new TrafficLog(systemClock, logger);
   let bugLoggedAt = -Infinity;
   return {
@@ -106,6 +105,9 @@ function reporters({
         bugLoggedAt = systemClock.now();
         logger.error('closed a RESP connection after an exception', { peer, error: detail });
       }
+    },
+    onWrongPassword: (peer) => {
+      traffic.warn('denied', 'denied a RESP login', peer, 'the user name or the password is wrong');
     },
     onUnencrypted: (peer) => {
       const why = 'it would be rejected with --tls_mode=require';

@@ -1,6 +1,7 @@
 import { PerformanceObserver } from 'node:perf_hooks';
 import process from 'node:process';
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 
 const FLAGS = [
   // Number of calls after which V8 optimizes a function (the defaults are 400, 500 and 3000). With
@@ -27,11 +28,17 @@ const CHECK_INTERVAL_MS = 1_000;
  */
 const SEMI_SPACE_GROWTH_BYTES_MAX = 3 * (1 << 20);
 
+/** V8 lets about this much memory of unreachable buffers accumulate, whatever the memory limit. */
+const V8_BUFFER_GARBAGE_BYTES = 64 * (1 << 20);
+const BUFFER_GARBAGE_SHARE = 1 / 16;
+const BUFFER_CHECK_INTERVAL_MS = 25;
+
 /** Tunes V8 for long-running servers. Call it first at startup. */
 export function tuneEngine(): void {
   for (const flag of FLAGS) setFlagsFromString(flag);
   limitYoungGeneration();
   limitOldGeneration();
+  limitBufferGarbage();
 }
 
 /**
@@ -63,6 +70,23 @@ function limitOldGeneration(): void {
   };
   adapt();
   setInterval(adapt, CHECK_INTERVAL_MS).unref();
+}
+
+/** In a small container, collects garbage whenever buffers have grown by a share of its memory. */
+function limitBufferGarbage(): void {
+  const growthBytesMax = (process.constrainedMemory() || Infinity) * BUFFER_GARBAGE_SHARE;
+  if (growthBytesMax >= V8_BUFFER_GARBAGE_BYTES) return;
+  setFlagsFromString('--expose-gc');
+  const collect: unknown = runInNewContext('gc');
+  if (typeof collect !== 'function') return;
+  let lowestBytes = Infinity;
+  setInterval(() => {
+    const bytes = getHeapStatistics().external_memory;
+    lowestBytes = Math.min(lowestBytes, bytes);
+    if (bytes - lowestBytes < growthBytesMax) return;
+    Reflect.apply(collect, undefined, []);
+    lowestBytes = Infinity;
+  }, BUFFER_CHECK_INTERVAL_MS).unref();
 }
 
 /** Returns a function that sets a V8 flag if the value differs from the previous one. */

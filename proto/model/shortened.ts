@@ -7,5 +7,6 @@ const ELLIPSIS = ' ... ';
 export function shortened(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text;
   const half = Math.max(0, Math.floor((lengthMax - ELLIPSIS.length) / 2));
-  return `${text.slice(0, half)}${ELLIPSIS}${text.slice(text.length - half)}`;
+  // A cut can separate a surrogate pair.
+  return `${text.slice(0, half)}${ELLIPSIS}${text.slice(text.length - half)}`.toWellFormed();
 }

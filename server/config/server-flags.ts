@@ -334,14 +334,14 @@ const LIMIT_FLAGS = {
       section: limits,
       help:
         'Maximum concurrent connections to --port. A tenth is reserved for peers and ' +
-        'administrators. The limit on open files may lower it.',
+        'administrators. The limits on memory and open files may lower it.',
     },
   ),
   respConnectionsMax: integer(
     { min: 1, max: 1_000_000, fallback: 10_000 },
     {
       section: limits,
-      help: 'Maximum concurrent connections to --resp_port. The limit on open files may lower it.',
+      help: 'Maximum concurrent connections to --resp_port. The limits on memory and open files may lower it.',
     },
   ),
   streamsMax: integer(

@@ -1,11 +1,7 @@
-import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
-import { RaftError } from '../../proto/model/error.ts';
-import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
 import type { NameRule } from '../../proto/security/name-rule.ts';
-import { rejectingService } from './rejecting-service.ts';
 
 /** The caller roles, from the most to the least privileged. */
-export const CALLER_ROLES = ['peer', 'admin', 'client', 'unknown'] as const;
+const CALLER_ROLES = ['peer', 'admin', 'client', 'unknown'] as const;
 export type CallerRole = (typeof CALLER_ROLES)[number];
 
 const ROLE_TEXTS: Readonly<Record<CallerRole, string>> = {
@@ -13,6 +9,13 @@ const ROLE_TEXTS: Readonly<Record<CallerRole, string>> = {
   admin: 'an administrator',
   client: 'a client',
   unknown: 'an unknown caller',
+};
+
+const ROLE_FLAGS: Readonly<Record<CallerRole, string>> = {
+  peer: '--tls_peer_names',
+  admin: '--tls_admin_names',
+  client: '--tls_client_names',
+  unknown: 'ca.crt',
 };
 
 /** The certificate names that grant each role. */
@@ -33,36 +36,14 @@ export function roleOf(
   return clients.isEmpty || clients.matches(names) ? 'client' : 'unknown';
 }
 
-/** The least privileged role that may call a service, or each of its methods. */
-export type RequiredRole = CallerRole | ((method: string) => CallerRole);
+/** Who has opened a connection. `name` is for the log: the names in its certificate, if any. */
+export type CallerIdentity = { readonly role: CallerRole; readonly name: string };
 
-export type RestrictedService = {
-  readonly definition: ServiceDefinition;
-  readonly implementation: UntypedServiceImplementation;
-  readonly requiredRole: RequiredRole;
-};
-
-/** Returns a service's handlers for `role`. Methods that it may not call are rejected. */
-export function handlersFor(
-  role: CallerRole,
-  { definition, implementation, requiredRole }: RestrictedService,
-): UntypedServiceImplementation {
-  const requiredRoleOf = typeof requiredRole === 'string' ? () => requiredRole : requiredRole;
-  const rejecting = rejectingService(definition, permissionDenied(role));
-  const served: UntypedServiceImplementation = {};
-  for (const [name, method] of Object.entries(definition)) {
-    const handler = implementation[name] ?? implementation[method.originalName ?? name];
-    const mayCall = CALLER_ROLES.indexOf(role) <= CALLER_ROLES.indexOf(requiredRoleOf(name));
-    const allowed = mayCall ? handler : rejecting[name];
-    if (allowed !== undefined) served[name] = allowed;
-  }
-  return served;
-}
-
-/** Returns the PERMISSION_DENIED status for a caller of `role`. */
-export function permissionDenied(role: CallerRole): StatusObject {
-  const text =
+/** Returns why a caller of `role` may not call a method that requires `required`, if it may not. */
+export function checkRole(role: CallerRole, required: CallerRole): string | undefined {
+  if (CALLER_ROLES.indexOf(role) <= CALLER_ROLES.indexOf(required)) return undefined;
+  return (
     `permission denied: the certificate identifies the caller as ${ROLE_TEXTS[role]}, who ` +
-    'may not call this method';
-  return grpcErrorOf(new RaftError('EACCES', text));
+    `may not call this method; use a certificate that matches ${ROLE_FLAGS[required]}`
+  );
 }

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { CallerRole } from './caller-role.ts';
+import type { ConnectionLimit } from './connection-memory.ts';
 
 /** The share of connections that clients may use. The rest is reserved for other callers. */
 const CLIENTS_SHARE = 0.9;
@@ -16,16 +16,14 @@ const COMMON_PATHS = /^\/(grpc\.|raft\.v1\.CliService\/(GetLeader|ListPeers)$)/;
 const PEER_PATHS = /^\/(raft\.v1\.Raft|atomic\.v1\.Forwarding)Service\//;
 const ADMIN_PATHS = /^\/(raft\.v1\.Cli|atomic\.v1\.(Monitoring|Maintenance))Service\//;
 
-/** Returns the kind of connection that a call indicates. Plaintext callers have the role `peer`. */
-export function kindOfCall(role: CallerRole, path: string): ConnectionKind {
-  if (role === 'unknown' || COMMON_PATHS.test(path)) return 'unidentified';
-  if (role === 'peer' && PEER_PATHS.test(path)) return 'peer';
-  return role !== 'client' && ADMIN_PATHS.test(path) ? 'admin' : 'client';
+/** Returns the kind of connection that an authorized call indicates. */
+export function kindOfCall(path: string): ConnectionKind {
+  if (COMMON_PATHS.test(path)) return 'unidentified';
+  if (PEER_PATHS.test(path)) return 'peer';
+  return ADMIN_PATHS.test(path) ? 'admin' : 'client';
 }
 
-type ConnectionsDependencies = {
-  /** The configured limit. */
-  readonly connectionsMax: number;
+type ConnectionsDependencies = ConnectionLimit & {
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
   readonly affordable: (open: number) => number;
   /** Called for each connection that a limit closes or rejects, while it is still open. */
@@ -109,12 +107,12 @@ export class Connections {
   }
 
   #limits(): { readonly total: number; readonly clients: number; readonly remedy: string } {
-    const { connectionsMax, affordable } = this.#deps;
+    const { connectionsMax, connectionsSetting, affordable } = this.#deps;
     const total = Math.max(CONNECTIONS_MIN, affordable(this.#count()));
     const configured = Math.max(1, Math.floor(connectionsMax * CLIENTS_SHARE));
     const others = Math.max(total * (1 - CLIENTS_SHARE), Math.min(RESERVED_FOR_OTHERS, total / 2));
     const clients = total === Infinity ? Infinity : Math.floor(total - others);
-    const setting = clients < configured ? 'the limit on open files' : '--connections_max';
+    const setting = clients < configured ? 'the limit on open files' : connectionsSetting;
     return {
       total: Math.min(total, connectionsMax),
       clients: Math.min(clients, configured),

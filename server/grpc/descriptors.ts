@@ -6,7 +6,7 @@ const RESERVED_SHARE = 1 / 8;
 const RESERVED_MIN = 48;
 /** The share of the limit for each monitoring port. It comes out of the reserve. */
 const MONITORING_SHARE = 1 / 32;
-const MONITORING_CONNECTIONS = { min: 8, max: 1_000 };
+const MONITORING_CONNECTIONS = { min: 8, max: 128 };
 const MEASUREMENT_LIFETIME_MS = 1_000;
 
 /** Returns the process's limit on open files (RLIMIT_NOFILE), or undefined if it is unknown. */

@@ -1,7 +1,8 @@
 // Adapter for private grpc-js server fields. Each function asserts what it relies on, so an
-// incompatible version of grpc-js fails when the server starts.
+// incompatible version of grpc-js fails at once.
 import { EventEmitter } from 'node:events';
 import type { IncomingHttpHeaders, ServerHttp2Stream, ServerOptions } from 'node:http2';
+import type { Readable } from 'node:stream';
 import type { Server } from '@grpc/grpc-js';
 import { assert } from '../raft/core/assert.ts';
 
@@ -9,8 +10,12 @@ import { assert } from '../raft/core/assert.ts';
 export type DetachedHttp2Server = {
   /** Emits `session` and `stream`. */
   readonly http2: EventEmitter;
-  /** Passes a stream to grpc-js. */
-  readonly serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
+  /** Passes a stream to grpc-js, which reads the request from `input` instead of the stream. */
+  readonly serve: (
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    input: Readable,
+  ) => void;
 };
 
 /** Adds Node HTTP/2 options that grpc-js does not expose. Call it before creating the injector. */
@@ -41,10 +46,24 @@ export function detachHttp2Server(server: Server): DetachedHttp2Server {
   http2.removeAllListeners('stream');
   return {
     http2,
-    serve: (stream, headers) => {
-      Reflect.apply(listener, http2, [stream, headers]);
+    serve: (stream, headers, input) => {
+      Reflect.apply(listener, http2, [withInput(stream, input), headers]);
+      assert(input.listenerCount('data') === 1, 'grpc-js does not read a call with `on`');
     },
   };
+}
+
+/** grpc-js uses these methods of a stream only to read. It calls `once` for the other events. */
+const INPUT_METHODS: ReadonlySet<PropertyKey> = new Set(['on', 'pause', 'resume']);
+
+function withInput(stream: ServerHttp2Stream, input: Readable): ServerHttp2Stream {
+  return new Proxy(stream, {
+    get: (_stream, name): unknown => {
+      const target = INPUT_METHODS.has(name) ? input : stream;
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
 }
 
 function isEmitter(value: unknown): value is EventEmitter {

@@ -1,118 +1,111 @@
 import { once } from 'node:events';
-import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
 import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { RaftError, systemErrorCode, messageOf } from '../../proto/model/error.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import { silentLogger, type Logger } from '../raft/node/logger.ts';
 import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../raft/transport/peer/peer-channel-options.ts';
+import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
+import type { SharedSecret } from '../raft/transport/shared-secret.ts';
+import { CallServer, type UnaryHandlers } from './call-server.ts';
+import type { CallerIdentity } from './caller-role.ts';
+import type { Budgets } from './caller.ts';
+import { CONNECTION_BYTES, withinMemory } from './connection-memory.ts';
 import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from './descriptors.ts';
 import { TLS_HANDSHAKE, peekFirstByte } from './first-byte.ts';
-import { HeldBytes } from './held-bytes.ts';
-import { CALLER_ROLES, type RequiredRole, type CallerRole } from './caller-role.ts';
-import { DEFAULT_GRPC_PORT_LIMITS, RoleServer, type GrpcPortLimits } from './role-server.ts';
-import { PeerStreams } from './peer-streams.ts';
+import { MemoryBudget } from './memory-budget.ts';
+import { METHOD_RULES, type MethodRules } from './method-rules.ts';
+import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
 import { TlsAcceptor, type ServerTls } from './tls-acceptor.ts';
-import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
-import type { UnaryHandlers } from './unary-calls.ts';
-import { UnfinishedMessages } from './unfinished-messages.ts';
 
-/** How often the port checks whether it holds descriptors that the process needs elsewhere. */
-const TRIM_INTERVAL_MS = 1_000;
+/** How often the port enforces its limits on descriptors, memory and time. */
+const CHECK_INTERVAL_MS = 1_000;
+/** Holds the largest messages of an old and a new leader, and the traffic of the other members. */
+const PEER_BUDGET_BYTES_MIN = 3 * PEER_MESSAGE_BYTES_MAX;
+
+/** Only the shared secret restricts a caller without TLS. */
+const PLAINTEXT_CALLER: CallerIdentity = { role: 'peer', name: 'no certificate' };
 
 export type GrpcPortOptions = {
   readonly clock: Clock;
   readonly logger?: Logger;
   readonly limits?: Partial<GrpcPortLimits>;
-  /** If absent, connections are plaintext and every caller may use every service. */
+  /** If absent, connections are plaintext and every caller has the role `peer`. */
   readonly tls?: ServerTls | undefined;
+  /** Required for the methods of administrators and peers, in addition to their role. */
+  readonly secret?: SharedSecret | undefined;
+  /** The budget that the ports of the process share. Default: one for this port alone. */
+  readonly memory?: MemoryBudget;
+  /** The port serves only public information, so its callers count as unauthenticated. */
+  readonly isPublic?: boolean;
   /** Called for each connection that a connection limit closes or rejects. */
   readonly onConnectionLimit?: (reason: string) => void;
-  /** Returns the status for the calls of a client above the limit. Default: EAGAIN. */
+  /** Returns the status for the calls of a client above a limit. Default: EAGAIN. */
   readonly limitStatus?: (reason: string) => StatusObject;
 };
 
-/**
- * One port for all gRPC services. With TLS, the certificate of a connection selects the grpc-js server
- * for its caller role, so calls need no further authorization check.
- */
+/** One port for all gRPC services. It accepts connections and determines their callers' roles. */
 export class GrpcPort {
   readonly #clock: Clock;
   readonly #traffic: TrafficLog;
-  readonly #servers: ReadonlyMap<CallerRole, RoleServer>;
+  readonly #budgets: Budgets;
+  readonly #calls: CallServer;
   readonly #limitStatus: (reason: string) => StatusObject;
+  readonly #isPublic: boolean;
   readonly #listener: Listener;
   readonly #connections: Connections;
-  #cancelTrim: () => void = () => undefined;
+  #cancelCheck: () => void = () => undefined;
   #connectionsClosed: Promise<unknown> | undefined;
 
   constructor(options: GrpcPortOptions) {
-    const { clock, logger = silentLogger, limits, tls } = options;
-    const all = { ...DEFAULT_GRPC_PORT_LIMITS, ...limits };
+    const { clock, logger = silentLogger, tls, secret, memory = new MemoryBudget() } = options;
+    const limits = { ...DEFAULT_GRPC_PORT_LIMITS, ...options.limits };
+    const traffic = new TrafficLog(clock, logger);
+    const peers = new MemoryBudget(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
+    const budgets = { callers: memory, peers };
+    const { limitStatus = (text) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
     this.#clock = clock;
-    this.#traffic = new TrafficLog(clock, logger);
-    const roles: readonly CallerRole[] = tls === undefined ? ['peer'] : CALLER_ROLES;
-    const newBudget = (): UnfinishedMessages =>
-      new UnfinishedMessages(
-        new HeldBytes<Http2Session>(all.unfinishedBytesMax, ({ socket }) => {
-          this.#warn(
-            socket.remoteAddress,
-            'too many bytes of unfinished messages are buffered, and this connection had the most',
-          );
-        }),
-      );
-    const ofPeers = newBudget();
-    const ofOthers = newBudget();
-    const peerStreams = new PeerStreams(newBudget());
-    const serverOf = (role: CallerRole): RoleServer => {
-      const unfinished = role === 'peer' ? ofPeers : ofOthers;
-      const onPeerStream = (stream: ServerHttp2Stream): void => {
-        if (role === 'peer') {
-          peerStreams.watch(stream);
-          return;
-        }
-        const caller = stream.session?.socket.remoteAddress ?? 'unknown';
-        const reason = 'the certificate of the caller does not match --tls_peer_names';
-        this.#traffic.warn('denied', 'rejected a peer stream', caller, reason);
-      };
-      return new RoleServer(role, { clock, limits: all, unfinished, onPeerStream });
-    };
-    this.#servers = new Map(roles.map((role) => [role, serverOf(role)]));
-    this.#limitStatus =
-      options.limitStatus ?? ((text) => grpcErrorOf(new RaftError('EAGAIN', text)));
+    this.#traffic = traffic;
+    this.#budgets = budgets;
+    this.#limitStatus = limitStatus;
+    this.#isPublic = options.isPublic ?? false;
+    this.#calls = new CallServer({ clock, logger, traffic, limits, budgets, secret, limitStatus });
     const descriptors = new DescriptorBudget(clock);
     this.#connections = new Connections({
-      connectionsMax: all.connectionsMax,
+      ...withinMemory(limits, CONNECTION_BYTES.http2),
       affordable: (open) => descriptors.connectionsMax(open),
       onLimit: (socket, reason) => {
         this.#warn(socket.remoteAddress, reason);
         options.onConnectionLimit?.(reason);
       },
     });
-    const handleConnection = this.#connectionHandler(tls, all.handshakeTimeoutMs);
+    const handleConnection = this.#connectionHandler(tls, limits.handshakeTimeoutMs);
     this.#listener = createServer((socket) => {
       if (this.#connections.add(socket)) handleConnection(socket);
     });
   }
 
   /**
-   * Adds a service for callers with at least `requiredRole`; without TLS, for all callers. Call it
-   * before `listen`. The signature matches grpc-js, so that health and reflection can register.
+   * Adds the methods that `implementation` has. Call it before `listen`. The signature matches
+   * grpc-js, so that health and reflection can register.
    */
   addService(
     definition: ServiceDefinition,
     implementation: UntypedServiceImplementation,
-    requiredRole: RequiredRole = 'client',
+    rules: MethodRules = METHOD_RULES.open,
   ): void {
-    for (const server of this.#servers.values()) {
-      server.addService({ definition, implementation, requiredRole });
-    }
+    this.#calls.addService(definition, implementation, rules);
   }
 
-  /** Registers the unary fast path for a service that is open to all clients. */
-  addUnaryCalls(definition: ServiceDefinition, handlers: UnaryHandlers): void {
-    for (const server of this.#servers.values()) server.addUnaryCalls(definition, handlers);
+  /** Adds unary methods on the fast path. */
+  addUnaryCalls(
+    definition: ServiceDefinition,
+    handlers: UnaryHandlers,
+    rules: MethodRules = METHOD_RULES.open,
+  ): void {
+    this.#calls.addUnaryCalls(definition, handlers, rules);
   }
 
   /**
@@ -132,20 +125,20 @@ export class GrpcPort {
     this.#listener.on('error', (error) => {
       this.#warn(undefined, error.message);
     });
-    this.#trimPeriodically();
+    this.#checkPeriodically();
     const address = this.#listener.address();
     return typeof address === 'object' ? (address?.port ?? port) : port;
   }
 
   /** Tells the clients of the counter service to reconnect (GOAWAY). Their calls continue. */
   dismissClients(): void {
-    for (const server of this.#servers.values()) server.dismissClients();
+    this.#calls.dismissClients();
   }
 
   /** Stops accepting connections. Existing ones continue. Idempotent. */
   stopListening(): void {
     if (!this.#listener.listening) return;
-    this.#cancelTrim();
+    this.#cancelCheck();
     this.#connectionsClosed = once(this.#listener, 'close');
     this.#listener.close();
   }
@@ -162,20 +155,19 @@ export class GrpcPort {
       late.resolve(undefined);
     });
     // Wait for the connections too: a finished call's response may still be buffered.
-    const ended = Promise.all([
-      ...[...this.#servers.values()].map((server) => server.drained()),
-      closed,
-    ]);
+    const ended = Promise.all([this.#calls.drained(), closed]);
     await Promise.race([ended, late.promise]);
     cancel();
     this.#connections.closeAll();
     await closed;
   }
 
-  #trimPeriodically(): void {
-    this.#cancelTrim = this.#clock.after(TRIM_INTERVAL_MS, () => {
+  #checkPeriodically(): void {
+    this.#cancelCheck = this.#clock.after(CHECK_INTERVAL_MS, () => {
       this.#connections.trim();
-      this.#trimPeriodically();
+      this.#calls.enforceTimeouts();
+      for (const budget of Object.values(this.#budgets)) budget.check();
+      this.#checkPeriodically();
     });
   }
 
@@ -185,9 +177,9 @@ export class GrpcPort {
     const acceptor =
       tls &&
       new TlsAcceptor(tls, handshake, {
-        admitted: (socket, role, connection) => {
-          if (role === 'peer') this.#connections.identify(connection, 'peer');
-          this.#admit(socket, role, connection);
+        admitted: (stream, caller, socket) => {
+          if (caller.role === 'peer') this.#connections.identify(socket, 'peer');
+          this.#admit(stream, caller, socket);
         },
         rejected: (socket, reason) => {
           this.#warn(socket.remoteAddress, reason);
@@ -206,27 +198,28 @@ export class GrpcPort {
     };
   }
 
-  /** A plaintext caller gets the peer role; only the shared secret restricts it. */
   #admitPlain(socket: Socket, { isExpected }: { readonly isExpected: boolean }): void {
     if (!isExpected) {
       const caller = socket.remoteAddress ?? 'unknown';
       const why = 'it would be rejected with --tls_mode=require';
       this.#traffic.warn('unencrypted', 'accepted a connection without TLS', caller, why);
     }
-    this.#admit(socket, 'peer', socket);
+    this.#admit(socket, PLAINTEXT_CALLER, socket);
   }
 
-  /** Passes `socket` to the server for its role. With TLS, it is a layer above `connection`. */
-  #admit(socket: Socket, role: CallerRole, connection: Socket): void {
+  /** Starts to serve calls. With TLS, `stream` is a layer above `socket`. */
+  #admit(stream: Socket, caller: CallerIdentity, socket: Socket): void {
     let isClient = false;
-    this.#servers.get(role)?.accept(socket, (path) => {
+    const checkLimit = (path: string): StatusObject | undefined => {
       if (isClient) return undefined;
-      const kind = kindOfCall(role, path);
-      const rejection = this.#connections.identify(connection, kind);
+      const kind = kindOfCall(path);
+      const rejection = this.#connections.identify(socket, kind);
       if (rejection !== undefined) return this.#limitStatus(rejection);
       isClient = kind === 'client';
       return undefined;
-    });
+    };
+    const isAuthenticated = caller.role !== 'unknown' && !this.#isPublic;
+    this.#calls.accept(stream, { ...caller, socket, isAuthenticated, checkLimit });
   }
 
   #warn(address: string | undefined, reason: string): void {

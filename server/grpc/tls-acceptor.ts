@@ -1,9 +1,13 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../proto/security/name-rule.ts';
-import { roleOf, type CallerRole, type RoleRules } from './caller-role.ts';
+import { SOCKET_BUFFER_BYTES } from './connection-memory.ts';
+import { roleOf, type CallerIdentity, type RoleRules } from './caller-role.ts';
 import type { TlsIdentity, TlsSource } from '../../proto/security/tls-identity.ts';
 import { systemErrorCode } from '../../proto/model/error.ts';
+import { shortened } from '../../proto/model/shortened.ts';
+
+const NAME_LENGTH_MAX = 256;
 
 /** A server's TLS settings for incoming and outgoing connections. */
 export type ServerTls = {
@@ -21,7 +25,7 @@ type HandshakeOptions = {
 
 export type AcceptorEvents = {
   /** `connection` is the socket that was passed to `accept`. */
-  readonly admitted: (socket: TLSSocket, role: CallerRole, connection: Socket) => void;
+  readonly admitted: (socket: TLSSocket, caller: CallerIdentity, connection: Socket) => void;
   readonly rejected: (socket: Socket, reason: string) => void;
 };
 
@@ -49,6 +53,7 @@ export class TlsAcceptor {
         rejectUnauthorized: false,
         ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
         handshakeTimeout: timeoutMs,
+        highWaterMark: SOCKET_BUFFER_BYTES,
       },
       (socket) => {
         this.#admit(socket);
@@ -87,10 +92,12 @@ export class TlsAcceptor {
       socket.destroy();
       return;
     }
-    const names = namesIn(socket.getPeerCertificate().subjectaltname);
+    const { subjectaltname, serialNumber } = socket.getPeerCertificate();
+    const names = namesIn(subjectaltname);
+    const name = shortened(names.join(',') || `certificate ${serialNumber}`, NAME_LENGTH_MAX);
     const connection = this.#connections.get(endpointsOf(socket));
     if (connection === undefined) socket.destroy();
-    else this.#events.admitted(socket, roleOf(names, this.#tls.rules), connection);
+    else this.#events.admitted(socket, { role: roleOf(names, this.#tls.rules), name }, connection);
   }
 }
 

@@ -1,14 +1,11 @@
-import {
-  sensitiveHeaders,
-  type IncomingHttpHeaders,
-  type OutgoingHttpHeaders,
-  type ServerHttp2Stream,
-} from 'node:http2';
+import { sensitiveHeaders, type OutgoingHttpHeaders } from 'node:http2';
 import { status, type Metadata, type MethodDefinition, type StatusObject } from '@grpc/grpc-js';
 import { POSITION_METADATA } from '../../proto/model/commit-position.ts';
+import { RESPONSE_HEADERS, type CallStatus } from './call-status.ts';
 import { endWithTrailers } from './prompt-trailers.ts';
+import { PREFIX_BYTES, RequestReader, framed, type RequestLimits } from './request-reader.ts';
+import type { ServedCall } from './served-call.ts';
 import { timeoutMsOf } from './timeout-header.ts';
-import { PREFIX_BYTES } from './unfinished-messages.ts';
 
 /** The view of a unary call that handlers receive. */
 export type HandledCall<Request> = {
@@ -18,120 +15,96 @@ export type HandledCall<Request> = {
   readonly timeoutMs: number | undefined;
   /** Sets the metadata that is sent before a successful response. It must not change later. */
   sendMetadata(metadata: Metadata): void;
+  /** Returns a signal that aborts when the call has ended. */
+  ended(): AbortSignal;
+  /** Runs code of this call in a later callback. An exception then ends only this call. */
+  guard(code: () => void): void;
 };
 
-type CallError = Pick<StatusObject, 'code' | 'details'> & Partial<StatusObject>;
 type UnaryCallback = (error: StatusObject | null, response?: unknown) => void;
 export type UnaryHandler = (call: HandledCall<never>, respond: UnaryCallback) => void;
-export type UnaryMethod = MethodDefinition<unknown, unknown> & { readonly handler: UnaryHandler };
+export type UnaryMethod = MethodDefinition<unknown, unknown> &
+  RequestLimits & { readonly handler: UnaryHandler };
 
-/** A larger request goes to grpc-js, whose buffers count against the port's memory budget. */
-const REQUEST_BYTES_MAX = 1_024;
-
-const RESPONSE_HEADERS = { ':status': 200, 'content-type': 'application/grpc+proto' } as const;
 /** gRPC does not use the date header. */
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false } as const;
-const TRAILERS_ONLY = { endStream: true } as const;
 const OK_TRAILERS = { 'grpc-status': '0' } as const;
 
-const NOTHING = Buffer.alloc(0);
-
-/** Whether a call uses no optional gRPC feature other than a deadline. */
-export function isPlain(headers: IncomingHttpHeaders): boolean {
-  const { 'content-type': type = '', 'grpc-encoding': encoding, 'grpc-timeout': timeout } = headers;
-  return (
-    type.startsWith('application/grpc') &&
-    (encoding === undefined || encoding === 'identity') &&
-    (timeout === undefined || timeoutMsOf(headers) !== undefined)
-  );
+/** Returns the status of a call whose request does not match the method's message type. */
+export function undecodable(path: string): CallStatus {
+  const details = `cannot decode the request; generate the client from the .proto file of ${path}`;
+  return { code: status.INTERNAL, details };
 }
 
-/** One unary gRPC call on an HTTP/2 stream: a request, then a response and a status. */
+/**
+ * The unary fast path: serves one call directly from its HTTP/2 stream, which takes a third less CPU
+ * than grpc-js. See docs/adr/0010-unary-calls-beside-grpc-js.md.
+ */
 export class UnaryCall implements HandledCall<never> {
   request!: never;
-  readonly metadata = { get: (key: string) => textOf(this.#headers[key]) };
-  readonly #stream: ServerHttp2Stream;
-  readonly #headers: IncomingHttpHeaders;
+  readonly metadata = { get: (key: string) => textOf(this.#call.headers[key]) };
+  readonly #call: ServedCall;
   readonly #method: UnaryMethod;
-  #received: Buffer = NOTHING;
+  #frame: Buffer | undefined;
   #responseHeaders: OutgoingHttpHeaders = RESPONSE_HEADERS;
 
-  /** @param handOver - passes the stream, with its data unread, to grpc-js. */
-  constructor(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    method: UnaryMethod,
-    handOver: () => void,
-  ) {
-    this.#stream = stream;
-    this.#headers = headers;
+  constructor(call: ServedCall, method: UnaryMethod) {
+    this.#call = call;
     this.#method = method;
-    const serve = (): void => {
-      this.#serve();
-    };
-    const receive = (chunk: Buffer): void => {
-      // Copy, because the chunk is a view that would keep the whole socket read buffer alive.
-      this.#received = Buffer.concat([this.#received, chunk]);
-      if (this.#received.length <= REQUEST_BYTES_MAX) return;
-      stream.pause().off('data', receive).off('end', serve).unshift(this.#received);
-      handOver();
-    };
-    stream.on('data', receive).on('end', serve);
+    new RequestReader(call, method, {
+      message: (frame) => {
+        this.#frame = frame;
+      },
+      end: (isComplete) => {
+        if (isComplete && this.#frame !== undefined) this.#serve(this.#frame);
+      },
+    });
   }
 
   get timeoutMs(): number | undefined {
-    return timeoutMsOf(this.#headers);
+    return timeoutMsOf(this.#call.headers);
   }
 
   sendMetadata(metadata: Metadata): void {
     this.#responseHeaders = responseHeadersOf(metadata);
   }
 
-  #serve(): void {
-    const message = messageIn(this.#received);
-    if (message === undefined) {
-      this.#reject(status.INTERNAL, 'expected exactly one uncompressed message');
-      return;
-    }
+  ended(): AbortSignal {
+    const controller = new AbortController();
+    this.#call.stream.once('close', () => {
+      controller.abort('ended');
+    });
+    return controller.signal;
+  }
+
+  guard(code: () => void): void {
+    this.#call.guard(code);
+  }
+
+  #serve(frame: Buffer): void {
     try {
       // The method's deserializer returns the request type of its handler.
-      this.request = this.#method.requestDeserialize(message) as never;
+      this.request = this.#method.requestDeserialize(frame.subarray(PREFIX_BYTES)) as never;
     } catch {
-      this.#reject(
-        status.INTERNAL,
-        `cannot decode the request; generate the client from the .proto file of ${this.#method.path}`,
-      );
+      this.#call.end(undecodable(this.#method.path));
       return;
     }
-    try {
-      this.#method.handler(this, (error, response) => {
-        if (error !== null) this.#fail(error);
-        else this.#succeed(framed(this.#method.responseSerialize(response)));
+    this.#method.handler(this, (error, response) => {
+      this.guard(() => {
+        // gRPC clients retry a call only if they have received no headers before its status.
+        if (error !== null) this.#call.end(error);
+        else if (this.#call.canRespond) this.#succeed(response);
       });
-    } catch {
-      this.#reject(status.UNKNOWN, 'internal error');
-    }
+    });
   }
 
-  #reject(code: status, details: string): void {
-    this.#fail({ code, details });
-  }
-
-  /** gRPC clients retry a call only if they have received no headers before its status. */
-  #fail(error: CallError): void {
-    if (this.#canRespond()) this.#stream.respond(trailersOf(error), TRAILERS_ONLY);
-  }
-
-  #canRespond(): boolean {
-    const stream = this.#stream;
-    return !stream.destroyed && !stream.closed && !stream.headersSent;
-  }
-
-  #succeed(message: Buffer): void {
-    if (!this.#canRespond()) return;
-    const stream = this.#stream;
+  #succeed(response: unknown): void {
+    const frame = framed(this.#method.responseSerialize(response));
+    this.#call.sending(frame.length);
+    if (!this.#call.canRespond) return;
+    const { stream } = this.#call;
     stream.respond(this.#responseHeaders, WITH_TRAILERS);
-    endWithTrailers(stream, message, OK_TRAILERS);
+    endWithTrailers(stream, frame, OK_TRAILERS);
   }
 }
 
@@ -146,31 +119,6 @@ function responseHeadersOf(metadata: Metadata): OutgoingHttpHeaders {
     latest = { metadata, headers };
   }
   return latest.headers;
-}
-
-/** Returns the message if `received` holds exactly one uncompressed gRPC message. */
-function messageIn(received: Buffer): Buffer | undefined {
-  if (received.length < PREFIX_BYTES || received[0] !== 0) return undefined;
-  const message = received.subarray(PREFIX_BYTES);
-  return message.length === received.readUInt32BE(1) ? message : undefined;
-}
-
-function framed(message: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
-  frame[0] = 0;
-  frame.writeUInt32BE(message.length, 1);
-  frame.set(message, PREFIX_BYTES);
-  return frame;
-}
-
-/** Returns the headers of a response that has only a status. */
-export function trailersOf(error: CallError): OutgoingHttpHeaders {
-  return {
-    ...RESPONSE_HEADERS,
-    ...error.metadata?.toHttp2Headers(),
-    'grpc-status': String(error.code),
-    'grpc-message': encodeURI(error.details),
-  };
 }
 
 function textOf(header: string | string[] | undefined): string[] {

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { Account, type MemoryBudget } from '../grpc/memory-budget.ts';
 import type { Logger } from '../raft/index.ts';
 
 export type HttpResponse = {
@@ -25,8 +26,23 @@ export type HttpRoutes = (
 
 const HEADERS_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_MS = 15_000;
-const CONNECTIONS_MAX = 1000;
+/** A connection that neither sends nor reads for this long is closed. */
+const STALL_MS = 30_000;
 const HEADER_BYTES_MAX = 16_384;
+/** The memory of a request whose response has not been sent, without the body of that response. */
+const REQUEST_BYTES = 2 * HEADER_BYTES_MAX;
+/** The requests of one connection whose responses have not been sent. One more closes it. */
+const PIPELINED_MAX = 8;
+const SLICE_BYTES = 512;
+
+export type HttpServerOptions = {
+  readonly logger: Logger;
+  readonly memory: MemoryBudget;
+  /** Above it, a new connection replaces the one that was used least recently. */
+  readonly connectionsMax: number;
+};
+
+type Connection = { readonly account: Account; requests: number };
 
 const SECURITY_HEADERS = {
   'content-security-policy':
@@ -38,27 +54,35 @@ const SECURITY_HEADERS = {
 /** A read-only HTTP server that serves GET and HEAD requests and rejects all other methods. */
 export class MonitoringHttpServer {
   readonly #server: Server;
+  readonly #routes: HttpRoutes;
   readonly #logger: Logger;
+  /** Least recently used first. */
+  readonly #connections = new Map<Socket, Connection>();
 
-  /** Above `connectionsMax`, a new connection replaces the one that was used least recently. */
-  constructor(routes: HttpRoutes, logger: Logger, connectionsMax = CONNECTIONS_MAX) {
+  constructor(routes: HttpRoutes, { logger, memory, connectionsMax }: HttpServerOptions) {
+    this.#routes = routes;
     this.#logger = logger;
-    const sockets = new Set<Socket>();
-    this.#server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
-      if (sockets.delete(request.socket)) sockets.add(request.socket);
-      void this.#handle(routes, request, response);
-    });
+    // Node.js itself responds to requests without Host or with Expect, and would not limit them.
+    this.#server = createServer(
+      { maxHeaderSize: HEADER_BYTES_MAX, requireHostHeader: false },
+      this.#accept,
+    );
     this.#server.headersTimeout = HEADERS_TIMEOUT_MS;
     this.#server.requestTimeout = HEADERS_TIMEOUT_MS;
     this.#server.keepAliveTimeout = KEEP_ALIVE_MS;
+    this.#server.timeout = STALL_MS;
+    this.#server.on('checkContinue', this.#accept).on('checkExpectation', this.#accept);
     this.#server.on('connection', (socket: Socket) => {
-      const [oldest] = sockets;
-      if (oldest !== undefined && sockets.size >= connectionsMax) {
-        sockets.delete(oldest);
-        oldest.destroy();
-      }
-      sockets.add(socket);
-      socket.once('close', () => sockets.delete(socket));
+      const [oldest] = this.#connections.keys();
+      if (oldest !== undefined && this.#connections.size >= connectionsMax) this.#drop(oldest);
+      parseInSlices(socket);
+      const account = new Account(memory, false, () => {
+        this.#drop(socket);
+      });
+      this.#connections.set(socket, { account, requests: 0 });
+      socket.once('close', () => {
+        this.#drop(socket);
+      });
     });
   }
 
@@ -86,19 +110,68 @@ export class MonitoringHttpServer {
     await closed;
   }
 
-  async #handle(
-    routes: HttpRoutes,
+  #drop(socket: Socket): void {
+    this.#connections.get(socket)?.account.close();
+    this.#connections.delete(socket);
+    socket.pause().destroy();
+  }
+
+  readonly #accept = (request: IncomingMessage, response: ServerResponse): void => {
+    const { socket } = request;
+    const connection = this.#connections.get(socket);
+    if (connection === undefined || connection.requests >= PIPELINED_MAX) {
+      this.#drop(socket);
+      return;
+    }
+    this.#connections.delete(socket);
+    this.#connections.set(socket, connection);
+    let heldBytes = 0;
+    const hold = (bytes: number): void => {
+      heldBytes += bytes;
+      connection.account.change(bytes);
+    };
+    connection.requests++;
+    response.once('finish', () => {
+      connection.requests--;
+      connection.account.change(-heldBytes);
+    });
+    hold(REQUEST_BYTES);
+    void this.#respond(request, response, hold);
+  };
+
+  async #respond(
     request: IncomingMessage,
     response: ServerResponse,
+    hold: (bytes: number) => void,
   ): Promise<void> {
     try {
-      send(request, response, await route(routes, request));
+      const result = await route(this.#routes, request);
+      hold(result.body.length);
+      send(request, response, result);
     } catch (error) {
       this.#logger.warn('an HTTP request failed', { error: String(error) });
       if (response.headersSent) response.destroy();
       else send(request, response, plain(500, 'internal error, see the log of the server\n'));
     }
   }
+}
+
+/**
+ * Node.js creates and keeps every request of one read from the socket, even if the first one closes
+ * the connection. Small chunks let it stop early.
+ */
+function parseInSlices(socket: Socket): void {
+  const push = socket.push.bind(socket);
+  socket.push = (chunk: Buffer | null): boolean => {
+    if (chunk === null) return push(null);
+    let hasRoom = true;
+    for (let at = 0; at < chunk.length && !socket.destroyed; at += SLICE_BYTES) {
+      hasRoom = push(chunk.subarray(at, at + SLICE_BYTES));
+    }
+    return hasRoom;
+  };
+  // Without a listener, the parser reads from the socket's handle directly.
+  socket.on('data', () => undefined);
 }
 
 /** Returns a plain-text response. */

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
 import type { RespStats } from '../resp/stats.ts';
@@ -57,11 +58,18 @@ export function createServerMetrics(
   addProblemMetrics(registry, measure);
   addDiskMetrics(registry, groups);
   if (resp !== undefined) addRespMetrics(registry, resp);
+  // A scrape takes milliseconds, so the requests of one event loop turn share one.
+  let scrape: ReturnType<ServerMetrics['text']> | undefined;
+  const text = async (): ReturnType<ServerMetrics['text']> => {
+    await setImmediate();
+    scrape = undefined;
+    return { contentType: registry.contentType, body: await registry.metrics() };
+  };
   return {
     ...addRecordedMetrics(
       registry,
       groups.map(({ name }) => name),
     ),
-    text: async () => ({ contentType: registry.contentType, body: await registry.metrics() }),
+    text: () => (scrape ??= text()),
   };
 }

@@ -28,9 +28,12 @@ export type MonitoringSource = {
 
 const SAMPLES_MAX = 600;
 const SAMPLES_DEFAULT = 60;
+/** A view calls every other member, and these calls continue after a caller has disconnected. */
+const VIEWS_MAX = 16;
 
 export function monitoringRoutes(source: MonitoringSource): HttpRoutes {
   const assets = loadAssets();
+  let views = 0;
   return (request) => {
     const asset = assets.get(request.path);
     if (asset !== undefined) return asset;
@@ -42,7 +45,9 @@ export function monitoringRoutes(source: MonitoringSource): HttpRoutes {
       case '/metrics':
         return metrics(source);
       case '/status.json':
-        return statusJson(source, request);
+        if (views >= VIEWS_MAX) return plain(503, 'too many status requests; try again\n');
+        views++;
+        return statusJson(source, request).finally(() => views--);
       default:
         return raftStat(source, request);
     }

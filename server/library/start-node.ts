@@ -5,7 +5,7 @@ import { loadCertificates, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';
 import { dialingTls } from '../config/tls.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
-import { REQUIRED_ROLE } from '../grpc/service-roles.ts';
+import { METHOD_RULES } from '../grpc/method-rules.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
 import {
   Node,
@@ -24,7 +24,6 @@ import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../raft/storage/open-storage.ts';
 import { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
-import { PEER_MESSAGE_BYTES_MAX } from '../raft/transport/peer/peer-channel-options.ts';
 import { RAFT_SERVICE, raftService } from '../raft/transport/raft-service.ts';
 import { fetchSnapshot } from '../raft/transport/snapshot/copier.ts';
 import { newCopyId } from '../raft/transport/snapshot/copy-id.ts';
@@ -110,9 +109,8 @@ export async function startNode<Context = unknown>(
   const tls = openTls(options.tls, [host, listenAddress], logger);
   const secret = secretFile === undefined ? undefined : loadSecret(secretFile, logger);
   const transport = new NetworkTransport({ clock, logger, secret, tls: dialingTls(tls) });
-  const limits = { receiveBytesMax: PEER_MESSAGE_BYTES_MAX };
-  const listener = new GrpcPort({ clock, logger, limits, tls });
-  listener.addService(RAFT_SERVICE, raftService(transport), REQUIRED_ROLE.raft);
+  const listener = new GrpcPort({ clock, logger, tls, secret });
+  listener.addService(RAFT_SERVICE, raftService(transport), METHOD_RULES.raft);
   const node = new ListeningNode<Context>(group, peer, async () => {
     await transport.close();
     await listener.close(SHUTDOWN_GRACE_MS);

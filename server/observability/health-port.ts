@@ -1,8 +1,13 @@
 import { HealthImplementation } from 'grpc-health-check';
+import type { ServerOptions } from '../config/server-options.ts';
 import { RaftError, systemClock } from '../raft/index.ts';
 import { monitoringConnectionsMax } from '../grpc/descriptors.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
+import type { MemoryBudget } from '../grpc/memory-budget.ts';
 import { messageOf } from '../../proto/model/error.ts';
+
+/** A probe makes one call on each connection. */
+const CALLS_PER_CONNECTION_MAX = 16;
 
 /**
  * Serves grpc.health.v1 for probes. The port opens before any data is read and is always plaintext,
@@ -12,10 +17,7 @@ import { messageOf } from '../../proto/model/error.ts';
  * - `readiness` and the empty name: this server should receive traffic.
  */
 export class HealthPort {
-  readonly #port = new GrpcPort({
-    clock: systemClock,
-    limits: { connectionsMax: monitoringConnectionsMax() },
-  });
+  readonly #port: GrpcPort;
   readonly #health = new HealthImplementation({
     '': 'NOT_SERVING',
     startup: 'NOT_SERVING',
@@ -23,15 +25,28 @@ export class HealthPort {
     readiness: 'NOT_SERVING',
   });
 
-  private constructor() {
+  private constructor(memory: MemoryBudget) {
+    const limits = {
+      connectionsMax: monitoringConnectionsMax(),
+      concurrentStreamsMax: CALLS_PER_CONNECTION_MAX,
+    };
+    this.#port = new GrpcPort({ memory, clock: systemClock, limits, isPublic: true });
     this.#health.addToServer(this.#port);
   }
 
-  /** @throws RaftError EBUSY if the server cannot listen on the port. */
-  static async open(host: string, port: number): Promise<HealthPort> {
-    const health = new HealthPort();
+  /**
+   * Opens the port unless it is disabled.
+   *
+   * @throws RaftError EBUSY if the server cannot listen on it.
+   */
+  static async open(
+    { listenAddress, healthPort }: Pick<ServerOptions, 'listenAddress' | 'healthPort'>,
+    memory: MemoryBudget,
+  ): Promise<HealthPort | undefined> {
+    if (healthPort === 0) return undefined;
+    const health = new HealthPort(memory);
     try {
-      await health.#port.listen(host, port);
+      await health.#port.listen(listenAddress, healthPort);
     } catch (cause) {
       const advice = 'choose another --health_port, or 0 to disable it';
       throw new RaftError('EBUSY', `${messageOf(cause)}; ${advice}`, { cause });

@@ -1,4 +1,5 @@
 import { createLogger, format, type Logger as WinstonLogger } from 'winston';
+import { AUDIT_MESSAGE } from '../grpc/audit-log.ts';
 import { transportTo, type LogSink } from '../log-transport.ts';
 import type { LogFields, Logger } from '../raft/index.ts';
 
@@ -39,7 +40,8 @@ export function chosenFormat(
 }
 
 /**
- * Rate-limits repeated messages. The first line of the next window reports how many were omitted.
+ * Rate-limits repeated messages, except those of the audit log. The first line of the next window
+ * reports how many were omitted.
  */
 function limited(winston: WinstonLogger, now: () => number): Logger {
   const seen = new Map<string, { since: number; count: number }>();
@@ -47,6 +49,10 @@ function limited(winston: WinstonLogger, now: () => number): Logger {
     (level: LogLevel) =>
     (message: string, fields: LogFields = {}): void => {
       if (!winston.isLevelEnabled(level)) return;
+      if (message === AUDIT_MESSAGE) {
+        winston.log(level, message, { fields });
+        return;
+      }
       const key = `${level} ${message}`;
       const at = now();
       const line = seen.get(key);

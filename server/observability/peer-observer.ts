@@ -1,9 +1,4 @@
-import {
-  Metadata,
-  type ChannelCredentials,
-  type ChannelOptions,
-  type ServiceError,
-} from '@grpc/grpc-js';
+import type { ChannelCredentials, ChannelOptions, ServiceError } from '@grpc/grpc-js';
 import {
   MonitoringServiceClient,
   type GetActivityResponse,
@@ -57,7 +52,7 @@ export class PeerObserver {
         ),
       );
       const activity = await call<GetActivityResponse>((done) =>
-        monitoring.getActivity({ group, samplesMax }, new Metadata(), deadline(), done),
+        monitoring.getActivity({ group, samplesMax }, metadataWith(this.#secret), deadline(), done),
       ).catch(() => undefined);
       return { status: statusFrom(status), activity: activityFrom(activity) };
     } catch (error) {

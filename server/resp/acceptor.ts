@@ -35,7 +35,7 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
     tls,
     { timeoutMs },
     {
-      admitted: (stream, role, socket) => {
+      admitted: (stream, { role }, socket) => {
         if (role === 'unknown') denied(stream, NOT_A_CLIENT, error(`NOPERM ${NOT_A_CLIENT}`));
         else admitted(stream, socket);
       },

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import type { ConnectionLimit } from '../grpc/connection-memory.ts';
 import type { Clock } from '../raft/index.ts';
 import type { Connection } from './connection.ts';
 
@@ -13,9 +14,8 @@ export type Slot = {
   served?: { readonly stream: Socket; readonly connection: Connection };
 };
 
-type ClientSlotsOptions = {
+type ClientSlotsOptions = ConnectionLimit & {
   readonly clock: Clock;
-  readonly connectionsMax: number;
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
   readonly affordable: (open: number) => number;
   /** The time for the TLS handshake and the password together. */
@@ -71,7 +71,8 @@ export class ClientSlots {
     if (this.size <= limit) return true;
     const replaced = this.#oldestUnauthenticated() ?? slot;
     this.#remove(replaced);
-    const setting = limit < connectionsMax ? 'the limit on open files' : '--resp_connections_max';
+    const setting =
+      limit < connectionsMax ? 'the limit on open files' : this.#options.connectionsSetting;
     this.#options.overLimit(replaced, limitText(limit, setting));
     return replaced !== slot;
   }

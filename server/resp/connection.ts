@@ -1,35 +1,39 @@
 import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
 import type { Failure } from '../atomic/grpc/failure.ts';
+import type { MemoryBudget, MemoryHolder } from '../grpc/memory-budget.ts';
 import type { Clock } from '../raft/index.ts';
 import { Batch, failureReply } from './batch.ts';
 import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { Interpreter } from './interpreter.ts';
 import { DEADLINE_SPREAD_MS_MAX } from './lane.ts';
-import { PlanReader } from './plan-reader.ts';
+import type { PasswordThrottle } from './password-throttle.ts';
+import { CHUNK_OVERHEAD_BYTES, PlanReader } from './plan-reader.ts';
 import type { Reply } from './protocol/reply.ts';
-import { ReplyWriter, type UnsentReplies } from './reply-writer.ts';
+import { ReplyWriter } from './reply-writer.ts';
 import type { OperationOutcome, RespStats } from './stats.ts';
-import type { TurnQueue } from './turn-queue.ts';
+import type { TurnQueue } from '../grpc/turn-queue.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
   readonly dispatcher: Dispatcher;
   readonly clock: Clock;
   readonly server: ServerFacts;
-  readonly unsent: UnsentReplies;
+  readonly memory: MemoryBudget;
+  readonly passwords: PasswordThrottle;
   /** Connections with little input have their own budget, so that they do not wait for the others. */
   readonly turns: { readonly light: TurnQueue; readonly heavy: TurnQueue };
   readonly owner?: ConnectionOwner;
 };
 
-/** The limits and the monitoring of the port. */
+/** The monitoring of the port. */
 type ConnectionOwner = {
-  readonly memory: { readonly isTight: boolean; received(bytes: number): void };
   readonly operations: RespStats['operations'];
   /** Called just before a connection is closed because of an unexpected exception. */
   readonly crashed: (connection: Connection, thrown: unknown) => void;
+  readonly evicted: (connection: Connection, reason: string) => void;
+  readonly wrongPassword: (host: string) => void;
 };
 
 /** go-redis up to 9.21 resends a command after 3 s, and later versions and redis-py after 5 s. */
@@ -39,6 +43,11 @@ const CONTENDED_BATCH_SIZE = 16;
 const LIGHT_BYTES_MAX = 1_024;
 /** The socket is not read while more input than this waits. */
 const QUEUED_BYTES_MAX = 1 << 20;
+/**
+ * Many clients send a whole pipeline before they read any reply, and would deadlock if the server
+ * stopped as soon as the socket is full. This limit allows for some millions of replies.
+ */
+const UNSENT_BYTES_MAX = 32 * (1 << 20);
 /** How long a closing connection waits for room in the socket for its last replies. */
 const FLUSH_TIMEOUT_MS = 30_000;
 /** How long it then waits for the client to read them. */
@@ -48,8 +57,9 @@ const LINGER_MS = 2_000;
  * Serves one client. At most one batch is in flight, so commands take effect and get their replies
  * in the order in which they arrived, also across a failover. See docs/design/resp.md.
  */
-export class Connection {
+export class Connection implements MemoryHolder {
   readonly #socket: Duplex;
+  readonly #host: string;
   readonly #context: ConnectionContext;
   readonly #replies: ReplyWriter;
   #plans: PlanReader;
@@ -64,11 +74,20 @@ export class Connection {
   #state: 'open' | 'inputEnded' | 'draining' | 'finishing' | 'closed' = 'open';
 
   /** @param socket - must allow half-open use, because a client may end its input and then read. */
-  constructor(socket: Duplex, id: number, context: ConnectionContext) {
+  constructor(
+    socket: Duplex & { readonly remoteAddress?: string | undefined },
+    id: number,
+    context: ConnectionContext,
+  ) {
     this.#socket = socket;
+    this.#host = socket.remoteAddress ?? 'unknown';
     this.#context = context;
-    this.#plans = new PlanReader(new Interpreter(id, context.server));
-    this.#replies = new ReplyWriter(socket, context.unsent, () => {
+    const onWrongPassword = (): void => {
+      context.passwords.recordWrongPassword(this.#host);
+      context.owner?.wrongPassword(this.#host);
+    };
+    this.#plans = new PlanReader(new Interpreter(id, context.server, onWrongPassword));
+    this.#replies = new ReplyWriter(socket, () => {
       this.#restartedAt = context.clock.now();
       this.#advance();
     });
@@ -82,7 +101,10 @@ export class Connection {
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
       this.#state = 'closed';
+      context.memory.delete(this);
+      context.passwords.cancel(this.#host, this.#step);
     });
+    context.memory.add(this);
   }
 
   /** Whether the client has sent the password, or needs none. */
@@ -117,7 +139,8 @@ export class Connection {
   }
 
   /** Releases `heldBytes` at once. Replies are lost only if the client is not reading them. */
-  evict(): void {
+  evict(reason: string): void {
+    this.#context.owner?.evicted(this, reason);
     if (this.#replies.unsentBytes > 0) this.#destroy();
     else this.finish();
   }
@@ -130,12 +153,18 @@ export class Connection {
       this.#socket.pause();
       this.#isStreaming = true;
     }
-    this.#context.owner?.memory.received(chunk.length);
+    this.#context.memory.grew(chunk.length + CHUNK_OVERHEAD_BYTES);
   }
 
   #hasRoom(): boolean {
-    const isTight = this.#context.owner?.memory.isTight === true;
-    return this.#plans.queuedBytes <= (isTight ? 0 : QUEUED_BYTES_MAX);
+    return this.#plans.queuedBytes <= (this.#context.memory.isTight ? 0 : QUEUED_BYTES_MAX);
+  }
+
+  /** Whether the connection must not execute more commands until the client has read. */
+  #isBlocked(): boolean {
+    const { unsentBytes } = this.#replies;
+    if (unsentBytes === 0) return false;
+    return unsentBytes > UNSENT_BYTES_MAX || this.#context.memory.isOverShare(this);
   }
 
   /** Starts the next commands, unless the connection is waiting for something. */
@@ -143,15 +172,20 @@ export class Connection {
     if (this.#isBusy || this.#state === 'closed') return;
     this.#isBusy = true;
     const { light, heavy } = this.#context.turns;
-    (this.#plans.heldBytes <= LIGHT_BYTES_MAX ? light : heavy).run(this.#step);
+    (this.#plans.heldBytes <= LIGHT_BYTES_MAX ? light : heavy).run(this.#takeTurn);
   }
+
+  readonly #takeTurn = (): void => {
+    if (this.isAuthenticated || this.#state === 'closed') this.#step();
+    else this.#context.passwords.run(this.#host, this.#step);
+  };
 
   readonly #step = (): void => {
     this.#isBusy = false;
     if (this.#state === 'closed') return;
     try {
       if (this.#state === 'finishing') this.#close();
-      else if (!this.#replies.isBlocked) this.#startNext();
+      else if (!this.#isBlocked()) this.#startNext();
     } catch (thrown) {
       this.#crash(thrown);
     }
@@ -165,7 +199,7 @@ export class Connection {
   }
 
   #startNext(): void {
-    this.#replies.write(this.#takeReadyReplies());
+    this.#write(this.#takeReadyReplies());
     const plan = this.#plans.peek();
     if (plan === undefined) {
       this.#isStreaming &&= this.#plans.expectsMore;
@@ -187,11 +221,15 @@ export class Connection {
   /** The caller also completes the batches of other connections, so this must not throw. */
   #complete(replies: () => Reply): void {
     try {
-      this.#replies.write(replies());
+      this.#write(replies());
     } catch (thrown) {
       this.#crash(thrown);
     }
     this.#continue();
+  }
+
+  #write(replies: Reply): void {
+    this.#context.memory.grew(this.#replies.write(replies));
   }
 
   #count({ operations }: Batch, outcome: OperationOutcome): void {

@@ -10,6 +10,9 @@ const LIMITS: RequestLimits = { argumentsMax: 16_384, bytesMax: 1 << 20 };
 /** A caller without the password must not be able to occupy much memory. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = { argumentsMax: 10, bytesMax: 16_384 };
 
+/** A connection is closed after this many. */
+const WRONG_PASSWORDS_MAX = 5;
+
 const ALLOWED_WITHOUT_PASSWORD: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
 /**
@@ -21,8 +24,13 @@ export class Interpreter {
   #transaction: Transaction | undefined;
   #hasQuit = false;
 
-  constructor(id: number, server: ServerFacts) {
-    this.#client = newClient(id, server);
+  constructor(id: number, server: ServerFacts, onWrongPassword?: () => void) {
+    let wrongPasswords = 0;
+    const sentWrongPassword = (): void => {
+      this.#hasQuit ||= ++wrongPasswords >= WRONG_PASSWORDS_MAX;
+      onWrongPassword?.();
+    };
+    this.#client = newClient({ id, server, sentWrongPassword });
     server.received.connections++;
   }
 
@@ -121,12 +129,16 @@ export class Interpreter {
   #reset(request: Request): Reply {
     if (request.length > 1) throw arityError('reset');
     this.#transaction = undefined;
-    this.#client = newClient(this.#client.id, this.#client.server);
+    this.#client = newClient(this.#client);
     return simple('RESET');
   }
 }
 
-function newClient(id: number, server: ServerFacts): Client {
+function newClient({
+  id,
+  server,
+  sentWrongPassword,
+}: Pick<Client, 'id' | 'server' | 'sentWrongPassword'>): Client {
   const isAuthenticated = server.acceptsPassword === undefined;
-  return { id, server, protocol: 2, isAuthenticated, name: undefined };
+  return { id, server, sentWrongPassword, protocol: 2, isAuthenticated, name: undefined };
 }

@@ -5,7 +5,7 @@ import { error } from './protocol/reply.ts';
 import { ARGUMENT_OVERHEAD_BYTES, RequestParser } from './protocol/request-parser.ts';
 
 /** The memory that a chunk takes in addition to its content. */
-const CHUNK_OVERHEAD_BYTES = 256;
+export const CHUNK_OVERHEAD_BYTES = 256;
 
 type Chunk = { readonly bytes: string; readonly arrivedAt: number };
 

@@ -1,53 +1,34 @@
 import type { Duplex } from 'node:stream';
 import type { Reply } from './protocol/reply.ts';
 
-/** The replies that all connections of a port have buffered because their clients do not read. */
-export type UnsentReplies = { bytes: number };
+/** The memory that a buffered write takes in addition to its content. */
+const WRITE_OVERHEAD_BYTES = 128;
 
-/**
- * Many clients send a whole pipeline before they read any reply, and would deadlock if the server
- * stopped as soon as the socket is full. These limits allow for some millions of replies.
- */
-const CONNECTION_BYTES_MAX = 32 * (1 << 20);
-const TOTAL_BYTES_MAX = 64 * (1 << 20);
-
-/** Writes one connection's replies and limits the memory of those that are unsent. */
+/** Writes one connection's replies and measures the memory of those that are unsent. */
 export class ReplyWriter {
   readonly #socket: Duplex;
-  readonly #total: UnsentReplies;
-  #counted = 0;
+  #bufferedWrites = 0;
 
-  /** @param unblocked - called when `isBlocked` has become false. */
-  constructor(socket: Duplex, total: UnsentReplies, unblocked: () => void) {
+  /** @param drained - called when `unsentBytes` has returned to 0. */
+  constructor(socket: Duplex, drained: () => void) {
     this.#socket = socket;
-    this.#total = total;
     socket.on('drain', () => {
-      this.#count(0);
-      unblocked();
+      this.#bufferedWrites = 0;
+      drained();
     });
-    socket.on('close', () => {
-      this.#count(0);
-    });
-  }
-
-  /** Whether the connection must not execute more commands until the client has read. */
-  get isBlocked(): boolean {
-    if (this.#counted === 0) return false;
-    return this.#counted > CONNECTION_BYTES_MAX || this.#total.bytes > TOTAL_BYTES_MAX;
   }
 
   /** The replies that are buffered because the client does not read them fast enough. */
   get unsentBytes(): number {
-    return this.#counted;
+    if (this.#bufferedWrites === 0) return 0;
+    return this.#socket.writableLength + this.#bufferedWrites * WRITE_OVERHEAD_BYTES;
   }
 
-  write(replies: Reply): void {
-    if (replies === '' || !this.#socket.writable) return;
-    if (!this.#socket.write(replies, 'latin1')) this.#count(this.#socket.writableLength);
-  }
-
-  #count(bytes: number): void {
-    this.#total.bytes += bytes - this.#counted;
-    this.#counted = bytes;
+  /** Returns by how much `unsentBytes` has grown, at most. */
+  write(replies: Reply): number {
+    if (replies === '' || !this.#socket.writable) return 0;
+    if (this.#socket.write(replies, 'latin1')) return 0;
+    this.#bufferedWrites++;
+    return replies.length + WRITE_OVERHEAD_BYTES;
   }
 }

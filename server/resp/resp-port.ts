@@ -1,16 +1,17 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { messageOf } from '../../proto/model/error.ts';
+import { SOCKET_BUFFER_BYTES, type ConnectionLimit } from '../grpc/connection-memory.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
 import type { Clock } from '../raft/index.ts';
 import { createAcceptor } from './acceptor.ts';
 import { ClientSlots, type Slot } from './client-slots.ts';
 import { Connection, type ConnectionContext } from './connection.ts';
-import { MemoryLimit } from './memory-limit.ts';
+import { PasswordThrottle } from './password-throttle.ts';
 import { error, type Reply } from './protocol/reply.ts';
 import { Rejections } from './rejections.ts';
 import type { RejectionReason, RespStats } from './stats.ts';
-import { TurnQueue } from './turn-queue.ts';
+import { TurnQueue } from '../grpc/turn-queue.ts';
 
 /** How long a draining connection may continue to start commands. */
 const DRAIN_GRACE_MS = 500;
@@ -20,22 +21,23 @@ const BACKLOG = 4_096;
 /** Clients recognize this text. */
 const TOO_MANY_CLIENTS = error('ERR max number of clients reached');
 
-export type RespPortLimits = {
-  readonly connectionsMax: number;
+export type RespPortLimits = ConnectionLimit & {
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
   readonly affordable: (open: number) => number;
-  /** The memory for the input, the transactions and the unsent replies of all connections. */
-  readonly heldBytesMax: number;
   /** The time for the TLS handshake and the password together. */
   readonly authenticationTimeoutMs: number;
 };
 
-export type RespPortOptions = Pick<ConnectionContext, 'clock' | 'dispatcher' | 'server'> & {
+export type RespPortOptions = Pick<
+  ConnectionContext,
+  'clock' | 'dispatcher' | 'server' | 'memory'
+> & {
   readonly tls: ServerTls | undefined;
   readonly limits: RespPortLimits;
   readonly stats: RespStats;
   /** Called for each connection that the port rejects or closes, and for errors of the listener. */
   readonly onRejected: (reason: RejectionReason, address: string, detail: string) => void;
+  readonly onWrongPassword: (address: string) => void;
   /** Called for each plaintext connection in the TLS mode `prefer`. */
   readonly onUnencrypted: (address: string) => void;
 };
@@ -47,7 +49,6 @@ export class RespPort {
   readonly #listener: Server;
   readonly #slots: ClientSlots;
   readonly #connections = new Map<Connection, Socket>();
-  readonly #memory: MemoryLimit<Connection>;
   readonly #rejections: Rejections;
   readonly #context: ConnectionContext;
   #lastId = 0;
@@ -55,19 +56,26 @@ export class RespPort {
   #closed: Promise<unknown> | undefined;
 
   constructor(options: RespPortOptions) {
-    const { clock, dispatcher, server, tls, limits, stats } = options;
+    const { clock, dispatcher, server, memory, tls, limits, stats } = options;
     this.#options = options;
     this.#clock = clock;
     this.#rejections = new Rejections(clock);
     this.#slots = this.#newSlots();
-    this.#memory = this.#newMemoryLimit();
     const crashed = (connection: Connection, thrown: unknown): void => {
       const stack = thrown instanceof Error ? thrown.stack : undefined;
       this.#report('bug', this.#connections.get(connection), stack ?? messageOf(thrown));
     };
-    const owner = { memory: this.#memory, operations: stats.operations, crashed };
+    const evicted = (connection: Connection, reason: string): void => {
+      this.#report('memory', this.#connections.get(connection), reason);
+    };
+    const wrongPassword = (address: string): void => {
+      stats.wrongPasswords++;
+      options.onWrongPassword(address);
+    };
+    const owner = { operations: stats.operations, crashed, evicted, wrongPassword };
     const turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
-    this.#context = { clock, dispatcher, server, unsent: { bytes: 0 }, turns, owner };
+    const passwords = new PasswordThrottle(clock);
+    this.#context = { clock, dispatcher, server, memory, passwords, turns, owner };
     const accept = createAcceptor({
       tls,
       clock,
@@ -85,7 +93,7 @@ export class RespPort {
     });
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEPALIVE_DELAY_MS };
     this.#listener = createServer(
-      { allowHalfOpen: true, noDelay: true, ...keepAlive },
+      { allowHalfOpen: true, noDelay: true, highWaterMark: SOCKET_BUFFER_BYTES, ...keepAlive },
       (socket) => {
         socket.on('error', () => socket.destroy());
         if (this.#slots.add(socket)) accept(socket);
@@ -111,7 +119,7 @@ export class RespPort {
   }
 
   enforceLimits(): void {
-    this.#memory.check();
+    this.#options.memory.check();
     const excess = this.#slots.excess();
     if (excess === undefined) return;
     for (const { socket, served } of excess.slots) {
@@ -172,18 +180,6 @@ export class RespPort {
         this.#reject(slot, TOO_MANY_CLIENTS);
       },
     });
-  }
-
-  #newMemoryLimit(): MemoryLimit<Connection> {
-    const { heldBytesMax } = this.#options.limits;
-    const reason =
-      `the connections hold more than ${heldBytesMax} bytes of requests and unread replies, and ` +
-      'this one had the most';
-    const evict = (connection: Connection): void => {
-      this.#report('memory', this.#connections.get(connection), reason);
-      connection.evict();
-    };
-    return new MemoryLimit(heldBytesMax, () => this.#connections.keys(), evict);
   }
 
   #serve(stream: Socket, socket: Socket): void {

@@ -195,7 +195,7 @@ describe('Session', () => {
       stream.on('data', (response: SessionResponse) => results.push(...response.results));
       stream.on('end', resolve);
     });
-    const large = Array.from({ length: 65_536 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
+    const large = Array.from({ length: 56_000 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
     stream.write({ batches: [1, 2, 3].map((number) => batchOf(number, large)) });
     stream.write({ batches: [batchOf(4, [['exchange', 1n, 5n]])] });
     stream.end();
@@ -364,11 +364,11 @@ describe('atomic.v1.MaintenanceService', () => {
       desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(7),
     });
-    using client = new HashClient('Atomic', credentials.createInsecure());
+    using client = new HashClient('Atomic', credentials.createInsecure(), () => new Metadata());
     const address = peer(rig.address);
     expect(await client.fetchHash(address, 7)).toBe(2n ** 63n + 5n);
     expect(await client.fetchHash(address, 8)).toBeUndefined();
-    using other = new HashClient('Other', credentials.createInsecure());
+    using other = new HashClient('Other', credentials.createInsecure(), () => new Metadata());
     await expect(other.fetchHash(address, 7)).rejects.toThrow(/no group "Other"/);
 
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

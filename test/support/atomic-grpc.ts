@@ -48,7 +48,7 @@ export class AtomicGrpc implements AsyncDisposable {
     const rig = new AtomicGrpc(port, options);
     const server = rig.#server;
     const groups = new ServedGroups(new Map([['Atomic', { core: rig.core, service: rig.core }]]));
-    addServedGroups(server, groups);
+    addServedGroups(server, groups, 4 * (1 << 20));
     if (maintained !== undefined) {
       const maintenance = createMaintenanceService(new Map([['Atomic', maintained]]));
       server.addService(MaintenanceServiceService, maintenance);

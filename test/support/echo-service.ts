@@ -8,7 +8,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import type { GrpcPort } from '../../server/grpc/grpc-port.ts';
-import type { CallerRole } from '../../server/grpc/caller-role.ts';
+import type { MethodRule } from '../../server/grpc/method-rules.ts';
 
 const DEADLINE_MS = 20_000;
 
@@ -19,9 +19,14 @@ export function addEcho(
   port: GrpcPort,
   name: string,
   {
-    lastRole,
+    lastRole = 'client',
+    requestBytesMax = 4_194_304,
     onResponse,
-  }: { readonly lastRole?: CallerRole; readonly onResponse?: () => void } = {},
+  }: {
+    readonly lastRole?: MethodRule['role'];
+    readonly requestBytesMax?: number;
+    readonly onResponse?: () => void;
+  } = {},
 ): void {
   const method: MethodDefinition<Buffer, Buffer> = {
     path: `/${name}/echo`,
@@ -36,7 +41,7 @@ export function addEcho(
     done(null, request);
     onResponse?.();
   };
-  port.addService({ echo: method }, { echo }, lastRole);
+  port.addService({ echo: method }, { echo }, () => ({ role: lastRole, requestBytesMax }));
 }
 
 /** A client for the services of `addEcho`. */

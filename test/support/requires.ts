@@ -2,6 +2,7 @@ import { it } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { hasMemoryCgroups } from './memory-cgroup.ts';
 import { REFERENCES, referenceFolder, type Reference } from './resp/reference-programs.ts';
 
 /** A prerequisite of some tests that not every machine has. */
@@ -14,6 +15,7 @@ export type Facility =
   | 'ipv6'
   | 'linux'
   | 'loopDevice'
+  | 'memoryCgroup'
   | 'nginx'
   | 'promtool'
   | 'python3'
@@ -62,6 +64,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => existsSync('/dev/loop-control') && existsSync('/usr/sbin/mkfs.ext4'),
     remedy: 'apt-get install e2fsprogs; in a container: run it with --privileged',
   },
+  memoryCgroup: { isMet: hasMemoryCgroups, remedy: 'in a container: run it with --privileged' },
   nginx: {
     isMet: () => isOnPath('nginx'),
     remedy: 'apt-get install nginx-light, and put /usr/sbin on the PATH',

@@ -4,8 +4,8 @@ import type { Message } from '../../server/raft/core/message.ts';
 import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { systemClock, type Clock } from '../../server/raft/node/clock.ts';
 import type { Logger } from '../../server/raft/node/logger.ts';
+import { METHOD_RULES } from '../../server/grpc/method-rules.ts';
 import { GrpcPort } from '../../server/grpc/grpc-port.ts';
-import type { GrpcPortLimits } from '../../server/grpc/role-server.ts';
 import { NetworkTransport } from '../../server/raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from '../../server/raft/transport/raft-service.ts';
 import type { SharedSecret } from '../../server/raft/transport/shared-secret.ts';
@@ -115,7 +115,6 @@ type HostOptions = {
   readonly port: number;
   readonly peer?: PeerId;
   readonly limits?: Partial<TransportLimits>;
-  readonly portLimits?: Partial<GrpcPortLimits>;
   readonly formatVersions?: readonly [number, number];
   readonly secret?: SharedSecret;
   readonly tls?: ServerTls;
@@ -134,7 +133,6 @@ export class TransportHost implements AsyncDisposable {
     const {
       port,
       limits = {},
-      portLimits = {},
       formatVersions = [1, 1],
       secret,
       clock = systemClock,
@@ -144,8 +142,8 @@ export class TransportHost implements AsyncDisposable {
     const { logger } = this;
     const dialing = dialingTls(tls);
     this.transport = new NetworkTransport({ clock, logger, limits, secret, tls: dialing });
-    this.#port = new GrpcPort({ clock: systemClock, logger, tls, limits: portLimits });
-    this.#port.addService(RAFT_SERVICE, raftService(this.transport), 'peer');
+    this.#port = new GrpcPort({ clock: systemClock, logger, tls, secret });
+    this.#port.addService(RAFT_SERVICE, raftService(this.transport), METHOD_RULES.raft);
     const [formatVersionMin, formatVersionMax] = formatVersions;
     const incarnation = Incarnation(`disk-${port}`);
     const announcement = { incarnation, formatVersionMin, formatVersionMax };

@@ -35,11 +35,14 @@ import type { ForwardingTransport, LeaderLink, LeaderService } from './transport
 /** Limits of the calls that one router has accepted and not yet completed. */
 export type RouterLimits = {
   readonly operationsMax: number;
-  /** Bytes of encoded operations. */
+  /** Bytes of encoded operations, and `CALL_BYTES` for each call. */
   readonly bytesMax: number;
   /** Sequence numbers from the oldest incomplete write to the newest. Later writes are held. */
   readonly windowMax: number;
 };
+
+/** The memory of a call in the port, the router and the service, without its operations. */
+export const CALL_BYTES = 2_048;
 
 const DEFAULT_LIMITS: RouterLimits = {
   operationsMax: 100_000,
@@ -186,9 +189,9 @@ export class ForwardingRouter implements CounterService {
   }
 
   list(caller: ListCall): void {
-    const { prefix, position, pageSize } = caller;
+    const { prefix, position, pageSize, signal } = caller;
     this.#acceptOne('list', caller, (attempt) => {
-      this.#options.local.list({ ...replyTo(caller, attempt), prefix, position, pageSize });
+      this.#options.local.list({ ...replyTo(caller, attempt), prefix, position, pageSize, signal });
     });
   }
 
@@ -543,5 +546,5 @@ export class ForwardingRouter implements CounterService {
 }
 
 function bytesOf({ rows }: CallRequest): number {
-  return rows?.bytes.length ?? 0;
+  return CALL_BYTES + (rows?.bytes.length ?? 0);
 }

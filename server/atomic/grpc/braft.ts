@@ -4,12 +4,11 @@ import { DONE, resultAt, type ResultColumns } from '../../../proto/counters/resu
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type {
   AtomicResponse,
-  AtomicServiceServer,
+  AtomicServiceService,
   CompareExchangeRequest,
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
-import type { CommitPosition } from '../../raft/index.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from './failure.ts';
 import type { ServedGroups } from './groups.ts';
@@ -45,7 +44,7 @@ export function createBraftService(groups: ServedGroups) {
         return { type: 'compareExchange', key: id, expectedValue, newValue };
       },
     ),
-  } satisfies AtomicServiceServer;
+  } satisfies Record<keyof typeof AtomicServiceService, unknown>;
 }
 
 /** @param operationOf - returns undefined if one of `requiredFields` is missing. */
@@ -61,14 +60,14 @@ function handlerOf<Request extends object>(
         reply.failed(invalid(`${requiredFields}: required`));
         return;
       }
-      const succeeded = (columns: ResultColumns, position?: CommitPosition): void => {
+      const succeeded = reply.succeededWith((columns: ResultColumns) => {
         const result = resultAt(columns, 0);
-        const failure = failureOfResult(result);
-        if (failure !== undefined) reply.failed(failure);
-        else reply.succeeded(responseOf(operation, result.status === DONE, result.value), position);
-      };
+        return (
+          failureOfResult(result) ?? responseOf(operation, result.status === DONE, result.value)
+        );
+      });
       const failed = (failure: Failure): void => {
-        if (isRedirect(failure)) reply.succeeded(redirectTo(failure.leader));
+        if (isRedirect(failure)) reply.succeededWith(redirectTo)(failure.leader);
         else reply.failed(failure);
       };
       const rows = encodeRows([operation]);

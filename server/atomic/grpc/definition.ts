@@ -18,7 +18,9 @@ import {
  * Maximum batches in one message. A decoded batch is much larger than its encoding, so a byte limit
  * is not enough.
  */
-export const MESSAGE_BATCHES_MAX = 16_384;
+export const MESSAGE_BATCHES_MAX = 2_048;
+/** Maximum results in one response. The encoder takes kilobytes for each until it has finished. */
+export const RESPONSE_RESULTS_MAX = 512;
 
 /** The number of both `SessionRequest.batches` and `TransactionRequest.operations`. */
 const REPEATED_FIELD = 1;
@@ -43,7 +45,12 @@ export const ATOMIC_SERVICE = {
 
 /** Decodes a Session message, stopping after `MESSAGE_BATCHES_MAX + 1` batches. */
 export function sessionRequestFrom(bytes: Uint8Array): SessionRequest {
-  return SessionRequest.decode(readerOf(truncated(bytes, MESSAGE_BATCHES_MAX)));
+  const request = SessionRequest.decode(readerOf(truncated(bytes, MESSAGE_BATCHES_MAX)));
+  // Admission counts only the operations, and a view would keep the whole message in memory.
+  const batches = request.batches.map((batch) => {
+    return { ...batch, operations: new Uint8Array(batch.operations) };
+  });
+  return { ...request, batches };
 }
 
 function transactionRequestFrom(bytes: Uint8Array): TransactionRequest {

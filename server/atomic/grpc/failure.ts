@@ -1,5 +1,6 @@
 import { Metadata, status, type StatusObject } from '@grpc/grpc-js';
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { shortened } from '../../../proto/model/shortened.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
 
 // Failures use gRPC's status codes in every layer, also in those that do not depend on gRPC.
@@ -7,6 +8,9 @@ export { status };
 
 /** Name of the binary trailer that reports whether a failed call was proposed. */
 export const OUTCOME_TRAILER = 'atomic-outcome-bin';
+
+/** A message can quote a caller's input, and many gRPC clients accept only 8 KiB of trailers. */
+const MESSAGE_LENGTH_MAX = 800;
 
 /** Describes why a request failed and whether it may have been executed. */
 export type Failure = {
@@ -185,7 +189,7 @@ export function detailOf(failure: Failure): OutcomeDetail {
         ? OutcomeDetail_Outcome.OUTCOME_UNKNOWN
         : OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED,
     status: failure.status,
-    message,
+    message: shortened(message, MESSAGE_LENGTH_MAX),
     reason,
     leader,
   };

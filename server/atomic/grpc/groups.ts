@@ -17,8 +17,13 @@ export const GROUP_METADATA = 'atomic-group';
 /** One group. `service` serves calls at any member, and `core` only those that this member can. */
 export type ServedGroup = { readonly core: AtomicServiceCore; readonly service: CounterService };
 
-/** Ends a unary call. Either function must be called, exactly once. */
-export type Reply<Response> = Omit<Call<Response>, 'deadline'>;
+/** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */
+export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
+  /** Returns the `succeeded` callback of a service call. `convert` can still fail the call. */
+  readonly succeededWith: <Result>(
+    convert: (result: Result) => Response | Failure,
+  ) => Call<Result>['succeeded'];
+};
 
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
 export type ServedStream = {
@@ -49,7 +54,7 @@ export class ServedGroups {
    * Passes a unary call to `handler` with the call's group, or rejects the call. The handler must
    * respond through its second argument.
    */
-  serve<Response>(
+  serve<Response extends object>(
     call: UnaryCall<object>,
     done: Respond<Response>,
     handler: (group: ServedGroup, reply: Reply<Response>) => void,
@@ -60,13 +65,23 @@ export class ServedGroups {
       return;
     }
     const { origin } = group.core;
-    const succeeded = (response: Response, position?: CommitPosition): void => {
-      // Headers that are sent earlier would cost a packet and prevent gRPC clients from retrying.
-      call.sendMetadata(this.#withPosition(origin.current(), position));
-      done(null, response);
+    // The service completes many calls in one loop, which an exception must not interrupt.
+    const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position) => {
+      call.guard(() => {
+        const response = convert(result);
+        if (isFailure(response)) {
+          failed(response);
+          return;
+        }
+        // Headers that are sent earlier would cost a packet and prevent gRPC clients from retrying.
+        call.sendMetadata(this.#withPosition(origin.current(), position));
+        done(null, response);
+      });
     };
     const failed = (failure: Failure): void => {
-      done(trailersOnlyError(failure, group));
+      call.guard(() => {
+        done(trailersOnlyError(failure, group));
+      });
     };
     const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
     const closesSession = 'sessionId' in call.request;
@@ -75,7 +90,7 @@ export class ServedGroups {
     const rejection =
       origin.checkCaller(call.metadata, isNumbered || closesSession) ??
       (sent !== '' && seen === undefined ? INVALID_POSITION : undefined);
-    if (rejection === undefined) handler(group, { seen, succeeded, failed });
+    if (rejection === undefined) handler(group, { seen, succeededWith, failed });
     else failed(rejection);
   }
 
@@ -120,6 +135,10 @@ export class ServedGroups {
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
     return grpcErrorOf(notProposed({ status: status.NOT_FOUND, reason: 'ENOENT', message }));
   }
+}
+
+function isFailure(value: object): value is Failure {
+  return 'outcome' in value;
 }
 
 /** An error has no response headers, so its trailers carry the origin. */

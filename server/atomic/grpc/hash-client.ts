@@ -1,4 +1,4 @@
-import { Metadata, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
+import type { ChannelCredentials, ChannelOptions, Metadata } from '@grpc/grpc-js';
 import {
   MaintenanceServiceClient,
   type GetStateHashResponse,
@@ -18,9 +18,12 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 /** Calls the maintenance service of other members, for the self-check and the settings. */
 export class HashClient implements Disposable {
   readonly #group: string;
+  readonly #metadata: () => Metadata;
   readonly #clients: ChannelPool<MaintenanceServiceClient>;
 
-  constructor(group: string, credentials: ChannelCredentials) {
+  /** @param metadata - returns the metadata of a call, with the shared secret. */
+  constructor(group: string, credentials: ChannelCredentials, metadata: () => Metadata) {
+    this.#metadata = metadata;
     this.#group = group;
     this.#clients = new ChannelPool(
       credentials,
@@ -41,7 +44,7 @@ export class HashClient implements Disposable {
         else resolve(response?.found === true ? response.hash : undefined);
       };
       const request = { group: this.#group, index };
-      client.getStateHash(request, new Metadata(), { deadline }, received);
+      client.getStateHash(request, this.#metadata(), { deadline }, received);
     });
   }
 
@@ -51,7 +54,7 @@ export class HashClient implements Disposable {
     const deadline = Date.now() + TIMEOUT_MS;
     return new Promise((resolve, reject) => {
       const request = { group: this.#group };
-      client.getDesiredSettings(request, new Metadata(), { deadline }, (error, settings) => {
+      client.getDesiredSettings(request, this.#metadata(), { deadline }, (error, settings) => {
         if (error !== null) reject(error);
         else resolve(settings);
       });

@@ -33,11 +33,19 @@ type BackupCall = ServerWritableStream<BackupRequest, BackupResponse>;
 
 const CHUNK_BYTES = 256 * 1024;
 const BUSY_RETRY_MS = 20;
+/** Each backup keeps a snapshot on disk until it ends. The port cancels one that is not read. */
+const BACKUPS_MAX = 2;
+
+const TOO_MANY_BACKUPS = new RaftError(
+  'EBUSY',
+  `this server is already sending ${BACKUPS_MAX} backups; try again when one has ended`,
+);
 
 /** Creates the handlers of atomic.v1.MaintenanceService. */
 export function createMaintenanceService(
   groups: ReadonlyMap<string, MaintainedGroup>,
 ): MaintenanceServiceServer {
+  let backups = 0;
   return {
     getStateHash: (
       call: ServerUnaryCall<GetStateHashRequest, GetStateHashResponse>,
@@ -63,9 +71,14 @@ export function createMaintenanceService(
         call.emit('error', unknownGroup(call.request.group));
         return;
       }
-      backUp(group, call).catch((error: unknown) => {
-        call.emit('error', backupFailed(error));
-      });
+      if (backups >= BACKUPS_MAX) {
+        call.emit('error', backupFailed(TOO_MANY_BACKUPS));
+        return;
+      }
+      backups++;
+      void backUp(group, call)
+        .catch((error: unknown) => call.emit('error', backupFailed(error)))
+        .finally(() => backups--);
     },
   };
 }

@@ -2,12 +2,11 @@ import type { Operation } from '../../../proto/counters/operation.ts';
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type * as api from '../../../proto/gen/atomic/v1/atomic.ts';
-import type { CommitPosition } from '../../raft/index.ts';
-import type { Call, CounterService } from '../service/counter-service.ts';
+import type { CounterPage, CounterService } from '../service/counter-service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from './failure.ts';
-import type { ServedGroups, ServedStream } from './groups.ts';
+import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
   ADD,
   COMPARE_EXCHANGE,
@@ -23,6 +22,11 @@ import {
 import { failureOfResult } from './operation-failure.ts';
 import { SessionStream, type SessionCall } from './session.ts';
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
+
+type Call<Response> = Reply<Response> & {
+  readonly deadline: number;
+  readonly ended: () => AbortSignal;
+};
 
 /** Serves one unary call. It may throw ArgumentError before it has called `service`. */
 type Method<Request, Response> = (
@@ -53,20 +57,21 @@ export function createAtomicCalls(groups: ServedGroups) {
     list: handlerOf(groups, list),
     registerSession: handlerOf(groups, registerSession),
     closeSession: handlerOf(groups, closeSession),
-  } satisfies Partial<api.AtomicServiceServer>;
+  } satisfies Partial<Record<keyof typeof api.AtomicServiceService, unknown>>;
 }
 
-function handlerOf<Request extends object, Response>(
+function handlerOf<Request extends object, Response extends object>(
   groups: ServedGroups,
   method: Method<Request, Response>,
 ) {
   return (call: UnaryCall<Request>, done: Respond<Response>): void => {
-    groups.serve(call, done, ({ core, service }, { seen, succeeded, failed }) => {
+    groups.serve(call, done, ({ core, service }, { seen, succeededWith, failed }) => {
       try {
         method(call.request, service, {
           deadline: deadlineOf(call, core),
+          ended: () => call.ended(),
           seen,
-          succeeded,
+          succeededWith,
           failed,
         });
       } catch (error) {
@@ -85,12 +90,10 @@ function single<Request extends OperationRequest, Response>(
     const { deadline, seen, failed } = call;
     const operation = operationOf(mapping, request);
     const rows = encodeRows([operation]);
-    const succeeded = (columns: ResultColumns, position?: CommitPosition): void => {
+    const succeeded = call.succeededWith((columns: ResultColumns) => {
       const result = resultAt(columns, 0);
-      const failure = failureOfResult(result);
-      if (failure === undefined) call.succeeded(mapping.responseOf(result), position);
-      else failed(failure);
-    };
+      return failureOfResult(result) ?? mapping.responseOf(result);
+    });
     if (operation.type === 'get') {
       const consistency = consistencyOf(request.consistency);
       service.read({ rows, consistency, deadline, seen, succeeded, failed });
@@ -111,11 +114,10 @@ function transaction(
   const operations = operationsOf(request);
   const requestId = requestIdOf(request.requestId);
   const rows = encodeRows(operations);
-  const succeeded = (columns: ResultColumns, position?: CommitPosition): void => {
-    const failure = firstFailureOf(operations, columns);
-    if (failure === undefined) call.succeeded(transactionResponseOf(operations, columns), position);
-    else failed(failure);
-  };
+  const succeeded = call.succeededWith(
+    (columns: ResultColumns) =>
+      firstFailureOf(operations, columns) ?? transactionResponseOf(operations, columns),
+  );
   if (requestId === undefined && operations.every(({ type }) => type === 'get')) {
     service.read({ rows, consistency: 'linearizable', deadline, seen, succeeded, failed });
   } else {
@@ -148,15 +150,11 @@ function list(
   service.list({
     ...call,
     ...listQueryOf(request),
-    succeeded: ({ counters, nextPosition }, position) => {
-      const response = {
-        counters: counters.map(({ name, value, ttlMs }) => {
-          return { name, value, ttl: durationOf(ttlMs) };
-        }),
-        nextPageToken: nextPosition?.toString() ?? '',
-      };
-      call.succeeded(response, position);
-    },
+    signal: call.ended(),
+    succeeded: call.succeededWith(({ counters, nextPosition }: CounterPage) => ({
+      counters: counters.map(({ name, value, ttlMs }) => ({ name, value, ttl: durationOf(ttlMs) })),
+      nextPageToken: nextPosition?.toString() ?? '',
+    })),
   });
 }
 
@@ -167,9 +165,7 @@ function registerSession(
 ): void {
   service.registerSession({
     ...call,
-    succeeded: (sessionId, position) => {
-      call.succeeded({ sessionId }, position);
-    },
+    succeeded: call.succeededWith((sessionId: number) => ({ sessionId })),
   });
 }
 
@@ -181,8 +177,6 @@ function closeSession(
   service.closeSession({
     ...call,
     sessionId,
-    succeeded: (_nothing, position) => {
-      call.succeeded({}, position);
-    },
+    succeeded: call.succeededWith(() => ({})),
   });
 }

@@ -27,7 +27,7 @@ import {
   type Failure,
 } from './failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
-import { MESSAGE_BATCHES_MAX } from './definition.ts';
+import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
 
 /** The part of a grpc-js duplex call that a session uses. */
 export type SessionCall = {
@@ -208,7 +208,10 @@ export class SessionStream {
     this.#results = [];
     this.#position = undefined;
     if (this.#closed) return;
-    if (!this.#call.write({ results, position })) this.#pause('drain');
+    for (let at = 0; at < results.length; at += RESPONSE_RESULTS_MAX) {
+      const response = { results: results.slice(at, at + RESPONSE_RESULTS_MAX), position };
+      if (!this.#call.write(response)) this.#pause('drain');
+    }
     this.#endWhenDone();
   }
 

@@ -33,6 +33,8 @@ export type ListCall = Call<CounterPage> & {
   readonly position: number;
   /** The preferred number of counters. */
   readonly pageSize: number;
+  /** Aborts when the caller no longer waits. Pages are served in turn, so others would wait for it. */
+  readonly signal?: AbortSignal | undefined;
 };
 
 export type CounterPage = {

@@ -111,6 +111,7 @@ export class ReadBatcher {
   readonly #serveList = (): void => {
     for (const [read, request] of this.#lists) {
       this.#lists.delete(read);
+      if (request.signal?.aborted === true) read.expire();
       if (read.isFinished) continue;
       read.finish();
       const { node, stateMachine } = this.#deps;

@@ -4,6 +4,8 @@ import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from './record.
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */
 const EXAMINED_MAX = 4_096;
+/** It also ends once its names have this total length, which bounds its memory. */
+const NAMES_LENGTH_MAX = 65_536;
 
 export type ListQuery = {
   readonly prefix: string;
@@ -26,9 +28,13 @@ export function listPage(table: KeyTable, query: ListQuery, view: View): Counter
   const from = query.position % 2 === formatBit ? query.position - formatBit : 0;
   const counters: CounterPage['counters'][number][] = [];
   let examined = 0;
+  let namesLength = 0;
   let previousPair = -1;
   for (const { pair, words, at } of recordsFrom(table, from)) {
-    const isFull = counters.length >= Math.max(1, query.pageSize) || examined >= EXAMINED_MAX;
+    const isFull =
+      counters.length >= Math.max(1, query.pageSize) ||
+      examined >= EXAMINED_MAX ||
+      namesLength >= NAMES_LENGTH_MAX;
     if (isFull && pair !== previousPair) return { counters, nextPosition: pair * 2 + formatBit };
     previousPair = pair;
     examined++;
@@ -37,6 +43,7 @@ export function listPage(table: KeyTable, query: ListQuery, view: View): Counter
     const name = keyText(words, at);
     if (!name.startsWith(query.prefix)) continue;
     const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
+    namesLength += name.length;
     counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
   }
   return { counters, nextPosition: undefined };

@@ -12,7 +12,6 @@ import { replicaToWire, type StateHashAt } from './replica-status.ts';
 import { resetHandlers, type Guarded } from './reset-service.ts';
 import { statusToWire } from './node-status.ts';
 import { unaryHandler } from '../transport/raft-service.ts';
-import type { SharedSecret } from '../transport/shared-secret.ts';
 
 /**
  * Operation IDs are limited because they are stored in the log and in every later configuration.
@@ -25,10 +24,6 @@ export type CliServiceOptions = {
   readonly findNodes: (group: string) => readonly AdministeredNode[];
   /** Rejects every call except GetLeader with EACCES (braft disable_cli). */
   readonly disabled: boolean;
-  /**
-   * Required for every call except GetLeader and ListPeers. If absent, calls are not authenticated.
-   */
-  readonly secret?: SharedSecret | undefined;
   readonly version: string;
   /**
    * Quarantines the data of a node that is not a member and stops the server. If absent, JoinFresh
@@ -67,7 +62,7 @@ function positionsOf(
 
 /** Creates the handlers of raft.v1.CliService, modelled on braft's cli_service.cpp. */
 export function cliService(options: CliServiceOptions) {
-  const guarded = guardedBy(options, options.secret);
+  const guarded = guardedBy(options);
   const find = (group: string, id: string | undefined): AdministeredNode =>
     findNode(options, group, id);
   return {
@@ -88,19 +83,13 @@ export function cliService(options: CliServiceOptions) {
 
 type Find = (group: string, id: string | undefined) => AdministeredNode;
 
-/**
- * Returns a wrapper for handlers that requires the secret and rejects all calls if the service is
- * disabled.
- */
-export function guardedBy(
-  { disabled }: Pick<CliServiceOptions, 'disabled'>,
-  secret?: SharedSecret,
-): Guarded {
+/** Returns a wrapper for handlers that rejects all calls if the service is disabled. */
+export function guardedBy({ disabled }: Pick<CliServiceOptions, 'disabled'>): Guarded {
   return (serve) =>
     unaryHandler(async (request) => {
       if (disabled) throw new RaftError('EACCES', 'the admin service is disabled (disable_cli)');
       return serve(request);
-    }, secret);
+    });
 }
 
 /** Wraps a handler so that it sends the origin metadata before every response. */
@@ -182,14 +171,11 @@ function nodeHandlers(guarded: Guarded, find: Find) {
 }
 
 function inspectionHandlers(options: CliServiceOptions, find: Find) {
-  const guarded = guardedBy(options, options.secret);
-  // ListPeers needs no secret, like GetLeader, because clients use it to discover membership
-  // changes.
-  const open = guardedBy(options);
+  const guarded = guardedBy(options);
   return {
     listPeers: withOrigin(
       options,
-      open(({ groupId, peerId }: wire.ListPeersRequest) =>
+      guarded(({ groupId, peerId }: wire.ListPeersRequest) =>
         Promise.resolve().then(() => listedPeers(find(groupId, peerId))),
       ),
     ),
@@ -213,7 +199,7 @@ function inspectionHandlers(options: CliServiceOptions, find: Find) {
 
 /** Creates the handlers for a server that is not yet, or no longer, a member. */
 function diskHandlers(options: CliServiceOptions, find: Find) {
-  const guarded = guardedBy(options, options.secret);
+  const guarded = guardedBy(options);
   return {
     bootstrap: guarded(async ({ groupId, peerId, clusterId }: wire.BootstrapRequest) => {
       const node = find(groupId, peerId);

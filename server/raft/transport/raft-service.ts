@@ -14,7 +14,6 @@ import { grpcErrorOf } from './grpc-status.ts';
 import { STREAM_FRAMES } from './peer/frame-stream.ts';
 import type { IncomingCall } from './peer/incoming-stream.ts';
 import type { NetworkTransport } from './peer/network-transport.ts';
-import { missingSecret, type SharedSecret } from './shared-secret.ts';
 import type { SnapshotCopySource } from './transport.ts';
 
 /** The maximum size of a snapshot chunk in bytes. */
@@ -23,9 +22,8 @@ export const COPY_CHUNK_BYTES_MAX = 1_048_576;
 /** The definition of raft.v1.RaftService that `raftService` implements: frames stay encoded. */
 export const RAFT_SERVICE = { ...RaftServiceService, streamFrames: STREAM_FRAMES };
 
-/** Returns the handlers of `RAFT_SERVICE`. */
+/** Returns the handlers of `RAFT_SERVICE`. The port must require the transport's secret. */
 export function raftService(transport: NetworkTransport) {
-  const { secret } = transport;
   let readsRunning = 0;
   const readChunk = async (
     request: ReadSnapshotFileRequest,
@@ -54,25 +52,19 @@ export function raftService(transport: NetworkTransport) {
     streamFrames: (call: IncomingCall): void => {
       transport.accept(call);
     },
-    listSnapshotFiles: unaryHandler(listFiles, secret),
-    readSnapshotFile: unaryHandler(readChunk, secret),
+    listSnapshotFiles: unaryHandler(listFiles),
+    readSnapshotFile: unaryHandler(readChunk),
   };
 }
 
 /**
- * Adapts an async function to a unary gRPC handler. Requires `secret` from callers if it is set,
- * and converts a RaftError to a status. `serve` receives the caller's IP address.
+ * Adapts an async function to a unary gRPC handler. Converts a RaftError to a status. `serve`
+ * receives the caller's IP address.
  */
 export function unaryHandler<Request, Response>(
   serve: (request: Request, caller: string) => Promise<Response>,
-  secret?: SharedSecret,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
-    const rejection = missingSecret(secret, call.metadata);
-    if (rejection !== undefined) {
-      callback(grpcErrorOf(rejection));
-      return;
-    }
     serve(call.request, callerAddress(call)).then(
       (response) => {
         callback(null, response);

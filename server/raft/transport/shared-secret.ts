@@ -1,5 +1,4 @@
 import { Metadata } from '@grpc/grpc-js';
-import { RaftError } from '../../../proto/model/error.ts';
 import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
 
 /** The secret with which a cluster's servers and administrators authenticate. */
@@ -19,15 +18,4 @@ export function metadataWith(secret: SharedSecret | undefined): Metadata {
   const metadata = new Metadata();
   if (secret !== undefined) metadata.set(SECRET_METADATA, secret.current());
   return metadata;
-}
-
-/** Returns EACCES if a secret is required and the metadata does not carry a valid one. */
-export function missingSecret(
-  secret: SharedSecret | undefined,
-  metadata: Metadata,
-): RaftError | undefined {
-  if (secret === undefined) return undefined;
-  const [given] = metadata.get(SECRET_METADATA);
-  if (typeof given === 'string' && secret.accepts(given)) return undefined;
-  return new RaftError('EACCES', MISSING_SECRET);
 }

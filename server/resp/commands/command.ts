@@ -37,6 +37,7 @@ export type ServerFacts = {
 export type Client = {
   readonly id: number;
   readonly server: ServerFacts;
+  readonly sentWrongPassword: () => void;
   protocol: Protocol;
   isAuthenticated: boolean;
   name: string | undefined;

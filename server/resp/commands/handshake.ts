@@ -104,6 +104,7 @@ function auth(request: Request, client: Client): Reply {
 
 function authenticate({ user, password }: Credentials, client: Client): void {
   if (user !== DEFAULT_USER || client.server.acceptsPassword?.(password) === false) {
+    if (client.server.acceptsPassword !== undefined) client.sentWrongPassword();
     throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
   }
   client.isAuthenticated = true;

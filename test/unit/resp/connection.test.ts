@@ -10,7 +10,9 @@ import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../server/resp/connection.ts';
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
-import { TurnQueue } from '../../../server/resp/turn-queue.ts';
+import { MemoryBudget } from '../../../server/grpc/memory-budget.ts';
+import { PasswordThrottle } from '../../../server/resp/password-throttle.ts';
+import { TurnQueue } from '../../../server/grpc/turn-queue.ts';
 import { ManualClock, settled } from '../../support/manual-clock.ts';
 import { serverFacts } from '../../support/resp/server-facts.ts';
 
@@ -43,7 +45,8 @@ class Server {
       },
     });
     const turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
-    this.context = { dispatcher, clock, server: serverFacts(), unsent: { bytes: 0 }, turns };
+    const limits = { memory: new MemoryBudget(), passwords: new PasswordThrottle(clock) };
+    this.context = { dispatcher, clock, server: serverFacts(), turns, ...limits };
   }
 
   /** Describes the calls in flight, such as `write add get`. */

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { MemoryBudget } from '../../../server/grpc/memory-budget.ts';
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
 import { watchMember } from '../../../server/resp/member-watch.ts';
 import { RespPort, type RespPortLimits } from '../../../server/resp/resp-port.ts';
@@ -43,7 +44,10 @@ class Client {
 }
 
 /** Opens a port on a real socket. Its calls never complete, and WAIT throws. */
-async function open(limits: Partial<RespPortLimits>, password?: string) {
+async function open(
+  { budgetBytes, ...limits }: Partial<RespPortLimits> & { budgetBytes?: number },
+  password?: string,
+) {
   const clock = new ManualClock();
   const stats = newRespStats();
   const log: string[] = [];
@@ -53,6 +57,8 @@ async function open(limits: Partial<RespPortLimits>, password?: string) {
     clock,
     stats,
     tls: undefined,
+    memory: new MemoryBudget(budgetBytes),
+    onWrongPassword: (address) => log.push(`wrong password: ${address}`),
     dispatcher: new Dispatcher({ clock, router, callBytesMax: Infinity, hasVersion3: () => true }),
     server: serverFacts({
       quorumSize: () => {
@@ -62,8 +68,8 @@ async function open(limits: Partial<RespPortLimits>, password?: string) {
     }),
     limits: {
       connectionsMax: 100,
+      connectionsSetting: '--resp_connections_max',
       affordable: () => Infinity,
-      heldBytesMax: 1 << 27,
       authenticationTimeoutMs: 10_000,
       ...limits,
     },
@@ -108,6 +114,20 @@ describe('the RESP port', () => {
     expect(await known.ask('PING')).toBe(PONG);
   });
 
+  it('makes an address wait after many wrong passwords, and then admits a valid one', async () => {
+    const { client, clock, stats } = await open({}, 'pw');
+    const guessers = await Promise.all(Array.from({ length: 10 }, client));
+    for (const { socket } of guessers) socket.write('AUTH guess\r\n'.repeat(100));
+    await until(() => stats.wrongPasswords >= 25);
+    const valid = await client();
+    valid.socket.write('AUTH pw\r\n');
+    await clock.advance(300, 100);
+    expect([stats.wrongPasswords, valid.received]).toEqual([25, '']);
+    await clock.advance(3_000, 100);
+    await until(() => valid.received === '+OK\r\n');
+    expect(stats.wrongPasswords).toBe(50);
+  });
+
   it('leaves descriptors free, and closes the newest connections if there are fewer', async () => {
     let affordable = 4;
     const { port, client } = await open({ affordable: () => affordable });
@@ -126,7 +146,7 @@ describe('the RESP port', () => {
     ['part of a request', (bytes: number) => `*2\r\n$4\r\nECHO\r\n$99999\r\n${'a'.repeat(bytes)}`],
     ['a transaction', (bytes: number) => `MULTI\r\nECHO ${'a'.repeat(bytes / 2)}\r\n`],
   ])('closes the connection that holds the most memory for %s', async (_what, input) => {
-    const { port, client, stats } = await open({ heldBytesMax: 100_000 });
+    const { port, client, stats } = await open({ budgetBytes: 100_000 });
     const [large, small, idle] = [await client(), await client(), await client()];
     await idle.ask(`ECHO ${'a'.repeat(60_000)}`);
     large.socket.write(input(70_000));

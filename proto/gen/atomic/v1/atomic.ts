@@ -298,7 +298,10 @@ export interface ListRequest {
   prefix: string;
   /** `next_page_token` of the previous page, from any member. Empty for the first page. */
   pageToken: string;
-  /** The preferred number of counters in a page: 100 if 0, and at most 1,000. */
+  /**
+   * The preferred number of counters in a page: 100 if 0, and at most 1,000. A page also ends
+   * after about 64 KiB of names.
+   */
   pageSize: number;
 }
 
@@ -334,6 +337,7 @@ export interface CloseSessionResponse {
 }
 
 export interface SessionRequest {
+  /** At most 2,048. */
   batches: OperationBatch[];
   /** The highest commit position that the client has seen. It applies to these batches. */
   position?: string | undefined;

@@ -18,12 +18,12 @@ import {
 import { parsePosition, positionText } from '../../../../proto/model/commit-position.ts';
 import type { CommitPosition, NodeApi } from '../../../raft/index.ts';
 import { consistencyOf } from '../arguments.ts';
+import { RESPONSE_RESULTS_MAX } from '../definition.ts';
 import { detailOf, invalid, notProposed, type Failure } from '../failure.ts';
 import type { AtomicServiceCore } from '../../service/service-core.ts';
 import type { WriteBatch } from '../../state/write-batch.ts';
 import type { WriteId } from '../../state/write-id.ts';
 import { checkForwarder, type LeaderService } from '../../forwarding/transport.ts';
-import type { PeerAccess } from './wire.ts';
 
 /** The part of a group that executes forwarded calls. */
 export type ForwardedGroup = {
@@ -43,12 +43,10 @@ export class ForwardingService {
   readonly #streams = new Set<ForwardStream>();
   #isClosed = false;
 
-  constructor(groups: ReadonlyMap<string, ForwardedGroup>, access: Pick<PeerAccess, 'check'>) {
+  constructor(groups: ReadonlyMap<string, ForwardedGroup>) {
     this.handlers = {
       forward: (call) => {
-        const rejection = access.check(call.metadata);
-        if (rejection !== undefined) call.emit('error', rejection);
-        else if (this.#isClosed) call.end();
+        if (this.#isClosed) call.end();
         else this.#accept(call, groups);
       },
     };
@@ -172,8 +170,10 @@ class ForwardStream {
   #send(): void {
     const results = this.#results;
     this.#results = [];
-    if (results.length === 0 || !this.#call.writable) return;
-    if (!this.#call.write({ results })) this.#call.pause();
+    for (let at = 0; at < results.length && this.#call.writable; at += RESPONSE_RESULTS_MAX) {
+      const response = { results: results.slice(at, at + RESPONSE_RESULTS_MAX) };
+      if (!this.#call.write(response)) this.#call.pause();
+    }
   }
 }
 

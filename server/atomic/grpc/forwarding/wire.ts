@@ -1,4 +1,4 @@
-import { status, type ChannelOptions, type Metadata, type StatusObject } from '@grpc/grpc-js';
+import { status, type ChannelOptions, type Metadata } from '@grpc/grpc-js';
 import {
   Consistency,
   OutcomeDetail_Outcome,
@@ -13,8 +13,6 @@ export type PeerAccess = {
   readonly channelOptions: (address: string) => ChannelOptions;
   /** Returns the metadata of an outgoing call. */
   readonly metadata: () => Metadata;
-  /** Returns the status with which to reject an incoming call, if it lacks the shared secret. */
-  readonly check: (metadata: Metadata) => StatusObject | undefined;
 };
 
 export const WIRE_CONSISTENCY: Readonly<Record<ReadConsistency, Consistency>> = {

@@ -5,7 +5,6 @@ import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import type { Clock } from '../../node/clock.ts';
 import type { Logger } from '../../node/logger.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
-import { callerAddress } from '../caller-address.ts';
 import { grpcErrorOf } from '../grpc-status.ts';
 import { AddressBook } from './address-book.ts';
 import { IncomingStream, type IncomingCall } from './incoming-stream.ts';
@@ -13,7 +12,7 @@ import { LeaderProbes } from './leader-probes.ts';
 import { OutgoingLink } from './outgoing-link.ts';
 import { PairMap, type Pair } from './pair-map.ts';
 import { Registry } from './registry.ts';
-import { missingSecret, type SharedSecret } from '../shared-secret.ts';
+import { type SharedSecret } from '../shared-secret.ts';
 import { GrpcSnapshotCopyClient } from '../snapshot/copy-client.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
@@ -136,9 +135,8 @@ export class NetworkTransport implements Transport, AsyncDisposable {
 
   /** Handles a StreamFrames call from another server. */
   accept(call: IncomingCall): void {
-    const rejection = this.#rejectionOf(call);
-    if (rejection !== undefined) {
-      call.emit('error', grpcErrorOf(rejection));
+    if (this.#closed) {
+      call.emit('error', grpcErrorOf(new RaftError('ESHUTDOWN', 'the server is stopping')));
       return;
     }
     const stream: IncomingStream = new IncomingStream(this.#context, call, {
@@ -185,17 +183,6 @@ export class NetworkTransport implements Transport, AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  #rejectionOf(call: IncomingCall): RaftError | undefined {
-    if (this.#closed) return new RaftError('ESHUTDOWN', 'the server is stopping');
-    const { secret, traffic } = this.#context;
-    const error = missingSecret(secret, call.metadata);
-    if (error !== undefined) {
-      const reason = 'the shared secret is missing or wrong';
-      traffic.warn('denied', 'rejected a peer stream', callerAddress(call), reason);
-    }
-    return error;
   }
 
   #linkTo({ message }: AddressedMessage): OutgoingLink {

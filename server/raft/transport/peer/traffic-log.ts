@@ -1,6 +1,6 @@
 import type { MonotonicMs } from '../../../../proto/model/ids.ts';
 import type { Clock } from '../../node/clock.ts';
-import type { Logger } from '../../node/logger.ts';
+import type { LogFields, Logger } from '../../node/logger.ts';
 
 /** The minimum interval between identical warnings. */
 const REPEAT_AFTER_MS = 10_000;
@@ -49,11 +49,20 @@ export class TrafficLog {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Counts an event and logs a rate-limited warning about the peer `about`. Remote text is escaped. */
-  warn(event: TrafficEvent, message: string, about: string, why: string): void {
+  /**
+   * Counts an event and logs a rate-limited warning about the peer `about`. It escapes and bounds
+   * `about` and `why`, but not `fields`.
+   */
+  warn(
+    event: TrafficEvent,
+    message: string,
+    about: string,
+    why: string,
+    fields: LogFields = {},
+  ): void {
     this.count(event);
     const now = this.#clock.now();
-    const key = `${event} ${about} ${why}`;
+    const key = [event, printable(about), printable(why), ...Object.values(fields)].join(' ');
     const known = this.#warnings.get(key);
     if (known !== undefined && now - known.loggedAt < REPEAT_AFTER_MS) {
       known.suppressed++;
@@ -65,6 +74,7 @@ export class TrafficLog {
     this.#warnings.set(key, { loggedAt: now, suppressed: 0 });
     this.#logger.warn(message, {
       peer: printable(about),
+      ...fields,
       reason: printable(why),
       ...(known !== undefined && known.suppressed > 0 && { suppressed: known.suppressed }),
     });

@@ -4,6 +4,7 @@ import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
 import type { LocalService } from '../../../../server/atomic/forwarding/routed-call.ts';
 import {
+  CALL_BYTES,
   ForwardingRouter,
   type RouterLimits,
 } from '../../../../server/atomic/forwarding/router.ts';
@@ -398,12 +399,15 @@ describe('holding', () => {
     expect(member.router.operationsInFlight).toBe(0);
   });
 
-  it.each([{ operationsMax: 2 }, { bytesMax: 30 }])('rejects calls beyond %o', (limits) => {
-    const member = new Member(limits);
-    member.leader = undefined;
-    expect([member.write().result, member.write().result]).toEqual([undefined, undefined]);
-    expect(member.write().result).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
-  });
+  it.each([{ operationsMax: 2 }, { bytesMax: 2 * CALL_BYTES + 30 }])(
+    'rejects calls beyond %o',
+    (limits) => {
+      const member = new Member(limits);
+      member.leader = undefined;
+      expect([member.write().result, member.write().result]).toEqual([undefined, undefined]);
+      expect(member.write().result).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
+    },
+  );
 
   it('holds writes while activation is imminent, also before the first lineage', async () => {
     const member = new Member();

@@ -1,4 +1,4 @@
-import { credentials } from '@grpc/grpc-js';
+import { Metadata, credentials } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { setTimeout } from 'node:timers/promises';
 import type { PeerId } from '../../../../proto/model/ids.ts';
@@ -31,7 +31,7 @@ async function connectionsAfterCalls(
 
 describe('a connection attempt to another member that gets no response', () => {
   it.concurrent('is replaced by the client of the self-check', async () => {
-    using client = new HashClient('Atomic', credentials.createInsecure());
+    using client = new HashClient('Atomic', credentials.createInsecure(), () => new Metadata());
     const connections = await connectionsAfterCalls(23_384, (peer) => client.fetchHash(peer, 1));
     expect(connections).toBeGreaterThan(1);
   });

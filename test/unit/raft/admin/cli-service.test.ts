@@ -11,6 +11,7 @@ import type { ChangeGuard } from '../../../../server/raft/node/node-api.ts';
 import type { NodeStatus } from '../../../../server/raft/node/node-status.ts';
 import type { AdministeredNode } from '../../../../server/raft/admin/cli-service.ts';
 import { cliService } from '../../../../server/raft/admin/cli-service.ts';
+import { METHOD_RULES } from '../../../../server/grpc/method-rules.ts';
 import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
 import { raftErrorFrom } from '../../../../server/raft/transport/grpc-status.ts';
 import { LEADER_STATUS } from '../../../support/leader-status.ts';
@@ -107,9 +108,9 @@ let node = new RecordingNode(A);
 const server = new GrpcPort({ clock: systemClock });
 const disabledServer = new GrpcPort({ clock: systemClock });
 const client = new CliServiceClient('127.0.0.1:21130', credentials.createInsecure());
-const secretServer = new GrpcPort({ clock: systemClock });
 const secretClient = new CliServiceClient('127.0.0.1:21132', credentials.createInsecure());
 const SECRET = { current: () => 'open sesame 12345', accepts: (given: string) => given.length > 3 };
+const secretServer = new GrpcPort({ clock: systemClock, secret: SECRET });
 let quarantined: string[] = [];
 const disabledClient = new CliServiceClient('127.0.0.1:21131', credentials.createInsecure());
 
@@ -125,7 +126,8 @@ beforeAll(async () => {
   );
   secretServer.addService(
     CliServiceService,
-    cliService({ findNodes, version: '1.2.3', disabled: false, secret: SECRET }),
+    cliService({ findNodes, version: '1.2.3', disabled: false }),
+    METHOD_RULES.cli,
   );
   disabledServer.addService(
     CliServiceService,

@@ -10,6 +10,7 @@ function limitedTo(affordable: number) {
   const budget = { affordable };
   const connections = new Connections({
     connectionsMax: 10_000,
+    connectionsSetting: '--connections_max',
     affordable: () => budget.affordable,
     onLimit: () => undefined,
   });
@@ -58,15 +59,12 @@ it('closes the newest clients, but no peer, when storage needs their descriptors
 });
 
 it.each([
-  ['peer', '/raft.v1.RaftService/StreamFrames', 'peer'],
-  ['peer', '/atomic.v1.ForwardingService/Forward', 'peer'],
-  ['peer', '/raft.v1.CliService/GetLeader', 'unidentified'],
-  ['peer', '/grpc.health.v1.Health/Check', 'unidentified'],
-  ['peer', '/example.AtomicService/get', 'client'],
-  ['admin', '/atomic.v1.MaintenanceService/Backup', 'admin'],
-  ['client', '/raft.v1.CliService/AddPeer', 'client'],
-  ['client', '/raft.v1.RaftService/StreamFrames', 'client'],
-  ['unknown', '/atomic.v1.AtomicService/Get', 'unidentified'],
-] as const)('classifies the role %s that calls %s as %s', (role, path, kind) => {
-  expect(kindOfCall(role, path)).toBe(kind);
+  ['/raft.v1.RaftService/StreamFrames', 'peer'],
+  ['/atomic.v1.ForwardingService/Forward', 'peer'],
+  ['/raft.v1.CliService/GetLeader', 'unidentified'],
+  ['/grpc.health.v1.Health/Check', 'unidentified'],
+  ['/example.AtomicService/get', 'client'],
+  ['/atomic.v1.MaintenanceService/Backup', 'admin'],
+] as const)('classifies a connection that calls %s as %s', (path, kind) => {
+  expect(kindOfCall(path)).toBe(kind);
 });

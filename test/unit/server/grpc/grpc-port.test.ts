@@ -9,8 +9,9 @@ import {
 import { connect, type Socket } from 'node:net';
 import { credentials, Metadata, status } from '@grpc/grpc-js';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { MemoryBudget } from '../../../../server/grpc/memory-budget.ts';
 import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
-import type { GrpcPortLimits } from '../../../../server/grpc/role-server.ts';
+import type { GrpcPortLimits } from '../../../../server/grpc/port-limits.ts';
 import { addEcho, EchoClient } from '../../../support/echo-service.ts';
 import { RecordingLogger, until } from '../../../support/transport-host.ts';
 
@@ -24,10 +25,17 @@ const PING = Buffer.from([0, 0, 8, 6, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8]);
 const logger = new RecordingLogger();
 const open: GrpcPort[] = [];
 
-async function listening(limits: Partial<GrpcPortLimits> = {}): Promise<number> {
-  const port = new GrpcPort({ clock: systemClock, logger, limits });
+async function listening({
+  budgetBytes,
+  requestBytesMax = 100_000,
+  ...limits
+}: Partial<
+  GrpcPortLimits & { budgetBytes: number; requestBytesMax: number }
+> = {}): Promise<number> {
+  const memory = new MemoryBudget(budgetBytes);
+  const port = new GrpcPort({ clock: systemClock, logger, limits, memory });
   open.push(port);
-  addEcho(port, 'x');
+  addEcho(port, 'x', { requestBytesMax });
   return port.listen('127.0.0.1', 0);
 }
 
@@ -144,7 +152,7 @@ describe('GrpcPort', () => {
   });
 
   it('rejects messages above the size limit', async () => {
-    const port = await listening({ receiveBytesMax: 1_000 });
+    const port = await listening({ requestBytesMax: 1_000 });
     using client = new EchoClient(port, credentials.createInsecure());
     const rejected = { code: status.RESOURCE_EXHAUSTED };
     await expect(client.echo('x', 1_001)).rejects.toMatchObject(rejected);
@@ -162,39 +170,50 @@ describe('GrpcPort', () => {
     expect(await client.echo('x')).toHaveLength(1);
   });
 
-  it('closes a connection that holds too many bytes of unfinished messages', async () => {
-    const port = await listening({ unfinishedBytesMax: 30_000 });
-    await using greedy = await PartialSender.connect(port);
-    await using modest = await PartialSender.connect(port);
-    modest.begin(9_000);
-    for (let call = 0; call < 3; call++) greedy.begin(9_000);
-    await greedy.closed;
-    expect(logger.lines).toContainEqual(expect.stringContaining('unfinished messages'));
-    expect(await modest.echo(9_000)).toBe(9_000);
-  });
-
-  it('closes the connection with the most unfinished bytes when the total exceeds the limit', async () => {
-    const port = await listening({ unfinishedBytesMax: 20_000 });
+  it('closes the connection that holds the most when the budget is exceeded', async () => {
+    const port = await listening({ budgetBytes: 55_000 });
     await using most = await PartialSender.connect(port);
-    most.begin(9_900);
+    most.begin(9_000);
+    most.begin(9_000);
     expect(await most.echo(10)).toBe(10);
     await using second = await PartialSender.connect(port);
     await using third = await PartialSender.connect(port);
     second.begin(8_000);
-    expect(await second.echo(10)).toBe(10);
     third.begin(8_000);
     await most.closed;
+    expect(logger.lines).toContainEqual(expect.stringContaining('had the most'));
     expect(await second.echo(10)).toBe(10);
     expect(await third.echo(10)).toBe(10);
   });
 
-  it('stops counting messages that were finished or cancelled', async () => {
-    const port = await listening({ unfinishedBytesMax: 20_000 });
+  it('rejects further calls of a connection that nearly fills the budget', async () => {
+    const port = await listening({ budgetBytes: 100_000 });
+    await using greedy = await PartialSender.connect(port);
+    for (let call = 0; call < 5; call++) greedy.begin(1);
+    expect(await greedy.echo(10)).toBe(10);
+    greedy.begin(1);
+    const [headers] = await once(greedy.begin(1), 'response');
+    expect(headers).toMatchObject({ 'grpc-status': String(status.UNAVAILABLE) });
+  });
+
+  it('stops counting calls that were finished or cancelled', async () => {
+    const port = await listening({ budgetBytes: 60_000 });
     await using client = await PartialSender.connect(port);
     for (let call = 0; call < 10; call++) {
       await client.cancel(client.begin(9_000));
       expect(await client.echo(9_000)).toBe(9_000);
     }
+  });
+
+  it('cancels a call whose message does not arrive, and only then closes the idle connection', async () => {
+    await using client = await PartialSender.connect(
+      await listening({ stallMaxMs: 20, idleMaxMs: 900 }),
+    );
+    const call = client.begin(9_000).resume();
+    await once(call, 'close');
+    expect(call.rstCode).toBe(constants.NGHTTP2_CANCEL);
+    expect(await client.echo(10)).toBe(10);
+    await client.closed;
   });
 
   it('limits the number of concurrent calls per connection', async () => {

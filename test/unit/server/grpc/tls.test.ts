@@ -13,7 +13,7 @@ import { connect as connectTls, createServer } from 'node:tls';
 import { credentials, status, type ChannelCredentials } from '@grpc/grpc-js';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
 import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
-import type { GrpcPortLimits } from '../../../../server/grpc/role-server.ts';
+import type { GrpcPortLimits } from '../../../../server/grpc/port-limits.ts';
 import { NameRule } from '../../../../proto/security/name-rule.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
@@ -140,7 +140,7 @@ describe('a port with TLS', () => {
     for (let count = 0; count < 10; count++) {
       await clients.use(new EchoClient(port, app)).echo('client');
     }
-    expect(await callOutcomes(port, app)).toEqual(ALL_UNAVAILABLE);
+    expect(await callOutcomes(port, app)).toEqual([DENIED, DENIED, 'UNAVAILABLE']);
     expect(await callOutcomes(port, credentialsOf(await folderOf([PEERS])))).toEqual(ALL_SERVED);
   });
 
@@ -202,7 +202,7 @@ describe('a port with TLS', () => {
       DENIED,
       'served',
     ]);
-    expect(logger.lines).toEqual([]);
+    expect(logger.lines).not.toContainEqual(expect.stringContaining('without TLS'));
     expect(await callOutcomes(port, credentials.createInsecure())).toEqual(ALL_SERVED);
     expect(logger.lines).toContainEqual(expect.stringContaining('a connection without TLS'));
   });

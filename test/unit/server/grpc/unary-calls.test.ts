@@ -16,13 +16,12 @@ import {
   Metadata,
   status,
   type MethodDefinition,
-  type sendUnaryData,
-  type ServerUnaryCall,
 } from '@grpc/grpc-js';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
 import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
 import type { HandledCall } from '../../../../server/grpc/unary-call.ts';
-import type { UnaryHandlers } from '../../../../server/grpc/unary-calls.ts';
+import type { UnaryHandlers } from '../../../../server/grpc/call-server.ts';
+import { grpcFrame } from '../../../support/greedy-callers.ts';
 
 const text = (bytes: Buffer): string => {
   if (bytes.includes('unreadable')) throw new Error('not text');
@@ -136,15 +135,11 @@ function openingFrames(path: string): Buffer {
   ]);
 }
 
-/** Whether grpc-js handled the call; only it sends `grpc-accept-encoding`. */
-const byGrpcJs = ({ headers }: UnaryResponse): boolean => 'grpc-accept-encoding' in headers;
-
 beforeAll(async () => {
-  const upper = (call: ServerUnaryCall<string, string>, done: sendUnaryData<string>): void => {
-    done(null, call.request.toUpperCase());
-  };
-  port.addService({ upper: METHOD }, { upper });
-  port.addUnaryCalls({ upper: METHOD }, handlers);
+  port.addUnaryCalls({ upper: METHOD }, handlers, () => ({
+    role: 'client',
+    requestBytesMax: 300_000,
+  }));
   address = `127.0.0.1:${await port.listen('127.0.0.1', 0)}`;
   session = connect(`http://${address}`);
 });
@@ -166,7 +161,6 @@ describe('a plain unary call', () => {
       body: 'HELLO',
       trailers: { 'grpc-status': '0' },
     });
-    expect(byGrpcJs(result)).toBe(false);
   });
 
   it('sends its status in the same packet as its headers, so that a crash cannot separate them', async () => {
@@ -275,23 +269,26 @@ describe('a plain unary call', () => {
   });
 });
 
-describe('grpc-js', () => {
-  it.each([1_020, 2_000, 300_000])('takes over a request of %i bytes', async (length) => {
+describe('a unary call with optional features', () => {
+  it.each([1_020, 2_000, 300_000])('can have a request of %i bytes', async (length) => {
     const result = await callWith('x'.repeat(length));
     expect(result).toMatchObject({ body: 'X'.repeat(length), trailers: { 'grpc-status': '0' } });
-    expect(byGrpcJs(result)).toBe(true);
-    expect(handled).toHaveLength(0);
   });
 
-  it('takes over a request that becomes large in a later chunk', async () => {
-    const call = begin();
-    const frame = framed('x'.repeat(3_000));
-    for (let at = 0; at < frame.length; at += 700) {
-      call.write(frame.subarray(at, at + 700));
-      await callWith('a round trip');
-    }
-    call.end();
-    expect(await responseTo(call)).toMatchObject({ body: 'X'.repeat(3_000) });
+  it.each([10, 300_000])('can have a request that is decompressed to %i bytes', async (length) => {
+    const body = grpcFrame(Buffer.alloc(length, 'x'), { gzip: true });
+    expect(await callWith(body, { 'grpc-encoding': 'gzip' })).toMatchObject({
+      body: 'X'.repeat(length),
+    });
+  });
+
+  it.each([
+    ['gzip', grpcFrame(Buffer.alloc(300_001), { gzip: true }), status.RESOURCE_EXHAUSTED],
+    ['gzip', framed('x', true), status.INTERNAL],
+    ['snappy', framed('x', true), status.UNIMPLEMENTED],
+  ])('is rejected if its %s message cannot be decompressed (%#)', async (encoding, body, code) => {
+    const { headers } = await callWith(body, { 'grpc-encoding': encoding });
+    expect(headers['grpc-status']).toBe(String(code));
   });
 
   it('rejects a request that exceeds the message limit', async () => {

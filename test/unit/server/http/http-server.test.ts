@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { createServer } from 'node:net';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
+import { MemoryBudget } from '../../../../server/grpc/memory-budget.ts';
 import { MonitoringHttpServer } from '../../../../server/http/http-server.ts';
 import { monitoringRoutes, type MonitoringSource } from '../../../../server/http/routes.ts';
 import type { ClusterView } from '../../../../server/http/view.ts';
@@ -43,7 +44,11 @@ async function serve(changes: Partial<MonitoringSource> = {}): Promise<string> {
     metrics: () => Promise.resolve({ contentType: 'text/plain', body: 'raft_term 1\n' }),
     ...changes,
   };
-  const server = new MonitoringHttpServer(monitoringRoutes(source), silentLogger);
+  const server = new MonitoringHttpServer(monitoringRoutes(source), {
+    logger: silentLogger,
+    memory: new MemoryBudget(),
+    connectionsMax: 100,
+  });
   const port = await freePort();
   await server.listen(port, '127.0.0.1');
   servers.push(server);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { MemoryBudget } from '../../../../server/grpc/memory-budget.ts';
 import { HealthPort } from '../../../../server/observability/health-port.ts';
 import { HealthClient } from '../../../support/health-client.ts';
 
@@ -10,9 +11,18 @@ async function statuses(): Promise<readonly string[]> {
   return await Promise.all(SERVICES.map((service) => client.check(service)));
 }
 
+async function open(): Promise<HealthPort> {
+  const port = await HealthPort.open(
+    { listenAddress: '127.0.0.1', healthPort: PORT },
+    new MemoryBudget(),
+  );
+  if (port === undefined) throw new Error('the port is disabled');
+  return port;
+}
+
 describe('HealthPort', () => {
   it('reports liveness at once, and startup and readiness as they are set', async () => {
-    const port = await HealthPort.open('127.0.0.1', PORT);
+    const port = await open();
     expect(await statuses()).toEqual(['NOT_SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);
     port.started();
     expect(await statuses()).toEqual(['SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);
@@ -24,8 +34,8 @@ describe('HealthPort', () => {
   });
 
   it('names the flag when the port is in use', async () => {
-    const port = await HealthPort.open('127.0.0.1', PORT);
-    const second = HealthPort.open('127.0.0.1', PORT);
+    const port = await open();
+    const second = open();
     await expect(second).rejects.toMatchObject({ code: 'EBUSY' });
     await expect(second).rejects.toThrow(/cannot listen at .*in use.*--health_port/);
     await port.close();

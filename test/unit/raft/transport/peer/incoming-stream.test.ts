@@ -134,34 +134,13 @@ describe('a StreamFrames call', () => {
     expect(host.transport.counts().framesReceived).toBeUndefined();
   });
 
-  it('loses its connection if it holds too many bytes of an unfinished message', async () => {
-    await using host = await TransportHost.start({
-      port: 21089,
-      portLimits: { unfinishedBytesMax: 100_000 },
-    });
-    using caller = new RawCaller(21089);
-    caller.sendBytes(Buffer.alloc(200_000), 300_000);
-    await until(() => caller.session.destroyed, 'the connection was closed');
-    expect(host.logger.lines).toContainEqual(expect.stringContaining('unfinished messages'));
-  });
-
-  it('is not disconnected because of the unfinished messages of other calls', async () => {
-    await using host = await TransportHost.start({
-      port: 21079,
-      portLimits: { unfinishedBytesMax: 100_000 },
-    });
-    using member = new RawCaller(21079);
-    member.send({ hello: HELLO });
-    await new Promise((resolve) => member.stream.once('data', resolve));
-    member.sendBytes(Buffer.alloc(90_000), 90_001);
-    using others = new DisposableStack();
-    for (let count = 0; count < 3; count++) {
-      const other = others.use(new RawCaller(21079, RAFT_SERVICE.listSnapshotFiles.path));
-      other.sendBytes(Buffer.alloc(40_000), 50_000);
-    }
-    await until(() => host.logger.lines.length > 0, 'a connection was closed');
-    member.stream.write(Buffer.alloc(1));
-    await until(() => host.transport.counts().framesReceived === 2, 'the frame was completed');
+  it('loses its connection if peers hold too many bytes of unfinished messages', async () => {
+    await using host = await TransportHost.start({ port: 21089 });
+    using callers = new DisposableStack();
+    const open = Array.from({ length: 4 }, () => callers.use(new RawCaller(21089)));
+    for (const caller of open) caller.sendBytes(Buffer.alloc(1), PEER_MESSAGE_BYTES_MAX);
+    await until(() => open.some(({ session }) => session.destroyed), 'a connection was closed');
+    expect(host.logger.lines).toContainEqual(expect.stringContaining('had the most'));
   });
 
   it('does not count against the stream limit before its Hello', async () => {

@@ -54,7 +54,7 @@ describe('NetworkTransport with TLS', () => {
   });
 
   it.each([
-    ['with the certificate of a client', { name: 'app-1' }, /does not match --tls_peer_names/],
+    ['with the certificate of a client', { name: 'app-1' }, /matches --tls_peer_names/],
     ['signed by another CA', { name: PEERS, signer: otherCa }, /not trusted/],
   ])('rejects a server %s and logs the reason', async (_who, { name, ...options }, why) => {
     await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, options) });

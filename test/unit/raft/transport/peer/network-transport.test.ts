@@ -475,7 +475,7 @@ describe('NetworkTransport with a secret', () => {
       expect.stringMatching(/^warn no connection to a server: authentication failed/),
     ]);
     expect(b.logger.lines).toEqual([
-      'warn rejected a peer stream: the shared secret is missing or wrong',
+      expect.stringMatching(/^warn denied a call: authentication failed/),
     ]);
   });
 

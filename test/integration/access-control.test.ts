@@ -1,0 +1,228 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
+import { connect as connectSocket } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { status } from '@grpc/grpc-js';
+import { connect } from '../../client/index.ts';
+import { MaintenanceServiceService as Maintenance } from '../../proto/gen/atomic/v1/atomic.ts';
+import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
+import { CliServiceService as Cli } from '../../proto/gen/raft/v1/cli.ts';
+import { RaftServiceService as Raft } from '../../proto/gen/raft/v1/raft.ts';
+import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
+import { ClusterProcess } from '../support/cluster-process.ts';
+import { grpcFrame, openHttp2 } from '../support/greedy-callers.ts';
+
+const PORT = 23_850;
+const SECRET = 'the secret of this group';
+const WITH_SECRET = { 'atomic-auth': SECRET };
+const groupId = 'Atomic';
+
+const authority = await TestAuthority.create('trusted');
+const certify = async (name: string) => ({
+  ...(await authority.issue({ names: [name, '127.0.0.1'] })),
+  ca: authority.cert,
+});
+const ada = await certify('ada.test');
+
+const cluster: ClusterProcess = new ClusterProcess({
+  size: 1,
+  firstPort: PORT,
+  resp: true,
+  flags: ['--tls_mode=prefer', '--tls_peer_names=server.test', '--tls_admin_names=ada.test'],
+  flagsOf: () => [
+    '--connections_max=30',
+    `--tls_path=${join(cluster.folder, 'tls')}`,
+    `--auth_secret_file=${join(cluster.folder, 'secret')}`,
+    `--resp_password_file=${join(cluster.folder, 'secret')}`,
+  ],
+});
+
+beforeAll(async () => {
+  writeTlsFolder(join(cluster.folder, 'tls'), await certify('server.test'));
+  writeFileSync(join(cluster.folder, 'secret'), SECRET);
+  await cluster.start();
+});
+afterAll(() => cluster.stop());
+
+/** One HTTP/2 connection. */
+class Caller implements Disposable {
+  readonly session: ClientHttp2Session;
+
+  constructor(...how: Parameters<typeof openHttp2> | []) {
+    this.session = how.length === 0 ? openHttp2({ port: PORT }) : openHttp2(...how);
+  }
+
+  begin(path: string, headers: object = {}): ClientHttp2Stream {
+    const usual = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+    return this.session.request({ ...usual, ...headers }).on('error', () => undefined);
+  }
+
+  /** Resolves with the status of a call. Without `message`, the call sends only its headers. */
+  async call(path: string, message?: Uint8Array, headers: object = {}) {
+    const stream = this.begin(path, headers).resume();
+    if (message !== undefined) stream.end(grpcFrame(message));
+    const ending: IncomingHttpHeaders = {};
+    for (const event of ['response', 'trailers']) {
+      stream.on(event, (received: IncomingHttpHeaders) => Object.assign(ending, received));
+    }
+    await once(stream, 'end');
+    const details = decodeURI(String(ending['grpc-message']));
+    return { code: Number(ending['grpc-status']), details };
+  }
+
+  [Symbol.dispose](): void {
+    this.session.destroy();
+  }
+}
+
+/** Waits until the log has at least `count` lines with the message and the text, and returns them. */
+async function logged(message: string, containing: string, count = 1): Promise<unknown[]> {
+  let lines: string[] = [];
+  await cluster.until(`"${message}" is logged`, () => {
+    const all = readFileSync(cluster.server(0).log, 'utf8').split('\n');
+    lines = all.filter((line) => line.includes(`"${message}"`) && line.includes(containing));
+    return Promise.resolve(lines.length >= count);
+  });
+  return lines.map((line): unknown => JSON.parse(line));
+}
+
+describe('an error that quotes its input', () => {
+  it.each([Cli.getLeader, Cli.listPeers])('can cut a surrogate pair in $path', async (method) => {
+    using caller = new Caller();
+    const request = method.requestSerialize({ groupId, peerId: `${'a'.repeat(99)}😀` });
+    expect(await caller.call(method.path, request)).toMatchObject({
+      code: status.INVALID_ARGUMENT,
+      details: expect.stringContaining('is not a peer id'),
+    });
+  });
+
+  it('is short enough for any client', async () => {
+    using caller = new Caller();
+    const request = Cli.getLeader.requestSerialize({ groupId: '😀'.repeat(4_000) });
+    const { code, details } = await caller.call(Cli.getLeader.path, request);
+    expect(code).toBe(status.NOT_FOUND);
+    expect(encodeURI(details).length).toBeLessThanOrEqual(2_048);
+  });
+});
+
+describe('a caller without the secret', () => {
+  const restricted = [Cli, Maintenance, MonitoringServiceService, Raft]
+    .flatMap((service) => Object.values<{ path: string }>(service).map(({ path }) => path))
+    .filter((path) => path !== Cli.getLeader.path && path !== Cli.listPeers.path);
+
+  it('is denied every method of administrators and peers before it sends a message', async () => {
+    using caller = new Caller();
+    for (const path of restricted) {
+      expect([path, (await caller.call(path)).code]).toEqual([path, status.PERMISSION_DENIED]);
+    }
+  });
+
+  it('is logged at a limited rate', async () => {
+    using caller = new Caller({ port: PORT, tls: await certify('mallory.test') });
+    for (let count = 0; count < 200; count++) await caller.call(Raft.streamFrames.path);
+    await cluster.until('the denial is logged', async () => {
+      await caller.call(Raft.streamFrames.path);
+      return readFileSync(cluster.server(0).log, 'utf8').includes('mallory');
+    });
+    const lines = await logged('denied a call', 'mallory');
+    expect(lines[0]).toMatchObject({ peer: '127.0.0.1', method: Raft.streamFrames.path });
+    expect(lines.length).toBeLessThan(10);
+  });
+
+  it('cannot take the connections that are reserved for peers and administrators', async () => {
+    using callers = new DisposableStack();
+    for (let count = 0; count < 40; count++) {
+      await callers
+        .use(new Caller())
+        .call(Raft.streamFrames.path)
+        .catch(() => undefined);
+    }
+    using admin = new Caller();
+    const request = Cli.getReplica.requestSerialize({ groupId, peerId: '', verify: false });
+    expect(await admin.call(Cli.getReplica.path, request, WITH_SECRET)).toMatchObject({ code: 0 });
+  });
+
+  it('loses its connection after a few guesses', async () => {
+    using caller = new Caller();
+    const guess = (secret: string) =>
+      caller.call(Cli.snapshot.path, undefined, { 'atomic-auth': secret });
+    const closed = once(caller.session, 'close');
+    for (let count = 0; count < 5; count++) await guess(`guess ${count}`);
+    await closed;
+  });
+});
+
+describe('a Redis client without the password', () => {
+  it('loses its connection after five guesses, which are logged', async () => {
+    const socket = connectSocket(cluster.server(0).respPort, '127.0.0.1');
+    const replies = await text(socket.end(`${'AUTH guess\r\nRESET\r\n'.repeat(20_000)}`));
+    expect(replies.match(/WRONGPASS/g)).toHaveLength(5);
+    expect(await logged('denied a RESP login', '127.0.0.1')).toHaveLength(1);
+  });
+});
+
+describe('the audit log', () => {
+  it('has a line for every administrative call, however many there are', async () => {
+    using admin = new Caller({ port: PORT, tls: ada });
+    const readonly = Cli.setReadonly.requestSerialize({ groupId, peerId: '', readonly: false });
+    for (let count = 0; count < 50; count++)
+      await admin.call(Cli.setReadonly.path, readonly, WITH_SECRET);
+    await admin.call(
+      Cli.addPeer.path,
+      Cli.addPeer.requestSerialize({ groupId, leaderId: '', peerId: 'x' }),
+      WITH_SECRET,
+    );
+    const lines = await logged('administrative call', 'ada.test', 51);
+    const caller = {
+      caller: 'ada.test,127.0.0.1',
+      address: expect.stringMatching(/^127.0.0.1:\d+$/),
+    };
+    expect(lines.slice(49)).toMatchObject([
+      { ...caller, method: Cli.setReadonly.path, result: 'OK' },
+      {
+        ...caller,
+        method: Cli.addPeer.path,
+        result: 'INVALID_ARGUMENT',
+        request: expect.stringContaining('"peerId":"x"'),
+      },
+    ]);
+    expect(readFileSync(cluster.server(0).log, 'utf8')).not.toContain(SECRET);
+  });
+
+  it('combines repeated status queries', async () => {
+    using admin = new Caller({ port: PORT, tls: ada });
+    const request = Cli.getStatus.requestSerialize({ groupId, peerId: '', linearizable: false });
+    for (let count = 0; count < 5; count++)
+      await admin.call(Cli.getStatus.path, request, WITH_SECRET);
+    await admin.call(Cli.snapshot.path, Cli.snapshot.requestSerialize({ groupId }), WITH_SECRET);
+    await logged('administrative call', Cli.snapshot.path);
+    expect(await logged('administrative call', Cli.getStatus.path)).toHaveLength(1);
+  });
+});
+
+describe('backups that are not read', () => {
+  it('are limited in number, and end with their connection', async () => {
+    const client = connect({ servers: cluster.conf });
+    await Promise.all(
+      Array.from({ length: 4_000 }, (_, at) => client.add(`${'k'.repeat(500)}${at}`, 1n)),
+    );
+    await client.close();
+    const request = Maintenance.backup.requestSerialize({ group: groupId, allowStale: false });
+    using other = new Caller();
+    const backUp = () => other.call(Maintenance.backup.path, request, WITH_SECRET);
+    {
+      using stalled = new Caller({ port: PORT }, { initialWindowSize: 0 });
+      for (let count = 0; count < 2; count++) {
+        await once(
+          stalled.begin(Maintenance.backup.path, WITH_SECRET).end(grpcFrame(request)),
+          'response',
+        );
+      }
+      expect((await backUp()).details).toContain('already sending 2 backups');
+    }
+    await cluster.until('a backup succeeds', async () => (await backUp()).code === 0);
+  });
+});

@@ -1,0 +1,31 @@
+import { expect, it } from '@jest/globals';
+import { CONNECTION_BYTES, withinMemory } from '../../../../server/grpc/connection-memory.ts';
+import { Account, MemoryBudget, budgetBytesFor } from '../../../../server/grpc/memory-budget.ts';
+
+const MIB = 1 << 20;
+
+it.each([
+  ['no limit', 0, 64, 10_000],
+  ['the value of an unlimited cgroup', 2 ** 64, 64, 10_000],
+  ['a limit of 512 MiB', 512 * MIB, 32, 1_024],
+  ['a limit of 128 MiB', 128 * MIB, 16, 170],
+])(
+  'derives the budget and the connections from %s',
+  (_name, limitBytes, mebibytes, connections) => {
+    expect(budgetBytesFor(limitBytes)).toBe(mebibytes * MIB);
+    const configured = { connectionsMax: 10_000, connectionsSetting: 'a flag' };
+    expect(withinMemory(configured, CONNECTION_BYTES.http2, limitBytes).connectionsMax).toBe(
+      connections,
+    );
+  },
+);
+
+it('does not let many small callers without credentials displace a large client', () => {
+  const budget = new MemoryBudget(1_000);
+  const evicted: string[] = [];
+  new Account(budget, true, () => evicted.push('client')).change(700);
+  for (let count = 0; count < 20; count++) {
+    new Account(budget, false, () => evicted.push('anonymous')).change(50);
+  }
+  expect(evicted).toEqual(Array(15).fill('anonymous'));
+});
