@@ -7,8 +7,8 @@
 # The bundles are plain JavaScript and the build runs no command, so it needs no npm settings and
 # no emulator for other platforms.
 
-# Any image with /bin/sh and with Node 24 on its PATH. Append @sha256:DIGEST to pin it.
-ARG NODE_IMAGE=docker.io/library/node:24-bookworm-slim
+# Any image with /bin/sh and with Node 24 on its PATH. The digest is that of the multi-platform index.
+ARG NODE_IMAGE=docker.io/library/node:24.21.0-bookworm-slim@sha256:d6aa754f16b3197301076f047b5def2f02ea1dbbc2ca920407d46d7ec7f87b20
 
 FROM ${NODE_IMAGE}
 ARG VERSION=0.1.0

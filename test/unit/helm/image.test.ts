@@ -22,6 +22,12 @@ describe('the Dockerfile', () => {
     expect(bases).toEqual(['FROM ${NODE_IMAGE}']);
   });
 
+  it('pins the Node version of the tests by digest', () => {
+    const [node = ''] = lines('.nvmrc');
+    const pinned = new RegExp(`^ARG NODE_IMAGE=\\S+:${node}-\\S+@sha256:[0-9a-f]{64}$`);
+    expect(dockerfile).toContainEqual(expect.stringMatching(pinned));
+  });
+
   it('runs as a non-root user and has the version of the package', () => {
     expect(dockerfile.filter((line) => line.startsWith('USER '))).toEqual(['USER 65532:65532']);
     expect(dockerfile).toContain(`ARG VERSION=${version}`);
