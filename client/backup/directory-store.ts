@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { access, constants, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { DIRECTORY_MODE, FILE_MODE } from '../../proto/model/file-modes.ts';
 import { withoutFileSystemEntries } from '../../proto/backup/empty-directory.ts';
 import type { FailureReason } from '../../proto/backup/job-result.ts';
 import {
@@ -166,7 +167,7 @@ class DirectoryWriter implements BackupWriter {
   }
 
   async #create(path: string, bytes: ByteStream | readonly Uint8Array[]): Promise<void> {
-    await using file = await writing(path, () => open(path, 'wx'));
+    await using file = await writing(path, () => open(path, 'wx', FILE_MODE));
     this.#created.push(path);
     // Unlike `write`, `writeFile` continues after a partial write.
     for await (const chunk of bytes) {
@@ -227,7 +228,7 @@ async function createDirectory(path: string): Promise<void> {
   if (exists) return;
   await createDirectory(dirname(path));
   // Another process may be creating a shared parent at the same time.
-  await mkdir(path).catch((error: unknown) => {
+  await mkdir(path, DIRECTORY_MODE).catch((error: unknown) => {
     if (systemErrorCode(error) !== 'EEXIST') throw error;
   });
   await syncDirectory(dirname(path));

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { FILE_MODE } from '../../proto/model/file-modes.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import type { StateCorruption } from '../atomic/state-machine.ts';
 import { RaftError, type Logger, type Problems } from '../raft/index.ts';
@@ -65,7 +66,7 @@ export class CorruptionMarker {
     const isRepeated = previous?.incarnation === incarnation && previous.checkpoint === checkpoint;
     const marker: Marker = { incarnation, message, checkpoint, isRepeated };
     try {
-      writeFileSync(join(this.#dataPath, MARKER_FILE), JSON.stringify(marker));
+      writeFileSync(join(this.#dataPath, MARKER_FILE), JSON.stringify(marker), { mode: FILE_MODE });
     } catch (error) {
       this.#logger.warn(`cannot write ${MARKER_FILE}`, { reason: messageOf(error) });
     }

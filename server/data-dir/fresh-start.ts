@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { DIRECTORY_MODE } from '../../proto/model/file-modes.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { RaftError, type Incarnation, type Logger } from '../raft/index.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
@@ -114,7 +115,7 @@ async function incarnationOf(dataPath: string): Promise<string | undefined> {
 async function quarantine(dataPath: string, incarnation: string): Promise<void> {
   const all = join(dataPath, QUARANTINE_FOLDER);
   const folder = join(all, incarnation);
-  await mkdir(folder, { recursive: true });
+  await mkdir(folder, { recursive: true, mode: DIRECTORY_MODE });
   await nodeFileSystem.syncDirectory(dataPath);
   await nodeFileSystem.syncDirectory(all);
   await move([IDENTITY_FILE], dataPath, folder);

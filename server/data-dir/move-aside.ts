@@ -1,5 +1,6 @@
 import { mkdir, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { DIRECTORY_MODE } from '../../proto/model/file-modes.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { checkUnused } from './inspect-disk.ts';
 
@@ -21,7 +22,7 @@ export async function moveAside(dataPath: string, to: string): Promise<MoveOutco
 async function move(dataPath: string, to: string): Promise<MoveOutcome> {
   if ((await nodeFileSystem.stat(to)) !== undefined) return 'repeated';
   if ((await nodeFileSystem.stat(dataPath)) === undefined) {
-    await mkdir(to);
+    await mkdir(to, DIRECTORY_MODE);
     return 'missing';
   }
   await checkUnused(dataPath, 'stop it first');

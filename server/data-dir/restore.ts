@@ -1,7 +1,9 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { copyFile, readFile, rename, rm } from 'node:fs/promises';
+import { createReadStream, createWriteStream } from 'node:fs';
+import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { FILE_MODE } from '../../proto/model/file-modes.ts';
 import {
   RESTORE_FOLDER,
   RESTORE_RECORD_FILE,
@@ -202,7 +204,12 @@ async function writeInitialState(
   try {
     await storage.snapshots.save(meta, async (writer) => {
       for (const file of request.files) {
-        await copyFile(join(dataPath, RESTORE_FOLDER, file.name), join(writer.path, file.name));
+        // Not `copyFile`, which would also copy the mode.
+        const staged = createReadStream(join(dataPath, RESTORE_FOLDER, file.name));
+        await pipeline(
+          staged,
+          createWriteStream(join(writer.path, file.name), { mode: FILE_MODE }),
+        );
         writer.addFile(file.name);
       }
     });

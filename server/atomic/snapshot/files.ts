@@ -1,5 +1,6 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { FILE_MODE } from '../../../proto/model/file-modes.ts';
 import { systemClock, type SnapshotFiles, type SnapshotWriter } from '../../raft/index.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { loadBraftText, loadSnapshot } from './load.ts';
@@ -26,7 +27,7 @@ export type NewFile = {
 /** Creates an empty file at a path. */
 export type CreateFile = (path: string) => Promise<NewFile>;
 
-export const createOnDisk: CreateFile = (path) => open(path, 'w');
+export const createOnDisk: CreateFile = (path) => open(path, 'w', FILE_MODE);
 
 /** Writes the snapshot's state file in chunks of about 1 MiB. */
 export async function writeSnapshotFile(

@@ -1,6 +1,7 @@
 import { access, constants, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import type { DatabaseSync } from 'node:sqlite';
 import { RaftError } from '../../../../proto/model/error.ts';
+import { FILE_MODE } from '../../../../proto/model/file-modes.ts';
 import { storageError } from '../storage-error.ts';
 
 /** SQLite result codes. */
@@ -33,7 +34,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
     throw storageError(`cannot lock the data directory ${directory}`, reason);
   }
   // The PID only improves an error message, so a failed write (a full disk) is ignored.
-  await writeFile(pidPath, `${process.pid}\n`).catch(() => undefined);
+  await writeFile(pidPath, `${process.pid}\n`, { mode: FILE_MODE }).catch(() => undefined);
   return async () => {
     await rm(pidPath, { force: true });
     lock.close();
@@ -63,6 +64,9 @@ export async function lockHolder(directory: string): Promise<string | undefined>
 
 /** Opens the lock file exclusively. Throws SQLite's error on failure. */
 async function acquire(path: string): Promise<DatabaseSync> {
+  // SQLite would create the file readable by all, and any reader can hold the lock. It also reports
+  // a failure. An existing file is not opened, because closing it would release this process's lock.
+  await writeFile(path, '', { flag: 'wx', mode: FILE_MODE }).catch(() => undefined);
   try {
     return await openExclusively(path);
   } catch (error) {

@@ -5,6 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { FileHandle, FileSystem } from './file-system.ts';
 import { systemErrorCode } from '../../../../proto/model/error.ts';
+import { DIRECTORY_MODE, FILE_MODE } from '../../../../proto/model/file-modes.ts';
 import { lacksDescriptors } from '../storage-error.ts';
 
 const readAt = promisify(readCallback);
@@ -42,11 +43,11 @@ async function withDescriptor<Result>(call: () => Promise<Result>): Promise<Resu
 /** The local file system. */
 export const nodeFileSystem: FileSystem = {
   async open(path, mode) {
-    return new NodeFile(await withDescriptor(() => fs.open(path, FLAGS[mode], 0o644)));
+    return new NodeFile(await withDescriptor(() => fs.open(path, FLAGS[mode], FILE_MODE)));
   },
   async makeDirectory(path) {
     // Not `recursive`: that mode can loop forever where directories cannot be created.
-    await fs.mkdir(path).catch((error: unknown) => {
+    await fs.mkdir(path, DIRECTORY_MODE).catch((error: unknown) => {
       if (systemErrorCode(error) !== 'EEXIST') throw error;
     });
   },
