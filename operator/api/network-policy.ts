@@ -89,7 +89,7 @@ export const networkPolicySchema = z
       .default(true)
       .meta({
         description:
-          'Create a NetworkPolicy that allows ingress only on the ports that the servers use. ' +
+          'Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and Redis ports. ' +
           'It restricts callers only if allowedSources is set.',
       }),
     allowedSources: sources(

@@ -56,7 +56,8 @@ export function serviceAccount(
 
 /**
  * Returns a NetworkPolicy that opens only the server's ports, to all sources or to those that the
- * spec lists. Probes need no rule, because a pod always accepts connections from its own node.
+ * spec lists. The health port stays closed: only the kubelet uses it, and a pod always accepts
+ * connections from its own node.
  */
 export function networkPolicy(
   {
@@ -69,7 +70,9 @@ export function networkPolicy(
   operatorNamespace: string,
 ): WithSpec {
   const { allowedSources, metricsSources = [] } = spec.networkPolicy;
-  const ports = serverPorts(exposesResp).map(tcpPort);
+  const ports = serverPorts(exposesResp)
+    .filter((port) => port !== PORTS.health)
+    .map(tcpPort);
   const ownSources = [
     // The members, the operator's Jobs and the pod of `helm test`.
     { podSelector: { matchLabels: { [LABELS.cluster]: name } } },

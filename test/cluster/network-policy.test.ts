@@ -15,7 +15,7 @@ const PROMETHEUS = {
   namespaceSelector: { matchExpressions: [{ key: 'team', operator: 'In', values: ['sre'] }] },
 };
 const OFFICE = { ipBlock: { cidr: '10.1.0.0/16', except: ['10.1.2.0/24'] } };
-const ALL_PORTS = [8100, 8200, 8300].map((port) => ({ port, protocol: 'TCP' }));
+const ALL_PORTS = [8100, 8200].map((port) => ({ port, protocol: 'TCP' }));
 const OWN_SOURCES = [
   { podSelector: { matchLabels: { 'atomicraft.dev/cluster': expect.any(String) } } },
   {

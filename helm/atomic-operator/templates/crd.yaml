@@ -1122,7 +1122,7 @@ spec:
                   properties:
                     enabled:
                       default: true
-                      description: Create a NetworkPolicy that allows ingress only on the ports that the servers use. It restricts callers only if allowedSources is set.
+                      description: Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and Redis ports. It restricts callers only if allowedSources is set.
                       type: boolean
                     allowedSources:
                       description: Sources that may connect, as in `from` of a NetworkPolicy. If unset, all sources are allowed. The members, the operator, its Jobs and `helm test` are always allowed; an empty list allows only those.

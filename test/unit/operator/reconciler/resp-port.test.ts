@@ -132,3 +132,11 @@ describe('an unusable password Secret', () => {
     expect(exposures()).toEqual(EXPOSED);
   });
 });
+
+it('leaves the health port out of the NetworkPolicy', async () => {
+  await settleOn({ resp: { enabled: true } });
+  const ports = [8100, 8200, 6379].map((port) => ({ port, protocol: 'TCP' }));
+  expect(kubernetes.api.peek(NETWORK_POLICIES, CLUSTER)).toMatchObject({
+    spec: { ingress: [{ ports }] },
+  });
+});
