@@ -32,6 +32,8 @@ const CLUSTER_CONTROLLER = 'atomiccluster';
 const BACKUP_CONTROLLER = 'atomicbackup';
 /** Maximum backoff for a cluster whose reconciliation keeps failing. */
 const RETRY_MAX_MS = 30_000;
+/** The share of the workers that one namespace may use, because its pods can respond slowly. */
+const NAMESPACE_SHARE = 3 / 4;
 const MANAGED = `${LABELS.managedBy}=${OPERATOR}`;
 
 /**
@@ -98,10 +100,17 @@ export function assembleOperator(
   readonly recorder: EventRecorder;
 } {
   const { api, clock, metrics, logger } = deps;
+  const clusterWide = options.namespace === '';
+  const share = Math.max(1, Math.floor(options.workers * NAMESPACE_SHARE));
   const queueOf = (controller: string): WorkQueue =>
-    new WorkQueue({ clock, maxDelayMs: RETRY_MAX_MS, metrics: metrics.queue(controller) });
+    new WorkQueue({
+      clock,
+      maxDelayMs: RETRY_MAX_MS,
+      perNamespaceMax: clusterWide ? share : undefined,
+      metrics: metrics.queue(controller),
+    });
   const queues = { queue: queueOf(CLUSTER_CONTROLLER), backupQueue: queueOf(BACKUP_CONTROLLER) };
-  const stores = new ClusterStores({ clusterWide: options.namespace === '' });
+  const stores = new ClusterStores({ clusterWide });
   const recorder = new EventRecorder({
     api,
     clock,

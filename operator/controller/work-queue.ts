@@ -15,6 +15,8 @@ export type WorkQueueOptions = {
   readonly clock: Clock;
   /** Maximum delay of a rate-limited add. Default 300,000. */
   readonly maxDelayMs?: number;
+  /** Maximum number of keys `namespace/name` of one namespace in processing. Default: no limit. */
+  readonly perNamespaceMax?: number | undefined;
   readonly metrics?: QueueMetrics;
 };
 
@@ -28,6 +30,7 @@ type Pending = { readonly at: number; readonly cancel: () => void };
 export class WorkQueue {
   readonly #clock: Clock;
   readonly #maxDelayMs: number;
+  readonly #perNamespaceMax: number;
   readonly #metrics: QueueMetrics | undefined;
   /** Ready keys with the time at which they were added, oldest first. */
   readonly #ready = new Map<string, number>();
@@ -40,9 +43,10 @@ export class WorkQueue {
   readonly #takers: ((key: string | undefined) => void)[] = [];
   #isShutDown = false;
 
-  constructor({ clock, maxDelayMs, metrics }: WorkQueueOptions) {
+  constructor({ clock, maxDelayMs, perNamespaceMax, metrics }: WorkQueueOptions) {
     this.#clock = clock;
     this.#maxDelayMs = maxDelayMs ?? MAX_DELAY_MS;
+    this.#perNamespaceMax = perNamespaceMax ?? Infinity;
     this.#metrics = metrics;
   }
 
@@ -60,8 +64,7 @@ export class WorkQueue {
     }
     this.#ready.set(key, this.#clock.now());
     this.#metrics?.added(this.#ready.size);
-    const taker = this.#takers.shift();
-    if (taker !== undefined) taker(this.#take());
+    this.#handOut();
   }
 
   /** Adds `key` after `delayMs`. If several delays are pending, the earliest applies. */
@@ -103,9 +106,9 @@ export class WorkQueue {
   /** Resolves with the next key, which must be passed to `done`, or undefined after shutdown. */
   get(): Promise<string | undefined> {
     if (this.#isShutDown) return Promise.resolve(undefined);
-    if (this.#ready.size > 0) return Promise.resolve(this.#take());
     return new Promise((resolve) => {
       this.#takers.push(resolve);
+      this.#handOut();
     });
   }
 
@@ -116,6 +119,7 @@ export class WorkQueue {
     this.#processing.delete(key);
     this.#metrics?.finished(this.#secondsSince(since));
     if (this.#dirty.delete(key)) this.add(key);
+    this.#handOut();
   }
 
   /** Stops handing out keys. Queued keys are dropped; keys being processed are unaffected. */
@@ -128,14 +132,22 @@ export class WorkQueue {
     for (const taker of this.#takers.splice(0)) taker(undefined);
   }
 
-  #take(): string | undefined {
+  /** Gives the oldest keys to the waiting workers, skipping the namespaces that are at their limit. */
+  #handOut(): void {
     for (const [key, since] of this.#ready) {
+      if (this.#takers.length === 0) return;
+      if (this.#isAtLimit(key)) continue;
       this.#ready.delete(key);
       this.#processing.set(key, this.#clock.now());
       this.#metrics?.taken(this.#secondsSince(since), this.#ready.size);
-      return key;
+      this.#takers.shift()?.(key);
     }
-    return undefined;
+  }
+
+  #isAtLimit(key: string): boolean {
+    const namespace = key.slice(0, key.indexOf('/') + 1);
+    const busy = [...this.#processing.keys()].filter((one) => one.startsWith(namespace));
+    return busy.length >= this.#perNamespaceMax;
   }
 
   #secondsSince(then: number): number {

@@ -3,13 +3,17 @@ import type { Observed } from '../observation/observed.ts';
 import { plan } from '../cluster/plan/plan.ts';
 import { REQUEUE_IDLE_MS } from '../cluster/plan/waiting.ts';
 
+/** Members report when an update is over, so without a limit they could keep a slot forever. */
+const HOLD_MAX_MS = 3_600_000;
+
 /**
  * Limits how many clusters roll at once because an operator upgrade changed their pod template, so
  * that a bad template reaches few clusters. Changes to a spec are not limited.
  */
 export class RollSlots {
   readonly #max: number;
-  readonly #holders = new Set<string>();
+  /** When each cluster took its slot, in milliseconds since the epoch. */
+  readonly #holders = new Map<string, number>();
   /**
    * For each cluster, the hash of the template that was already pending when it was first observed.
    */
@@ -25,11 +29,13 @@ export class RollSlots {
   plan(key: string, observed: Observed): Plan {
     const isInherited = this.#isInherited(key, observed);
     const next = plan(observed);
-    if (isOver(observed, next)) this.#holders.delete(key);
+    const nowMs = Date.parse(observed.now);
+    const sinceMs = this.#holders.get(key) ?? nowMs;
+    if (isOver(observed, next) || nowMs - sinceMs >= HOLD_MAX_MS) this.#holders.delete(key);
     const begins = next.operation?.type === 'Roll' && next.action?.type === 'applyTemplate';
     if (!begins || !isInherited) return next;
     if (!this.#holders.has(key) && this.#holders.size >= this.#max) return this.#without(observed);
-    this.#holders.add(key);
+    this.#holders.set(key, sinceMs);
     return next;
   }
 
@@ -57,7 +63,7 @@ export class RollSlots {
     if (!this.#inherited.has(key)) {
       this.#inherited.set(key, lacks && wasReconciled ? templateHash : undefined);
       // A previous operator instance started this rolling update.
-      if (!lacks && isRolling(observed)) this.#holders.add(key);
+      if (!lacks && isRolling(observed)) this.#holders.set(key, Date.parse(observed.now));
     }
     return lacks && this.#inherited.get(key) === templateHash;
   }

@@ -3,7 +3,9 @@ import { WorkQueue, type QueueMetrics } from '../../../../operator/controller/wo
 import { FakeClock } from '../../../support/kubernetes/fake-clock.ts';
 import { settled } from '../../../support/manual-clock.ts';
 
-function setUp(options: { maxDelayMs?: number; metrics?: QueueMetrics } = {}) {
+function setUp(
+  options: { maxDelayMs?: number; metrics?: QueueMetrics; perNamespaceMax?: number } = {},
+) {
   const clock = new FakeClock();
   return { clock, queue: new WorkQueue({ clock, ...options }) };
 }
@@ -22,6 +24,19 @@ describe('WorkQueue', () => {
     const { queue } = setUp();
     for (const key of ['b', 'a', 'c']) queue.add(key);
     expect([await queue.get(), await queue.get(), await queue.get()]).toEqual(['b', 'a', 'c']);
+  });
+
+  it('leaves workers for other namespaces while one namespace is at its limit', async () => {
+    const { queue } = setUp({ perNamespaceMax: 2 });
+    const taken: (string | undefined)[] = [];
+    for (const key of ['slow/a', 'slow/b', 'slow/c']) queue.add(key);
+    for (let worker = 0; worker < 4; worker++) void queue.get().then((key) => taken.push(key));
+    queue.add('other/a');
+    await settled();
+    expect(taken).toEqual(['slow/a', 'slow/b', 'other/a']);
+    queue.done('slow/a');
+    await settled();
+    expect(taken.at(-1)).toBe('slow/c');
   });
 
   it('deduplicates waiting keys', () => {

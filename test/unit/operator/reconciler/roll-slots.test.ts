@@ -43,6 +43,13 @@ describe('clusters whose template changes with an operator upgrade', () => {
     expect(admitted('b', inherited)?.type).toBe('applyTemplate');
   });
 
+  it('wait at most an hour for one whose members never report that it is done', () => {
+    admitted('a', inherited);
+    const now = new Date(Date.parse(inherited.now) + 3_600_000).toISOString();
+    admitted('a', { ...rolledOut, now, group: group([0, 1, voter(2, { participating: false })]) });
+    expect(admitted('b', inherited)?.type).toBe('applyTemplate');
+  });
+
   it('wait while the first lacks a member or a leader', () => {
     admitted('a', inherited);
     const short = group([0, 1, voter(2, { participating: false })]);
