@@ -236,7 +236,7 @@ module.exports = {
       allowed: [
         BACKUP,
         GENERATED,
-        '^proto/model/(problem|shortened)\\.ts$',
+        '^proto/model/(commit-position|lineage-path|printable|problem|shortened)\\.ts$',
         '^server/(version|log-output|log-transport)\\.ts$',
         CLIENT,
         'node_modules/',
@@ -255,6 +255,7 @@ module.exports = {
       allowed: [
         GENERATED,
         CLIENT,
+        '^proto/model/printable\\.ts$',
         '^server/version\\.ts$',
         '^operator/(api|resources|observation)/',
         '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',

@@ -1,4 +1,5 @@
 import { createLogger, format } from 'winston';
+import { printable } from '../proto/model/printable.ts';
 import type { LogOutput } from '../server/log-output.ts';
 import { transportTo } from '../server/log-transport.ts';
 import type { LogFields, Logger } from './controller/logger.ts';
@@ -33,5 +34,5 @@ function humanLine(info: Readonly<Record<string, unknown>>): string {
   const rest = Object.entries(fields)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}=${String(value)}`);
-  return [String(timestamp), String(level), String(message), ...rest].join(' ');
+  return printable([String(timestamp), String(level), String(message), ...rest].join(' '));
 }

@@ -6,11 +6,17 @@ import type {
   GetStatusResponse,
   PrepareResetRequest,
 } from '../../proto/gen/raft/v1/cli.ts';
+import { printableLine } from '../../proto/model/printable.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { presentedFingerprint } from '../connection/peer-fingerprint.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
+
+/** A decoded response can take fifty times as much memory. A real one has a few kilobytes. */
+const RESPONSE_BYTES_MAX = 128 * 1024;
+const ERROR_LENGTH_MAX = 1_024;
+const CODE_LENGTH_MAX = 64;
 
 export type ReplicaClientOptions = {
   /** `host:port` of the server. */
@@ -37,7 +43,8 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
 
 /**
  * Administers one server at a known address, without retries or leader discovery. Methods reject
- * with `MembershipError`. `timeoutMs` is the timeout of one call in milliseconds.
+ * with `MembershipError`. `timeoutMs` is the timeout of one call in milliseconds. The size of
+ * responses and errors is limited, because the server need not be trusted.
  */
 export class ReplicaClient implements Disposable {
   readonly #pool: ConnectionPool;
@@ -45,7 +52,9 @@ export class ReplicaClient implements Disposable {
   readonly #groupId: string;
 
   constructor(options: ReplicaClientOptions) {
-    this.#pool = new ConnectionPool(options.tls && dialingWith(options.tls));
+    this.#pool = new ConnectionPool(options.tls && dialingWith(options.tls), {
+      'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,
+    });
     this.#options = options;
     this.#groupId = options.group;
   }
@@ -189,7 +198,8 @@ function errorOf(error: ServiceError): MembershipError {
   const [number] = error.metadata.get('raft-error-number');
   // A Raft error means that the change was not made, unless the status is UNKNOWN.
   const isRejected = typeof code === 'string' && error.code !== status.UNKNOWN;
-  return new MembershipError(typeof code === 'string' ? code : status[error.code], error.details, {
+  const name = typeof code === 'string' ? printableLine(code, CODE_LENGTH_MAX) : status[error.code];
+  return new MembershipError(name, printableLine(error.details, ERROR_LENGTH_MAX), {
     number: Number(number ?? error.code),
     outcome: isRejected ? 'notProposed' : 'unknown',
     cause: error,

@@ -38,9 +38,9 @@ export type Connection = {
 
 /** Owns one connection per address, which is opened on first use. */
 export class ConnectionPool extends ChannelPool<Connection> {
-  constructor(tls?: DialingTls) {
+  constructor(tls?: DialingTls, options: ChannelOptions = {}) {
     const security = tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls);
-    super(security, CHANNEL_OPTIONS, (...args) => ({
+    super(security, { ...CHANNEL_OPTIONS, ...options }, (...args) => ({
       atomic: new AtomicServiceClient(...args),
       cli: new CliServiceClient(...args),
       maintenance: new MaintenanceServiceClient(...args),

@@ -21,10 +21,12 @@ export function presentedFingerprint(
   });
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const finish = (): void => {
+    clearTimeout(timer);
     resolve(socket.getPeerX509Certificate()?.fingerprint256);
     socket.destroy();
   };
-  socket.setTimeout(timeoutMs, finish);
+  // The socket's own timeout measures only idle time.
+  const timer = setTimeout(finish, timeoutMs);
   socket.once('secureConnect', finish);
   socket.on('error', finish);
   return promise;

@@ -10,6 +10,7 @@ import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
+import { REPLICAS_MAX } from './replicas-max.ts';
 import { rule } from './validation-rule.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
@@ -19,8 +20,6 @@ export const ATOMIC_CLUSTER = {
   plural: 'atomicclusters',
   kind: 'AtomicCluster',
 } as const;
-
-export const REPLICAS_MAX = 9;
 
 /** Syntax of an image digest. */
 export const DIGEST = /^sha256:[a-f0-9]{64}$/;

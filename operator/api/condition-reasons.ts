@@ -89,6 +89,9 @@ export const CONDITIONS = {
       PodFailing:
         'A pod has failed to start or to become ready for longer than the canary deadline; the ' +
         'message quotes Kubernetes.',
+      InvalidReport:
+        "A member's report is outside the limits or names a voter that cannot be one of the " +
+        "cluster's pods; the operator treats that member as unresponsive.",
       QuorumLost:
         'A majority has been unavailable for longer than the grace period; an administrator ' +
         'must decide how to recover.',

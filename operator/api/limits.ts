@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { printable } from '../../proto/model/printable.ts';
 import { shortened } from '../../proto/model/shortened.ts';
 import { structuralSchema } from './structural-schema.ts';
 
@@ -12,6 +13,7 @@ type Limits = {
 /**
  * Returns a function that shortens every string and list of a value to the limits in `schema`. A
  * status quotes Kubernetes and users, and the API server rejects all of it if one field is too long.
+ * Strings also become printable: a status with an unpaired surrogate would never compare equal.
  */
 export function limiterFor<T>(schema: z.ZodType<T>): (value: T) => T {
   const limits: Limits = structuralSchema(schema);
@@ -19,7 +21,7 @@ export function limiterFor<T>(schema: z.ZodType<T>): (value: T) => T {
 }
 
 function limited(value: unknown, limits: Limits = {}): unknown {
-  if (typeof value === 'string') return wellFormed(shortened(value, limits.maxLength ?? Infinity));
+  if (typeof value === 'string') return printable(shortened(value, limits.maxLength ?? Infinity));
   if (Array.isArray(value)) {
     return value.slice(0, limits.maxItems).map((item) => limited(item, limits.items));
   }
@@ -27,9 +29,4 @@ function limited(value: unknown, limits: Limits = {}): unknown {
   return Object.fromEntries(
     Object.entries(value).map(([key, field]) => [key, limited(field, limits.properties?.[key])]),
   );
-}
-
-/** The API server replaces unpaired surrogates, after which a status would never compare equal. */
-function wellFormed(text: string): string {
-  return text.replaceAll(/\p{Surrogate}/gu, '\uFFFD');
 }

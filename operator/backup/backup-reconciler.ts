@@ -20,6 +20,7 @@ import {
   type StatefulSetObject,
 } from '../observation/kubernetes-objects.ts';
 import { currentTls } from '../observation/pod-tls.ts';
+import { serviceAccountProblem } from '../observation/service-account.ts';
 import { StaleObservation } from '../observation/stale-observation.ts';
 import { backupJob } from '../resources/backup-job.ts';
 import { OPERATOR } from '../resources/names.ts';
@@ -146,6 +147,9 @@ export class BackupReconciler {
     // The StatefulSet is absent for a moment while the operator recreates it.
     const desired = jobFor(backup, cluster, stores.statefulSets.get(key));
     if (desired === undefined) return undefined;
+    const problem = await serviceAccountProblem(api, cluster.metadata, cluster.metadata.uid);
+    if (problem !== undefined)
+      return failed('CannotStart', `${problem}, then create another backup`);
     // A cache could still show a backup as starting after it has failed and its Job is gone.
     const live = await api.get(ATOMIC_BACKUP, backup.metadata);
     if (live?.metadata.resourceVersion !== backup.metadata.resourceVersion) {

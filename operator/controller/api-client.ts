@@ -1,4 +1,3 @@
-import { buffer } from 'node:stream/consumers';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { Agent, request as requestHttps, type RequestOptions } from 'node:https';
@@ -24,6 +23,8 @@ export type ApiRequest = {
   readonly query?: Readonly<Record<string, string | undefined>>;
   readonly contentType?: string;
   readonly body?: unknown;
+  /** Limits a response that the API server relays from a pod. Default: no limit. */
+  readonly responseBytesMax?: number;
 };
 
 export type Preconditions = { readonly uid?: string; readonly resourceVersion?: string };
@@ -249,7 +250,7 @@ export class ApiClient implements KubernetesApi {
   /** Sends a request and returns its JSON response. @throws ApiError on any failure. */
   async request<T>(request: ApiRequest, timeoutMs = REQUEST_TIMEOUT_MS): Promise<T> {
     const signal = AbortSignal.timeout(timeoutMs);
-    const text = await textOf(await this.#send(request, signal));
+    const text = await textOf(await this.#send(request, signal), request);
     try {
       return JSON.parse(text) as T;
     } catch (cause) {
@@ -275,7 +276,7 @@ export class ApiClient implements KubernetesApi {
     const code = response.statusCode ?? 0;
     this.#observe(request, code);
     if (code >= 200 && code < 300) return response;
-    throw errorOf(response, request, await textOf(response));
+    throw errorOf(response, request, await textOf(response, request));
   }
 
   /** Returns the certificates and tokens from the kubeconfig, which may run a credential plugin. */
@@ -323,12 +324,24 @@ export class ApiClient implements KubernetesApi {
   }
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
+async function textOf(
+  response: AsyncIterable<Buffer>,
+  { method, path, responseBytesMax = Infinity }: ApiRequest,
+): Promise<string> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
   try {
-    return (await buffer(response)).toString('utf8');
+    for await (const part of response) {
+      bytes += part.length;
+      if (bytes > responseBytesMax) break;
+      parts.push(part);
+    }
   } catch (cause) {
     throw new ApiError("the API server's response was interrupted", { code: 0, cause });
   }
+  if (bytes <= responseBytesMax) return Buffer.concat(parts).toString('utf8');
+  const message = `${method} ${path}: the response is larger than ${responseBytesMax} bytes`;
+  throw new ApiError(message, { code: 0 });
 }
 
 /** Parses a stream of newline-delimited JSON. */

@@ -5,6 +5,7 @@ import {
   learnerOf,
   needsVotersFirst,
   podOf,
+  podsExpected,
   quorumOf,
   voterOf,
   votersNeededFirst,
@@ -123,9 +124,10 @@ function isUnscheduled({ node, report }: PodView): boolean {
 }
 
 /** Returns the absence fact of a voter without a running pod if its volume or that node is gone. */
-function absence({ claims }: Observed, { ordinal, participating }: VoterView): readonly string[] {
-  const claim = claims.find((one) => one.ordinal === ordinal);
-  return !participating && claim?.lost === true ? [absentFact(ordinal)] : [];
+function absence(observed: Observed, { ordinal, participating }: VoterView): readonly string[] {
+  const claim = observed.claims.find((one) => one.ordinal === ordinal);
+  const isGone = claim?.lost === true || ordinal >= podsExpected(observed);
+  return !participating && isGone ? [absentFact(ordinal)] : [];
 }
 
 function podFacts(observed: Observed): readonly string[] {

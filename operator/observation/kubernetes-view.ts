@@ -12,6 +12,7 @@ import {
   type StatefulSetObject,
   type VolumeObject,
 } from './kubernetes-objects.ts';
+import { idSchema } from './member-reports.ts';
 import type { ClaimView, PodView, StatefulSetView } from './observed.ts';
 
 /** Time that a node may take to report the termination of a pod. */
@@ -22,6 +23,9 @@ const TERMINATION_OVERDUE =
 
 /** Matches the scheduler's messages for nodes that other pods have made unavailable. */
 const NO_ROOM = /Insufficient |anti-affinity|free ports/;
+
+/** A claim with an invalid cluster ID counts as that of another cluster. */
+const clusterIdSchema = idSchema.optional().catch('invalid');
 
 export function statefulSetView(
   object: StatefulSetObject | undefined,
@@ -97,7 +101,7 @@ export function claimView(
     uid: metadata.uid ?? '',
     bound: status?.phase === 'Bound',
     deleting: metadata.deletionTimestamp !== undefined,
-    clusterId: metadata.annotations?.[ANNOTATIONS.clusterId],
+    clusterId: clusterIdSchema.parse(metadata.annotations?.[ANNOTATIONS.clusterId]),
     quarantinedAt: metadata.annotations?.[ANNOTATIONS.quarantinedAt],
     previousData: metadata.annotations?.[ANNOTATIONS.previousData],
     lost: isLost(objects, claim),

@@ -1,3 +1,5 @@
+import { REPLICAS_MAX } from '../api/replicas-max.ts';
+import { ordinalOf } from '../resources/names.ts';
 import type {
   ClaimView,
   GroupView,
@@ -90,12 +92,34 @@ export function hasFailedDisk(observed: Observed, pod: PodView): boolean {
  * claims. Overestimating is safe, because surplus pods are stopped once there is a leader.
  */
 export function podsNeeded(observed: Observed): number {
-  const { group, pods, status } = observed;
+  return Math.min(podsOfVoters(observed), podsExpected(observed));
+}
+
+function podsOfVoters(observed: Observed): number {
+  const { group, pods } = observed;
   if (group !== undefined) return afterLast(group.voters.map(({ ordinal }) => ordinal));
   const reported = pods.flatMap(({ report }) => report?.voters ?? []);
   if (reported.length > 0) return afterLast(reported);
-  const recorded = (status.members ?? []).filter(({ votes }) => votes);
-  return Math.max(recorded.length, podsOfClaims(observed));
+  return Math.max(recordedVoters(observed).length, podsOfClaims(observed));
+}
+
+/**
+ * Returns the number of pods for which the spec or a Kubernetes object gives a reason. No report can
+ * raise it, not even through the status. A real voter above it has no volume, so a pod would not
+ * bring it back.
+ */
+export function podsExpected({ spec, statefulSet, pods, claims }: Observed): number {
+  const ofObjects = afterLast([...pods, ...claims].map(({ ordinal }) => ordinal));
+  return Math.min(Math.max(spec.replicas, statefulSet?.replicas ?? 0, ofObjects), REPLICAS_MAX);
+}
+
+/** Returns the voters recorded in the status. They remain voters until a leader reports otherwise. */
+export function recordedVoters({
+  name,
+  status,
+}: Pick<Observed, 'name' | 'status'>): readonly number[] {
+  const voters = (status.members ?? []).filter(({ votes }) => votes);
+  return voters.flatMap((member) => ordinalOf(name, member.name) ?? []);
 }
 
 /** Returns the number of pods needed to use all claims that are not quarantined; at least one. */

@@ -94,6 +94,8 @@ type Servers = {
   /** Reports of servers that are running but cannot start from their disks. */
   readonly inspected: ReadonlyMap<number, InspectedReplica>;
   readonly leader: ReplicaStatus | undefined;
+  /** Why a server's report was invalid, by IP address. */
+  readonly rejections: ReadonlyMap<string, string>;
 };
 
 async function queryServers(
@@ -123,7 +125,7 @@ async function queryServers(
   const leader = await confirmedLeader(statuses, addresses, (ip) =>
     replicas.confirmed(ip, cluster.status?.watermark?.position),
   );
-  return { addresses, statuses, inspected, leader };
+  return { addresses, statuses, inspected, leader, rejections: replicas.takeRejections() };
 }
 
 /**
@@ -151,7 +153,7 @@ function byLineage(a: string, b: string): number {
 
 function podViews(
   { cluster, pods }: ClusterObjects,
-  { statuses, inspected }: Servers,
+  { addresses, statuses, inspected, rejections }: Servers,
   spec: Observed['spec'],
   now: Date,
 ): readonly PodView[] {
@@ -166,10 +168,12 @@ function podViews(
       const corruption = corruptionOf(inspected.get(view.ordinal));
       const detected = problemViews(clusterName, view.ordinal, reports);
       const problem = corruption && `its disk cannot be used: ${corruption.reason}`;
+      const invalidReport = rejections.get(addresses.get(view.ordinal) ?? '');
       const reported = {
         ...view,
         corruption,
-        problem: view.problem ?? problem,
+        invalidReport,
+        problem: view.problem ?? problem ?? invalidReport,
         report: status && memberReport(clusterName, status),
         detected,
         diskFull: status && (status.diskFull || detected.some(isDiskFull)),

@@ -140,6 +140,8 @@ export type PodView = {
   readonly lacksRoom?: boolean;
   /** The server's report about its disk; undefined if the server does not respond. */
   readonly report: MemberReport | undefined;
+  /** Why the operator ignored a report of the server. */
+  readonly invalidReport?: string | undefined;
   /** Set if the server responds but cannot start from its disk. */
   readonly corruption: DiskCorruption | undefined;
   /** The active and recently resolved problems that the servers have detected in this member. */

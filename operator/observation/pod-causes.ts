@@ -13,7 +13,7 @@ import type { PodView } from './observed.ts';
 const NO_SPACE = /ENOSPC|no space left/i;
 /** The errors of a server whose directory has another identity, or awaits a restore by hand. */
 export const FOREIGN_DATA =
-  /the data directory \S+ belongs to (peer|group) \S+, not [^\s;]+|\S+ is to be restored, and [^;\n]+/;
+  /the data directory \S+ belongs to (peer|group) \S+, not [^\s;]+|(?<!\S)\S+ is to be restored, and [^;\n]+/;
 
 /** The error of a server that is older than one of its flags. */
 const UNKNOWN_FLAG = /unknown flag '(--\w+)/;

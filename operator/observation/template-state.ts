@@ -1,3 +1,4 @@
+import { REPLICAS_MAX } from '../api/replicas-max.ts';
 import type { Observed, PodView } from './observed.ts';
 
 type Templates = Pick<Observed, 'statefulSet' | 'templateHash' | 'status' | 'templateRejection'>;
@@ -26,6 +27,7 @@ export function missingPods({
   statefulSet,
   pods,
 }: Pick<Observed, 'statefulSet' | 'pods'>): readonly number[] {
-  const ordinals = Array.from({ length: statefulSet?.replicas ?? 0 }, (_, ordinal) => ordinal);
+  const length = Math.min(statefulSet?.replicas ?? 0, REPLICAS_MAX);
+  const ordinals = Array.from({ length }, (_, ordinal) => ordinal);
   return ordinals.filter((ordinal) => !pods.some((pod) => pod.ordinal === ordinal));
 }

@@ -25,8 +25,9 @@ import { imageReference, serverImage, type ImageName } from '../resources/image.
 import { authSecretName, OPERATOR } from '../resources/names.ts';
 import { passwordSecretOf } from '../resources/resp.ts';
 import { memberCertificateName } from '../resources/tls.ts';
-import { STATEFUL_SETS } from '../resources/resource-types.ts';
+import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { Action, Plan } from '../cluster/plan/action.ts';
+import { leadsToNewPods } from '../cluster/plan/new-pods.ts';
 import {
   WRITE_RETRY_MS,
   WriteAttempts,
@@ -340,6 +341,10 @@ export class ClusterReconciler {
     if (action === undefined) return next;
     const { memory, objects, owner, context, attempts } = reconciliation;
     const { cluster, statefulSet } = objects;
+    // Pods must not run under the ServiceAccount of another owner. The write failure gives the cause.
+    const lacksAccount = attempts.failures.has(`${SERVICE_ACCOUNTS.kind} ${observation.name}`);
+    if (lacksAccount && leadsToNewPods(action, observation))
+      return { requeueAfterMs: WRITE_RETRY_MS };
     const { logger } = context;
     logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
     try {
@@ -483,7 +488,7 @@ export class ClusterReconciler {
       password: new PasswordCheck(namespace),
       facts: new FactMemory(),
       diagnosis: new PodDiagnosis(this.#options.api),
-      replicas: new Replicas((address, withTls) =>
+      replicas: new Replicas({ namespace, name }, (address, withTls) =>
         this.#options.connect(address, () => memory.secret.text, withTls ? tls : undefined),
       ),
       secret: new AuthSecret({ namespace, name }),

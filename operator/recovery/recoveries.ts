@@ -135,7 +135,7 @@ export class Recoveries {
     const reports = new Map<number, DiskReport>();
     await Promise.all(
       [...observation.addresses].map(async ([ordinal, ip]) => {
-        const report = await read(ordinal, replicas.at(ip));
+        const report = await read(ordinal, replicas.diskAt(ip));
         if (report !== undefined) reports.set(ordinal, report);
       }),
     );

@@ -1,3 +1,4 @@
+import { REPLICAS_MAX } from '../api/replicas-max.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 
 /** Name of the single Raft group of a cluster. */
@@ -154,11 +155,16 @@ export function peerId(cluster: ClusterName, ordinal: number): string {
   return `${peerAddress(cluster, ordinal)}:0:0`;
 }
 
-/** Returns the ordinal in a pod or claim name, or undefined if the name is not `prefix-N`. */
+/**
+ * Returns the ordinal in a pod or claim name, or undefined if the name is not `prefix-N` or no member
+ * can have that ordinal. Names are not trusted, and ordinals decide how many objects are created.
+ */
 export function ordinalOf(prefix: string, text: string): number | undefined {
   if (!text.startsWith(`${prefix}-`)) return undefined;
   const digits = text.slice(prefix.length + 1);
-  return /^(0|[1-9]\d{0,5})$/.test(digits) ? Number(digits) : undefined;
+  return /^(0|[1-9]\d*)$/.test(digits) && Number(digits) < REPLICAS_MAX
+    ? Number(digits)
+    : undefined;
 }
 
 /** Returns the ordinal of a peer ID, or undefined if it is not a pod of this cluster. */

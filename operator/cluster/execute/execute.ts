@@ -40,7 +40,7 @@ import {
   adopt,
   type OwnerDependencies,
 } from '../objects/ownership.ts';
-import type { Replica, Replicas } from '../../observation/replicas.ts';
+import type { ReplicaActions, Replicas } from '../../observation/replicas.ts';
 import { StaleObservation } from '../../observation/stale-observation.ts';
 
 /** Separate field manager for `spec.replicas`, so that applying other fields never changes it. */
@@ -217,7 +217,9 @@ async function rollBack(
   const template = stored?.data?.spec?.template;
   if (template === undefined)
     throw new Error(`cannot roll back: revision ${revision} no longer exists`);
-  const { metadata, spec } = template;
+  const { metadata } = template;
+  // The revision of an adopted StatefulSet can name another ServiceAccount.
+  const spec = { ...template.spec, serviceAccountName: observation.name };
   const hash = `rolled-back-to-${revision}`;
   const object = statefulSet(
     observation,
@@ -293,7 +295,7 @@ async function callServer(
 function changeMembership(
   action: MembershipAction,
   observation: Observation,
-  leader: Replica,
+  leader: ReplicaActions,
 ): Promise<void> {
   const { fence, configurationIndex: expectedConfigurationIndex } = action;
   const peers = action.voters.map((ordinal) => peerId(observation, ordinal));

@@ -1,3 +1,4 @@
+import { REPLICAS_MAX } from '../../api/replicas-max.ts';
 import type {
   KubernetesObject,
   OwnerReference,
@@ -65,7 +66,8 @@ function lineageLabelOf(observed: Observed): string | undefined {
 function membersAtMost(observed: Observed): number {
   const { spec, statefulSet, pods } = observed;
   const ofPods = pods.map(({ ordinal }) => ordinal + 1);
-  return Math.max(spec.replicas, statefulSet?.replicas ?? 0, podsNeeded(observed), ...ofPods);
+  const replicas = Math.min(statefulSet?.replicas ?? 0, REPLICAS_MAX);
+  return Math.max(spec.replicas, replicas, podsNeeded(observed), ...ofPods);
 }
 
 /**

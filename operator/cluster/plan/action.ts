@@ -119,6 +119,7 @@ export type Plan = {
       | 'HistoryConflict'
       | 'RolloutFailed'
       | 'PodFailing'
+      | 'InvalidReport'
       | 'QuorumLost'
       | 'OperatorConflict'
       | 'SpreadUnsatisfied'

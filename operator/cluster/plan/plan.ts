@@ -5,6 +5,7 @@ import { planClaims } from './claims.ts';
 import { planCopiedVolumes } from './copied-volumes.ts';
 import { planChangeInFlight, planFence } from './fence.ts';
 import { planHistoryConflict } from './history-conflict.ts';
+import { withInvalidReports } from './invalid-reports.ts';
 import { withObstacles } from './obstacles.ts';
 import { planPodRepair } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
@@ -49,7 +50,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
  * after a crash the next observation yields the same step or the one after it.
  */
 export function plan(observed: Observed): Plan {
-  return withSpecRejection(observed, nextStep(observed));
+  return withSpecRejection(observed, withInvalidReports(observed, nextStep(observed)));
 }
 
 function nextStep(observed: Observed): Plan {

@@ -1,8 +1,7 @@
 // New members that wait for a node compete with every voter that restarts, and the scheduler does
 // not prefer the voter. Without these steps, a few restarts would cost the quorum.
-import { afterLast, podOf } from '../../observation/membership.ts';
+import { afterLast, podOf, recordedVoters } from '../../observation/membership.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { ordinalOf } from '../../resources/names.ts';
 import type { Plan } from './action.ts';
 import { REQUEUE_SOON_MS } from './waiting.ts';
 
@@ -34,11 +33,8 @@ export function podLimit(observed: Observed): number | undefined {
 }
 
 /** Without a leader, returns every ordinal that the status or any member lists as a voter. */
-function possibleVoters({ group, status, pods, name }: Observed): readonly number[] {
+function possibleVoters(observed: Observed): readonly number[] {
+  const { group, pods } = observed;
   if (group !== undefined) return group.voters.map(({ ordinal }) => ordinal);
-  const recorded = (status.members ?? []).filter(({ votes }) => votes);
-  return [
-    ...recorded.flatMap((member) => ordinalOf(name, member.name) ?? []),
-    ...pods.flatMap(({ report }) => report?.voters ?? []),
-  ];
+  return [...recordedVoters(observed), ...pods.flatMap(({ report }) => report?.voters ?? [])];
 }

@@ -70,7 +70,7 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
     const text = `only ${healthy} of ${present.length} voters are participating`;
     return gate('ScaleUp', `${text}: waiting for a quorum of ${next}`);
   }
-  const pods = afterLast([...present, ...newMembers]);
+  const pods = afterLast(newMembers);
   if (pods > (podLimit(observed) ?? pods)) {
     return gate('ScaleUp', 'waiting until every voter is scheduled');
   }

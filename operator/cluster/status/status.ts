@@ -18,6 +18,7 @@ import {
   participating,
   podOf,
   quorumOf,
+  recordedVoters,
   voterOf,
 } from '../../observation/membership.ts';
 
@@ -206,14 +207,6 @@ function membersOf(observed: Observed): MemberState[] {
   const pods = observed.pods.map(({ ordinal }) => ordinal);
   const ordinals = new Set([...voters, ...before, ...pods]);
   return [...ordinals].sort((a, b) => a - b).map((ordinal) => memberOf(observed, ordinal));
-}
-
-/**
- * Returns the voters recorded in the status. They remain voters until a leader reports otherwise.
- */
-function recordedVoters({ name, status }: Observed): readonly number[] {
-  const voters = (status.members ?? []).filter(({ votes }) => votes);
-  return voters.map((member) => Number(member.name.slice(name.length + 1)));
 }
 
 function memberOf(observed: Observed, ordinal: number): MemberState {

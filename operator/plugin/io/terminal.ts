@@ -1,6 +1,7 @@
 import process from 'node:process';
 import { createInterface } from 'node:readline/promises';
 import { processOutput } from '../../../client/cli/process-output.ts';
+import { printable } from '../../../proto/model/printable.ts';
 
 /** The commands' access to standard input and output, signals and the exit code. */
 export type Terminal = {
@@ -28,11 +29,16 @@ const HOME = '\u001b[H';
 const CLEAR_LINE = '\u001b[K';
 const CLEAR_BELOW = '\u001b[J';
 
+/** The output quotes pods, so control characters are replaced before they reach the terminal. */
 export function processTerminal(): Terminal {
   const { print, warn, unread } = processOutput();
   return {
-    print,
-    warn,
+    print: (text) => {
+      print(printable(text));
+    },
+    warn: (text) => {
+      warn(printable(text));
+    },
     stopSignal: () => {
       const stopping = new AbortController();
       for (const name of ['SIGINT', 'SIGTERM'] as const) {
@@ -58,7 +64,7 @@ async function ask(question: string): Promise<string | undefined> {
     closed.abort();
   });
   try {
-    return await lines.question(question, { signal: closed.signal });
+    return await lines.question(printable(question), { signal: closed.signal });
   } catch (error) {
     if (!closed.signal.aborted) throw error;
     return undefined;
@@ -72,7 +78,7 @@ function openScreen(): Screen {
   stdout.write(ENTER);
   return {
     draw: (text) => {
-      const lines = text.split('\n').slice(0, stdout.rows);
+      const lines = printable(text).split('\n').slice(0, stdout.rows);
       const drawn = lines.map((line) => `${line.slice(0, stdout.columns)}${CLEAR_LINE}`);
       stdout.write(`${HOME}${drawn.join('\r\n')}${CLEAR_BELOW}`);
     },

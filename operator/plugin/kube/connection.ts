@@ -11,6 +11,7 @@ import { forwardPort } from './port-forward.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 
 const PAGE_TIMEOUT_MS = 3_000;
+const PAGE_BYTES_MAX = 1024 * 1024;
 /** The server address that client-node falls back to when it finds no kubeconfig. */
 const UNCONFIGURED = 'http://localhost:8080';
 
@@ -35,7 +36,8 @@ export function connectTo(flags: ConnectionFlags): PluginDependencies {
       const server = `${name}:${PORTS.http}`;
       const path = `${pathOf(PODS, where)}/${server}/proxy/status.json`;
       const query = { group: GROUP, samples: '0' };
-      return api.request<unknown>({ method: 'GET', path, query }, PAGE_TIMEOUT_MS);
+      const request = { method: 'GET', path, query, responseBytesMax: PAGE_BYTES_MAX } as const;
+      return api.request<unknown>(request, PAGE_TIMEOUT_MS);
     },
     openReplica: async (pod, secret, tls) => {
       const tunnel = await forwardPort(config, pod, PORTS.grpc);

@@ -52,7 +52,7 @@ function isAbout({ regarding, type }: AnyEvent, cluster: string): boolean {
     (kind === 'Pod' && ordinalOf(cluster, name) !== undefined) ||
     (kind === 'PersistentVolumeClaim' && ordinalOf(`data-${cluster}`, name) !== undefined) ||
     (kind === 'StatefulSet' && name === cluster);
-  if (kind === 'AtomicClusterRecovery') return ordinalOf(`${cluster}-recovery`, name) !== undefined;
+  if (kind === 'AtomicClusterRecovery') return name.replace(/\d+$/, '') === `${cluster}-recovery-`;
   return isOurs && type === 'Warning';
 }
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { ApiError } from '../../controller/api-error.ts';
+import { MEMBERS_MAX } from '../../observation/member-reports.ts';
 import type { PluginDependencies, PodKey } from '../dependencies.ts';
 import type { PermissionTracker } from './permissions.ts';
 
@@ -35,7 +36,7 @@ const pageSchema = z.object({
   term: z.number(),
   configurationIndex: z.number(),
   changing: z.boolean(),
-  members: z.array(memberSchema),
+  members: z.array(memberSchema).max(MEMBERS_MAX),
 });
 
 /** A server's status page: its view of the group, and the status of the members it could reach. */

@@ -60,7 +60,9 @@ export function observedReplicas(
       ordinalOf(name, metadata.name),
     ]),
   );
-  return new Replicas((address) => readOnlyReplica(group, ordinals.get(address)));
+  return new Replicas({ namespace, name }, (address) =>
+    readOnlyReplica(group, ordinals.get(address)),
+  );
 }
 
 function readOnlyReplica(group: ObservedGroup, ordinal: number | undefined): Replica {

@@ -27,6 +27,8 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     `correct spec.version or the other changed fields: kubectl edit ac/${name} -n ${namespace}`,
   PodFailing: ({ namespace, name }) =>
     `fix the cause shown above, or correct the spec: kubectl edit ac/${name} -n ${namespace}`,
+  InvalidReport: () =>
+    'check that the pod runs an Atomicraft image, and that no voter was added to the group by hand',
   QuorumLost: () =>
     'restore the nodes and original volumes of a majority, never older copies; delete nothing ' +
     'while a member may still come back',

@@ -5,6 +5,7 @@ import {
   type NodeObject,
   type PodObject,
 } from '../../observation/kubernetes-objects.ts';
+import { recordedVoters } from '../../observation/membership.ts';
 import type { ClaimView, Observed, PodView } from '../../observation/observed.ts';
 import { CONTAINERS, podName } from '../../resources/names.ts';
 import type {
@@ -28,7 +29,7 @@ export function collectInventory(
 ): Inventory {
   const { namespace, name, status, now } = observed;
   const lineage = status.lineage?.id ?? '';
-  const recorded = recordedVoters(observed);
+  const recorded = new Set(recordedVoters(observed));
   const ordinals = new Set([
     ...recorded,
     ...reportedVoters(observed, reports),
@@ -76,12 +77,6 @@ function conflictingDisks(
   const present = [...reports.values()].map(({ incarnation }) => incarnation);
   const remaining = listed.filter((incarnation) => present.includes(incarnation));
   return remaining.length > 0 ? remaining : undefined;
-}
-
-/** Returns the ordinals of the voters recorded when the cluster was last healthy. */
-function recordedVoters({ name, status }: RawObservation): ReadonlySet<number> {
-  const voters = (status.members ?? []).filter(({ votes }) => votes);
-  return new Set(voters.map((member) => Number(member.name.slice(name.length + 1))));
 }
 
 /** Returns the ordinals of the voters listed on any disk of the lost lineage. */

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
+import { readerJobOf } from '../../observation/cluster-pod.ts';
 import { FactMemory } from '../../observation/evidence.ts';
 import type { PodObject } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
+import { serviceAccountProblem } from '../../observation/service-account.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { OwnerReference } from '../../controller/kubernetes-object.ts';
-import { LABELS } from '../../resources/names.ts';
 import { readerJob } from '../../resources/reader-job.ts';
 import { JOBS } from '../../resources/resource-types.ts';
 import type { Inventory, ObservedMember, VolumeReading } from './inventory.ts';
@@ -93,7 +94,7 @@ export class VolumeReaders {
   ): Promise<void> {
     const seen = pods
       .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
-      .flatMap((pod) => jobOfPod(pod) ?? []);
+      .flatMap((pod) => readerJobOf(observation.name, pod) ?? []);
     for (const name of new Set([...seen, ...this.#known.keys()])) {
       if (!idle.has(name)) await this.#deleteJob(name, observation, api);
     }
@@ -105,7 +106,7 @@ export class VolumeReaders {
     context: ReadersContext,
   ): Promise<VolumeReading | undefined> {
     const { observation, pods, api, nowMs, mayStart } = context;
-    const reader = pods.find((one) => jobOfPod(one) === job);
+    const reader = pods.find((one) => readerJobOf(observation.name, one) === job);
     const known = this.#known.get(job);
     const reading = reader === undefined ? known?.reading : readingOf(observation, ordinal, reader);
     const { atMs = nowMs } = known ?? {};
@@ -140,10 +141,6 @@ function isIdle({ report, pod, claim }: ObservedMember): boolean {
   return pod.node === undefined || (pod.nodeReady && !pod.hasRun && pod.error !== undefined);
 }
 
-function jobOfPod({ metadata }: PodObject): string | undefined {
-  return metadata.labels?.[LABELS.reader];
-}
-
 async function startReader(
   job: string,
   { ordinal, pod }: Pick<ObservedMember, 'ordinal' | 'pod'>,
@@ -152,6 +149,8 @@ async function startReader(
   const isImage = IMAGE_ERROR.test(pod?.error ?? '');
   const image = isImage ? images.operator : images.server;
   try {
+    const problem = await serviceAccountProblem(api, observation, owner.uid);
+    if (problem !== undefined) return { type: 'failed', message: problem };
     await api.create(JOBS, readerJob(observation, { job, ordinal, image, owner }));
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 0) throw error;

@@ -329,3 +329,13 @@ describe('a watch of ApiClient', () => {
     await closed.promise;
   });
 });
+
+describe('a request with a size limit', () => {
+  it.each([200, 500])('rejects a larger response with the status %d', async (code) => {
+    handle = (_, response) => {
+      response.writeHead(code).end(JSON.stringify('x'.repeat(2_000)));
+    };
+    const request = client.request({ method: 'GET', path: OBJECT, responseBytesMax: 1_000 });
+    await expect(request).rejects.toThrow('larger than 1000 bytes');
+  });
+});

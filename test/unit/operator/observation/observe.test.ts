@@ -58,7 +58,7 @@ function observeWith(connect: (address: string) => Replica, count: number, objec
   return observe(
     { ...objects, pods },
     {
-      replicas: new Replicas(connect),
+      replicas: new Replicas(CLUSTER, connect),
       fence: undefined,
       monitored: undefined,
       expansionRejection: () => undefined,

@@ -139,7 +139,7 @@ describe('the disruption budget', () => {
 
 describe('names', () => {
   it('map an ordinal to a peer ID and back', () => {
-    for (const ordinal of [0, 9, 10, 123]) {
+    for (const ordinal of [0, 1, 8]) {
       expect(ordinalOfPeer(CLUSTER, peerId(CLUSTER, ordinal))).toBe(ordinal);
     }
   });
@@ -156,7 +156,8 @@ describe('names', () => {
 
   it.each([
     ['counters-0', 0],
-    ['counters-10', 10],
+    ['counters-8', 8],
+    ['counters-9', undefined],
     ['counters-01', undefined],
     ['counters-leader', undefined],
     ['counters-', undefined],

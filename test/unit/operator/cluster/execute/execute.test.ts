@@ -83,7 +83,7 @@ function deps(more: Partial<ExecutionDependencies> = {}): ExecutionDependencies 
     api,
     owner: OWNER,
     instance: 'me',
-    replicas: new Replicas(() => replica),
+    replicas: new Replicas(CLUSTER, () => replica),
     fenceClaimed: (fence) => calls.push(['fenceClaimed', fence]),
     resourceVersions: {
       cluster: api.peek(ATOMIC_CLUSTER, CLUSTER)?.metadata.resourceVersion,
@@ -230,8 +230,9 @@ describe('a rollback', () => {
     reason: 'ErrImagePull',
   } as const;
 
-  it('records the failed template before restoring the previous one', async () => {
-    const kept = { metadata: {}, spec: { containers: [{ name: 'server', image: 'servers:1' }] } };
+  it('records the failed template before restoring the previous one, under our account', async () => {
+    const containers = [{ name: 'server', image: 'servers:1' }];
+    const kept = { metadata: {}, spec: { containers, serviceAccountName: 'other' } };
     const data = { spec: { template: { ...kept, $patch: 'replace' } } };
     const revision: KubernetesObject & { readonly data: object } = {
       metadata: { namespace: 'demo', name: 'c-rev' },
@@ -247,7 +248,10 @@ describe('a rollback', () => {
     };
     await execute(action, seen(), deps());
     expect(recorded).toEqual(['hash-2']);
-    expect(set()?.spec.template).toEqual(kept);
+    expect(set()?.spec.template).toEqual({
+      ...kept,
+      spec: { containers, serviceAccountName: 'c' },
+    });
   });
 
   it('fails if the previous revision no longer exists', async () => {

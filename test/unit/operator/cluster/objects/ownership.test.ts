@@ -112,7 +112,8 @@ describe.each(FOREIGN)('a foreign %s', (kind, type, object) => {
       reason: 'ForeignObject',
     });
     expect(kubernetes.condition('Stalled')?.message).toContain(`${kind} demo/c0`);
-    expect(kubernetes.cluster(0)?.status?.voters).toBe(3);
+    // No pod may run under a foreign ServiceAccount.
+    expect(kubernetes.cluster(0)?.status?.voters).toBe(type === SERVICE_ACCOUNTS ? undefined : 3);
     kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
     await clock.advance(10 * SECOND_MS);
     expect(kubernetes.api.peek(type, CLUSTER)).toEqual(before);

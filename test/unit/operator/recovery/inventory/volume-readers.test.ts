@@ -7,7 +7,7 @@ import type {
   ObservedPod,
 } from '../../../../../operator/recovery/inventory/inventory.ts';
 import { VolumeReaders } from '../../../../../operator/recovery/inventory/volume-readers.ts';
-import { JOBS, PODS } from '../../../../../operator/resources/resource-types.ts';
+import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../../../../operator/resources/resource-types.ts';
 import { podTemplate } from '../../../../../operator/resources/stateful-set.ts';
 import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';
@@ -17,7 +17,8 @@ import { diskReport, inventoryOf } from '../../../../support/operator/recovery-o
 const SECONDS = 1_000;
 const MINUTES = 60 * SECONDS;
 const OWNER = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c', uid: 'cluster' };
-const CLUSTER = { namespace: 'ns', name: 'c', spec: spec() };
+const ACCOUNT = { namespace: 'ns', name: 'c' };
+const CLUSTER = { ...ACCOUNT, spec: spec() };
 const OBSERVATION = { ...CLUSTER, template: podTemplate({ ...CLUSTER, image: 'server:2' }) };
 const CLAIM = { uid: 'claim', bound: true, lost: false, quarantined: false, deleting: false };
 const PENDING: ObservedPod = {
@@ -51,6 +52,8 @@ let nowMs: number;
 
 beforeEach(() => {
   kubernetes = new FakeKubernetes(new FakeClock());
+  const ownerReferences = [{ ...OWNER, controller: true }];
+  kubernetes.api.put(SERVICE_ACCOUNTS, { metadata: { ...ACCOUNT, ownerReferences } });
   readers = new VolumeReaders('operator-1');
   nowMs = 0;
 });
@@ -96,6 +99,16 @@ function finish(message: string): void {
 }
 
 describe('the volume of a member whose pod cannot run', () => {
+  it('is not read under the ServiceAccount of another owner', async () => {
+    kubernetes.api.remove(SERVICE_ACCOUNTS, ACCOUNT);
+    kubernetes.api.put(SERVICE_ACCOUNTS, { metadata: ACCOUNT });
+    expect(await reconcileUntilIdle({ claim: CLAIM, pod: PENDING })).toEqual({
+      type: 'failed',
+      message: expect.stringContaining('the ServiceAccount c '),
+    });
+    expect(jobs()).toEqual([]);
+  });
+
   it('is read by one Job after the pod has been idle for a while', async () => {
     expect(await reconcile({ claim: CLAIM, pod: PENDING })).toBeUndefined();
     expect(jobs()).toEqual([]);

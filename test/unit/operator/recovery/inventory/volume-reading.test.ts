@@ -33,9 +33,18 @@ describe('the report of a reader', () => {
     });
   });
 
+  it('is rejected when it lists a voter that cannot be a member', async () => {
+    const [found] = await inspectDataPath('test/fixtures/braft-data/log-only');
+    const replica = { ...found, peerId: peerId(CLUSTER, 1), peers: [peerId(CLUSTER, 60)] };
+    expect(readingOf(CLUSTER, 1, terminatedPod(JSON.stringify([replica])))).toEqual({
+      type: 'failed',
+      message: expect.stringContaining('the voter c-60.'),
+    });
+  });
+
   it('is rejected when it belongs to another member', async () => {
     const [found] = await inspectDataPath('test/fixtures/braft-data/log-only');
-    const text = JSON.stringify([{ ...found, peerId: peerId(CLUSTER, 2) }]);
+    const text = JSON.stringify([{ ...found, peerId: peerId(CLUSTER, 2), peers: [] }]);
     expect(readingOf(CLUSTER, 2, terminatedPod(text)).type).toBe('read');
     const message = `the volume holds the data of ${peerId(CLUSTER, 2)}, not of c-1`;
     expect(readingOf(CLUSTER, 1, terminatedPod(text))).toEqual({ type: 'failed', message });
@@ -47,8 +56,9 @@ describe('the report of a reader', () => {
     [
       'prints an invalid report',
       terminatedPod('[{"peerId":1}]'),
-      'the reader produced no valid report',
+      "the reader's report is invalid (peerId: Invalid input: expected string, received number)",
     ],
+    ['prints no report', terminatedPod('[]'), 'the reader produced no valid report'],
     [
       'never starts',
       { metadata: { name: 'r' }, status: { phase: 'Failed', reason: 'Evicted' } },

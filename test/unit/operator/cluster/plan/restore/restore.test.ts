@@ -5,6 +5,7 @@ import { ANNOTATIONS } from '../../../../../../operator/resources/names.ts';
 import {
   CLAIMS,
   PODS,
+  SERVICE_ACCOUNTS,
   STATEFUL_SETS,
 } from '../../../../../../operator/resources/resource-types.ts';
 import {
@@ -254,6 +255,9 @@ describe('a restore from copied volumes', () => {
     for (const claim of ['data-c0-0', 'data-c0-1']) run.jobs.copies.delete(claim);
     run.jobs.copies.set('data-c0-2', copiedDisk(2));
     deleteCluster();
+    // Unlike Kubernetes, the fake keeps an object that is recreated after its owner is gone.
+    await run.clock.advance(1_000);
+    run.kubernetes.api.remove(SERVICE_ACCOUNTS, RESTORED_CLUSTER);
     run.create({ volumes: {} });
     await run.untilStalled();
     expect(restored()).toMatchObject({

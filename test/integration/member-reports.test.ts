@@ -1,0 +1,28 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { ReplicaClient } from '../../client/index.ts';
+import { diskSchema, statusSchema } from '../../operator/observation/member-reports.ts';
+import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+
+const timeoutMs = 60_000;
+const cluster = new ClusterProcess({ size: 2, firstPort: 23_430 });
+
+beforeAll(() => cluster.start());
+afterAll(() => cluster.stop());
+
+function clientOf({ port }: ServerProcess): ReplicaClient {
+  const address = `127.0.0.1:${String(port)}`;
+  return new ReplicaClient({ address, group: 'Atomic', authSecret: () => '' });
+}
+
+it("keeps every field of real servers' reports within the operator's limits", async () => {
+  const empty = cluster.addServer();
+  await cluster.until('it responds', async () => (await cluster.http(empty, '/')) !== undefined);
+  const leader = await cluster.leader();
+  for (const server of cluster.servers) {
+    using client = clientOf(server);
+    const status = await client.status({ linearizable: server === leader, timeoutMs });
+    expect(statusSchema.parse(status)).toEqual(status);
+    const disk = await client.replica({ verify: true, timeoutMs });
+    expect(diskSchema.parse(disk)).toEqual(disk);
+  }
+});
