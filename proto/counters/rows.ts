@@ -51,7 +51,7 @@ export const IF_EARLIER = 1 << 11;
 export const REPLACE_TTL = 1 << 12;
 /** Limits the sum to the bounds and to int64. The status is OVERFLOW if the change exceeds int64. */
 export const SATURATE = 1 << 13;
-/** This row and the next one are applied all or nothing, like the rows of a transaction. */
+/** If one of a run of linked rows, or the row after them, exceeds the memory budget, none applies. */
 export const LINKED = 1 << 14;
 export const MODIFIERS = (LINKED << 1) - IF_EXISTS;
 
@@ -67,7 +67,7 @@ type KindFlags = {
 };
 
 export const KIND_FLAGS: Readonly<Record<OperationKind, KindFlags>> = {
-  [GET]: { required: 0, optional: NAME, version3: 0 },
+  [GET]: { required: 0, optional: NAME, version3: LINKED },
   [EXCHANGE]: {
     required: VALUE,
     optional: NAME | TTL | IF_ABSENT,
@@ -76,16 +76,16 @@ export const KIND_FLAGS: Readonly<Record<OperationKind, KindFlags>> = {
   [COMPARE_EXCHANGE]: {
     required: VALUE | EXPECTED,
     optional: NAME,
-    version3: TTL | IF_EXISTS | REPLACE_TTL,
+    version3: TTL | IF_EXISTS | REPLACE_TTL | LINKED,
   },
-  [ADD]: { required: VALUE, optional: NAME | MIN | MAX | TTL, version3: REPLACE_TTL | SATURATE },
-  [DELETE]: { required: 0, optional: NAME | EXPECTED, version3: 0 },
+  [ADD]: { required: VALUE, optional: NAME | MIN | MAX | TTL, version3: REPLACE_TTL | SATURATE | LINKED },
+  [DELETE]: { required: 0, optional: NAME | EXPECTED, version3: LINKED },
   [EXPIRE]: {
     required: 0,
     optional: NAME | TTL,
-    version3: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER,
+    version3: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | LINKED,
   },
-  [COUNT]: { required: 0, optional: 0, version3: 0 },
+  [COUNT]: { required: 0, optional: 0, version3: LINKED },
 };
 
 /** The format versions that encode operations as rows. */

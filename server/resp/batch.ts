@@ -8,6 +8,8 @@ import { error, utf8Bytes, type Reply } from './protocol/reply.ts';
 export class Batch {
   readonly operations: RowOperation[] = [];
   readonly #plans: (Reply | OperationsPlan)[] = [];
+  /** False after a command whose result decides how the next one is planned. */
+  isOpen = true;
 
   get commands(): number {
     return this.#plans.length;
@@ -21,6 +23,7 @@ export class Batch {
   add(plan: Reply | OperationsPlan): void {
     this.#plans.push(plan);
     if (typeof plan === 'string') return;
+    if (plan.changesClient === true) this.isOpen = false;
     for (const operation of plan.operations) this.operations.push(operation);
   }
 

@@ -283,7 +283,7 @@ export class Connection implements MemoryHolder {
   /** Adds the following commands that can share the batch. */
   #fill(batch: Batch, deadline: number): void {
     const size = this.#batchSize();
-    while (Math.max(batch.commands, batch.operations.length) < size) {
+    while (batch.isOpen && Math.max(batch.commands, batch.operations.length) < size) {
       const plan = this.#plans.peek();
       if (plan === undefined || this.#deadline() > deadline + DEADLINE_SPREAD_MS_MAX) return;
       if (typeof plan !== 'string') {

@@ -4,7 +4,7 @@ import { findCommand } from './commands/table.ts';
 import { ProtocolError } from './protocol/protocol-error.ts';
 import { OK, error, simple, type Reply } from './protocol/reply.ts';
 import type { Request, RequestLimits } from './protocol/request-parser.ts';
-import { Transaction } from './transaction.ts';
+import { Transaction, discarded } from './transaction.ts';
 
 const LIMITS: RequestLimits = { argumentsMax: 16_384, bytesMax: 1 << 20 };
 /** A caller without the password must not be able to occupy much memory. */
@@ -16,8 +16,8 @@ const WRONG_PASSWORDS_MAX = 5;
 const ALLOWED_WITHOUT_PASSWORD: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
 /**
- * Converts the requests of one connection to plans, in order, and keeps the connection's state. That
- * state never depends on a result, so a request can be planned before earlier ones have completed.
+ * Converts the requests of one connection to plans, in order, and keeps the connection's state. A
+ * request can be planned before earlier ones have completed, unless one of them has `changesClient`.
  */
 export class Interpreter {
   #client: Client;
@@ -112,10 +112,7 @@ export class Interpreter {
   #exec(request: Request): Plan {
     const transaction = this.#transaction;
     this.#transaction = undefined;
-    if (request.length > 1) {
-      const cause = "wrong number of arguments for 'exec' command";
-      return error(`EXECABORT Transaction discarded because of: ${cause}`);
-    }
+    if (request.length > 1) return discarded("wrong number of arguments for 'exec' command");
     return transaction?.plan(this.#client) ?? error('ERR EXEC without MULTI');
   }
 

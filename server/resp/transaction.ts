@@ -1,5 +1,10 @@
+import type { Result } from '../../proto/counters/results.ts';
 import {
   CommandError,
+  LimitError,
+  OOM_MESSAGE,
+  isMemoryFull,
+  linked,
   type Client,
   type Command,
   type OperationsPlan,
@@ -14,7 +19,8 @@ const BYTES_MAX = 1 << 20;
 
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no
- * other operation comes between them. As in Redis, one that fails does not undo the others.
+ * other operation comes between them. A limit of the server, such as the memory budget, discards all
+ * of them. As in Valkey, any other failure of one command does not undo the others.
  */
 export class Transaction {
   #queued: { readonly command: Command; readonly request: Request }[] = [];
@@ -53,32 +59,53 @@ export class Transaction {
   plan(client: Client): Plan {
     if (this.#isAborted)
       return error('EXECABORT Transaction discarded because of previous errors.');
-    const plans = this.#queued.map(({ command, request }) => planQueued(command, request, client));
-    const combined: OperationsPlan = {
-      operations: plans.flatMap(({ operations }) => operations),
-      reply: (results) => {
-        let at = 0;
-        return array(
-          plans.map((plan) => plan.reply(results.slice(at, (at += plan.operations.length)))),
-        );
-      },
-    };
-    return combined.operations.length === 0 ? combined.reply([]) : combined;
+    const before = settingsOf(client);
+    try {
+      const plans = this.#queued.map(({ command, request }) => planQueued(command, request, client));
+      const after = settingsOf(client);
+      const changesClient = after.protocol !== before.protocol || after.name !== before.name;
+      const operations = linked(plans.flatMap((plan) => plan.operations));
+      if (operations.length === 0) return repliesOf(plans, []);
+      Object.assign(client, before);
+      const reply: OperationsPlan['reply'] = (results) => {
+        if (results.some(isMemoryFull)) return discarded(OOM_MESSAGE);
+        if (changesClient) Object.assign(client, after);
+        return repliesOf(plans, results);
+      };
+      return { operations, reply, changesClient };
+    } catch (thrown) {
+      if (!(thrown instanceof LimitError)) throw thrown;
+      Object.assign(client, before);
+      return discarded(thrown.message);
+    }
   }
 }
 
+/** Returns the reply of an EXEC that has executed nothing. */
+export function discarded(cause: string): Reply {
+  return error(`EXECABORT Transaction discarded because of: ${cause}`);
+}
+
+/** Returns what planning HELLO or CLIENT SETNAME changes, which a discarded transaction must not. */
+function settingsOf({ protocol, name }: Client): Pick<Client, 'protocol' | 'name'> {
+  return { protocol, name };
+}
+
+function repliesOf(plans: readonly OperationsPlan[], results: readonly Result[]): Reply {
+  let at = 0;
+  return array(plans.map((plan) => plan.reply(results.slice(at, (at += plan.operations.length)))));
+}
+
+/** @throws LimitError if only this server would reject the command. */
 function planQueued(command: Command, request: Request, client: Client): OperationsPlan {
   let plan: Plan;
   try {
     plan = command.plan(request, client);
   } catch (thrown) {
-    if (!(thrown instanceof CommandError)) throw thrown;
+    if (thrown instanceof LimitError || !(thrown instanceof CommandError)) throw thrown;
     plan = error(thrown.message);
   }
-  if (typeof plan !== 'string' && 'operations' in plan) return plan;
-  const reply =
-    typeof plan === 'string'
-      ? plan
-      : error('ERR SCAN is not supported inside MULTI; send it on its own');
-  return { operations: [], reply: () => reply };
+  if (typeof plan === 'string') return { operations: [], reply: () => plan };
+  if ('operations' in plan) return plan;
+  throw new LimitError('ERR SCAN is not supported inside MULTI; send it on its own');
 }

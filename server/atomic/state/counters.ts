@@ -105,7 +105,7 @@ export class Counters {
     for (let index = 0; index < count && row.next(); index++) {
       if (row.has(LINKED)) {
         const linked = linkedRows(row, count - index);
-        this.executeTransaction(linked, results, at + index);
+        this.#executeAtomically(linked, results, at + index, (status) => status === MEMORY_FULL);
         index += linked.count - 1;
       } else {
         this.#find(row);
@@ -116,19 +116,7 @@ export class Counters {
 
   /** Executes all rows or, if one of them fails, none. */
   executeTransaction(rows: Rows, results: Results, at: number): void {
-    const { changes } = this;
-    const undoLog: Undo[] = [];
-    for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
-      this.#find(row);
-      undoLog.push(this.#undo());
-      const status = this.#apply(row);
-      this.#report(results, index, status);
-      if (status === DONE) continue;
-      this.#rollBack(undoLog);
-      this.changes = changes;
-      this.#cancel(rows, results, at, index);
-      return;
-    }
+    this.#executeAtomically(rows, results, at, (status) => status !== DONE);
   }
 
   /** Reads the keys of `rows`. Remaining TTLs count from `nowMs` and are at least 1 ms. */
@@ -159,6 +147,23 @@ export class Counters {
   set(key: Key, value: bigint): void {
     const row = new RowReader(encodeRows([{ type: 'exchange', key, value }]).bytes);
     this.execute(row, 1, new Results(1), 0);
+  }
+
+  /** Executes the rows, and undoes all of them at the first status that `aborts`. */
+  #executeAtomically(rows: Rows, results: Results, at: number, aborts: (status: number) => boolean): void {
+    const { changes } = this;
+    const undoLog: Undo[] = [];
+    for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
+      this.#find(row);
+      undoLog.push(this.#undo());
+      const status = this.#apply(row);
+      this.#report(results, index, status);
+      if (!aborts(status)) continue;
+      this.#rollBack(undoLog);
+      this.changes = changes;
+      this.#cancel(rows, results, at, index);
+      return;
+    }
   }
 
   #apply(row: RowReader): number {

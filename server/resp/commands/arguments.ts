@@ -2,7 +2,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { NAME_BYTES_MAX, canonicalKey } from '../../../proto/counters/operation.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { CommandError } from './command.ts';
+import { CommandError, LimitError } from './command.ts';
 
 const NON_ASCII = /[\x80-\xff]/;
 
@@ -45,7 +45,7 @@ export function integerBetween(text: string, min: number, max: number): number {
 export function valueOf(text: string): bigint {
   const value = parseInteger(text);
   if (value !== undefined) return value;
-  throw new CommandError(
+  throw new LimitError(
     'ERR value is not an integer or out of range; this server stores only 64-bit integers in ' +
       'plain decimal form, so keep other values in Redis or Valkey',
   );
@@ -54,14 +54,14 @@ export function valueOf(text: string): bigint {
 /** Converts a key to the name of a counter. */
 export function keyOf(bytes: string): string {
   if (bytes.length === 0 || bytes.length > NAME_BYTES_MAX) {
-    throw new CommandError(
+    throw new LimitError(
       `ERR the key has ${bytes.length} bytes; use 1 to ${NAME_BYTES_MAX}, or a hash of a longer key`,
     );
   }
   if (!NON_ASCII.test(bytes)) return bytes;
   const buffer = Buffer.from(bytes, 'latin1');
   if (isUtf8(buffer)) return buffer.toString();
-  throw new CommandError('ERR the key is not valid UTF-8; encode binary keys as hex or Base64');
+  throw new LimitError('ERR the key is not valid UTF-8; encode binary keys as hex or Base64');
 }
 
 /** Returns the key of a command whose first argument is its only key. */

@@ -1,11 +1,12 @@
 import { MEMORY_FULL, type Result } from '../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../proto/counters/rows.ts';
+import { LINKED, type RowOperation } from '../../../proto/counters/rows.ts';
 import { MEMORY_FULL_TEXT } from '../../atomic/grpc/operation-failure.ts';
 import type { CounterPage, ListCall } from '../../atomic/service/counter-service.ts';
 import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 
-const OOM = error(`OOM ${MEMORY_FULL_TEXT}`);
+export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
+const OOM = error(OOM_MESSAGE);
 
 /** The measurements that INFO reports. They describe this member, whose state may lag behind. */
 export type ServerUsage = {
@@ -47,6 +48,8 @@ export type Client = {
 export type OperationsPlan = {
   readonly operations: readonly RowOperation[];
   readonly reply: (results: readonly Result[]) => Reply;
+  /** `reply` may change the `Client`, so the next command must not be planned before it has run. */
+  readonly changesClient?: boolean;
 };
 
 export type ScanPlan = {
@@ -82,6 +85,9 @@ export class CommandError extends Error {
   }
 }
 
+/** A command is rejected because of a limit that Valkey lacks. It aborts a transaction. */
+export class LimitError extends CommandError {}
+
 /** Returns the plan of a command that consists of one operation. */
 export function planOne(operation: RowOperation, reply: (result: Result) => Reply): OperationsPlan {
   return planAll([operation], (results) => reply(resultOf(results, 0)));
@@ -95,7 +101,16 @@ export function planAll(
   return { operations, reply: (results) => (results.some(isMemoryFull) ? OOM : reply(results)) };
 }
 
-function isMemoryFull({ status }: Result): boolean {
+/** Links operations, so that none of them applies if one exceeds the memory budget. */
+export function linked(operations: readonly RowOperation[]): RowOperation[] {
+  return operations.map((operation, at) =>
+    at === operations.length - 1
+      ? operation
+      : { ...operation, modifiers: (operation.modifiers ?? 0) | LINKED },
+  );
+}
+
+export function isMemoryFull({ status }: Result): boolean {
   return status === MEMORY_FULL;
 }
 

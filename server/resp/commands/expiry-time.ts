@@ -1,6 +1,6 @@
 import { INT64_MAX, INT64_MIN, TTL_MS_MAX } from '../../../proto/counters/operation.ts';
 import { integerOf } from './arguments.ts';
-import { CommandError, type Client } from './command.ts';
+import { CommandError, LimitError, type Client } from './command.ts';
 
 /** The unit of an expiry time, named after the option of SET that selects it. */
 export type TimeUnit = 'ex' | 'px' | 'exat' | 'pxat';
@@ -31,7 +31,8 @@ export function ttlMsOf({ unit, text }: ExpiryTime, command: string, client: Cli
   const expiresAt = isAbsolute ? givenMs : now + givenMs;
   if (givenMs < INT64_MIN || expiresAt > INT64_MAX) throw invalidTime(command);
   if (expiresAt - now > TTL_MS_MAX) {
-    throw invalidTime(command, '; use at most 100 years from now, or no expiry');
+    const { message } = invalidTime(command);
+ throw new LimitError(`${message}; use at most 100 years from now, or no expiry`);
   }
   return Math.max(0, Number(expiresAt - now));
 }
@@ -42,6 +43,6 @@ export function optionTtlMsOf(time: ExpiryTime, command: string, client: Client)
   return ttlMsOf(time, command, client);
 }
 
-function invalidTime(command: string, remedy = ''): CommandError {
-  return new CommandError(`ERR invalid expire time in '${command}' command${remedy}`);
+function invalidTime(command: string): CommandError {
+  return new CommandError(`ERR invalid expire time in '${command}' command`);
 }

@@ -12,7 +12,7 @@ import {
 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, integerBetween, integerOf, syntaxError } from './arguments.ts';
-import { CommandError, type Client, type Commands } from './command.ts';
+import { CommandError, LimitError, type Client, type Commands } from './command.ts';
 import { REDIS_VERSION } from './server.ts';
 
 /** A subcommand is named `command|subcommand`, as in Redis. */
@@ -115,7 +115,7 @@ function select(request: Request): Reply {
   if (index === 0) return OK;
   const message = 'ERR DB index is out of range';
   if (index < 0 || index >= VALKEY_DATABASES) throw new CommandError(message);
-  throw new CommandError(
+  throw new LimitError(
     `${message}; only database 0 exists, and this connection still uses it; remove the number ` +
       'from the URL and use a key prefix',
   );

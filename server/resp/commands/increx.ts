@@ -6,6 +6,7 @@ import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, integerOf, syntaxError } from './arguments.ts';
 import {
   CommandError,
+  LimitError,
   planAll,
   planOne,
   resultOf,
@@ -89,7 +90,7 @@ function setOption(options: Options, option: string, text: string): void {
   } else if (option === 'byint') {
     options.delta = integerOf(text, 'Increment');
   } else if (option === 'byfloat') {
-    throw new CommandError('ERR BYFLOAT is not supported; count in a smaller unit with BYINT');
+    throw new LimitError('ERR BYFLOAT is not supported; count in a smaller unit with BYINT');
   } else if (option !== 'lbound' && option !== 'ubound') {
     throw syntaxError();
   }

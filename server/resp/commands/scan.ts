@@ -2,7 +2,7 @@ import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { array, bulk, utf8Bytes, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, integerOf, syntaxError } from './arguments.ts';
-import { CommandError, type Commands, type ScanPlan } from './command.ts';
+import { CommandError, LimitError, type Commands, type ScanPlan } from './command.ts';
 import { globMatcher } from './glob.ts';
 
 export const SCAN_COMMANDS: Commands = { scan: { arity: -2, plan: planScan } };
@@ -63,7 +63,7 @@ function parseOptions(request: Request): Options {
 
 function patternOf(text: string): string {
   if (text.length <= PATTERN_BYTES_MAX) return text;
-  throw new CommandError(`ERR the pattern is too long; use at most ${PATTERN_BYTES_MAX} bytes`);
+  throw new LimitError(`ERR the pattern is too long; use at most ${PATTERN_BYTES_MAX} bytes`);
 }
 
 function typeOf(text: string): string {

@@ -1,5 +1,5 @@
 import { DONE, type Result } from '../../../proto/counters/results.ts';
-import { IF_EXISTS, LINKED, REPLACE_TTL, type RowOperation } from '../../../proto/counters/rows.ts';
+import { IF_EXISTS, REPLACE_TTL, type RowOperation } from '../../../proto/counters/rows.ts';
 import { OK, integer, nil, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import {
@@ -12,6 +12,7 @@ import {
   valueOf,
 } from './arguments.ts';
 import {
+  linked,
   planAll,
   planOne,
   resultOf,
@@ -113,7 +114,6 @@ function conflicts(option: string, { condition, expiry }: Options): boolean {
   return previous !== undefined && previous !== option;
 }
 
-/** The operations are linked, so that a full memory budget rejects all of them. */
 function planSetAll(request: Request): Plan {
   if (request.length % 2 === 0) throw arityError('mset');
   if (request.length === 3) return planOverwrite(exchangeOf(request), () => OK);
@@ -123,8 +123,8 @@ function planSetAll(request: Request): Plan {
       type: 'exchange',
       key: keyOf(argument(request, at)),
       value: valueOf(argument(request, at + 1)),
-      modifiers: REPLACE_TTL | (at + 2 < request.length ? LINKED : 0),
+      modifiers: REPLACE_TTL,
     });
   }
-  return planAll(operations, () => OK);
+  return planAll(linked(operations), () => OK);
 }

@@ -141,15 +141,10 @@ export class ClientWorkload {
       return () => ({ type: 'read', operations: [COUNT], consistency });
     }
     const keys = Array.from({ length: this.#random.integer(1, 3) }, () => this.#anyKey());
-    if (choice >= 0.3)
-      return this.#marked(
-        keys.map((key) => this.#version3On(key)),
-        false,
-      );
-    const set = (key: Key, link: number): RowOperation => {
-      return { type: 'exchange', key, value: 4n, modifiers: REPLACE_TTL | link };
-    };
-    return this.#marked([...keys.map((key) => set(key, LINKED)), set(this.#anyKey(), 0)], false);
+    const rows = keys.map((key) => this.#version3On(key));
+    if (choice >= 0.4) return this.#marked(rows, false);
+    const linked = rows.map((row) => ({ ...row, modifiers: (row.modifiers ?? 0) | LINKED }));
+    return this.#marked([...linked, { type: 'exchange', key: this.#anyKey(), value: 4n }], false);
   }
 
   #version3On(key: Key): RowOperation {

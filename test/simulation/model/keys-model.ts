@@ -32,22 +32,22 @@ export class KeysModel {
   /** Executes a write. `hasChanged` is true if it stored or removed a key. */
   execute({ operations, transaction }: Write): Executed {
     const units = transaction ? [operations] : linkedUnits(operations);
-    const executed = units.map((unit) => this.#executeUnit(unit));
+    const executed = units.map((unit) => this.#executeUnit(unit, transaction));
     return {
       results: executed.flatMap(({ results }) => results),
       hasChanged: executed.some(({ hasChanged }) => hasChanged),
     };
   }
 
-  /** Executes all operations or none. */
-  #executeUnit(operations: readonly RowOperation[]): Executed {
+  /** Any failure undoes a transaction. Only the memory budget undoes linked operations. */
+  #executeUnit(operations: readonly RowOperation[], transaction: boolean): Executed {
     const before = new Map(this.#stored);
     const results: Result[] = [];
     let hasChanged = false;
     for (const [at, operation] of operations.entries()) {
       const found = this.#live(operation.key);
       const result = this.#apply(operation);
-      if (result.status !== DONE) {
+      if (transaction ? result.status !== DONE : result.status === MEMORY_FULL) {
         this.#stored = before;
         const cancelled = operations.map(({ key }) => this.#resultOf(CANCELLED, this.#live(key)));
         return { results: cancelled.with(at, result), hasChanged: false };

@@ -27,12 +27,7 @@ export const DIFFERENCES: readonly Difference[] = [
     example: 'MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1; SCAN 0 COUNT 1',
     tolerances: { scan: both(/^\*2\r\n\$/) },
   },
-  {
-    example: 'MULTI; SCAN 0; EXEC',
-    tolerances: {
-      scan: (ours, theirs) => ours.includes('not supported inside MULTI') && theirs.startsWith('*'),
-    },
-  },
+  { example: 'MULTI; SCAN 0; EXEC' },
   { example: 'WAIT 0 0', tolerances: { wait: both(/^:/), waitaof: both(/^\*2\r\n:/) } },
   {
     example: 'HELLO',

@@ -149,12 +149,23 @@ function withAnyArity(command: Part): Part {
 
 const transactionEnd = mostly(words('exec'), words('discard'));
 
+/** SCAN would abort a transaction, which is a documented difference. */
+function withoutQueuedScans(sequence: readonly Words[]): Words[] {
+  let isQueuing = false;
+  return sequence.filter(([first = '', ...rest]) => {
+    const name = first.toLowerCase();
+    if (name === 'multi') isQueuing = true;
+    if (['exec', 'discard', 'reset'].includes(name) && rest.length === 0) isQueuing = false;
+    return !isQueuing || name !== 'scan';
+  });
+}
+
 function sequencesOf(command: Part, end: Part): fc.Arbitrary<readonly Words[]> {
   const transaction = fc
     .tuple(words('multi'), fc.array(command, { maxLength: 6 }), end)
     .map(([multi, queued, last]) => [multi, ...queued, last]);
   const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, transaction);
-  return fc.array(step, { maxLength: 30, size: 'max' }).map((steps) => steps.flat());
+  return fc.array(step, { maxLength: 30, size: 'max' }).map((steps) => withoutQueuedScans(steps.flat()));
 }
 
 /** Sequences of all supported commands, except INCREX and QUIT. */

@@ -7,7 +7,6 @@ import { MemorySession } from '../../support/resp/memory-session.ts';
 import { elementsOf } from '../../support/resp/raw-client.ts';
 import { SLEEP, recordedSequences } from '../../support/resp/recorded-replies.ts';
 
-const OK = '+OK\r\n';
 const MIB = 1 << 20;
 
 let session: MemorySession;
@@ -185,8 +184,8 @@ describe('a full memory budget', () => {
     expect(run('DBSIZE')).toBe(':0\r\n');
   });
 
-  it('fails only the commands of a transaction that need a new key', () => {
-    const reply = run('MULTI', 'INCR k', 'MSET k 9 j 1', 'MSET k 5 k 6', 'INCR k', 'EXEC') ?? '';
-    expect(elementsOf(reply)).toEqual([':2\r\n', expect.stringMatching(/^-OOM/), OK, ':7\r\n']);
+  it('discards a transaction that needs a new key', () => {
+    expect(run('MULTI', 'INCR k', 'MSET k 9 j 1', 'INCR k', 'EXEC')).toMatch(/^-EXECABORT .*OOM/);
+    expect(run('GET k')).toBe('$1\r\n1\r\n');
   });
 });

@@ -59,7 +59,7 @@ const row: fc.Arbitrary<RowOperation> = fc.oneof(
     value: int64,
     ttlMs,
     ifAbsent: fc.constantFrom(false, false, true),
-    modifiers: someOf(IF_EXISTS, REPLACE_TTL, LINKED),
+    modifiers: someOf(IF_EXISTS, REPLACE_TTL),
   }),
   fc.record({
     type: fc.constant('compareExchange'),
@@ -77,8 +77,11 @@ const row: fc.Arbitrary<RowOperation> = fc.oneof(
     modifiers: fc.constantFrom(0, IF_TTL, IF_NO_TTL, IF_LATER, IF_EARLIER, IF_TTL | IF_EARLIER),
   }),
 );
+const maybeLinked = fc
+  .tuple(row, someOf(LINKED))
+  .map(([one, link]) => ({ ...one, modifiers: (one.modifiers ?? 0) | link }));
 const step = fc.record({
-  operations: fc.array(row, { minLength: 1, maxLength: 6 }),
+  operations: fc.array(maybeLinked, { minLength: 1, maxLength: 6 }),
   transaction: fc.constantFrom(false, false, false, true),
   elapsedMs: fc.constantFrom(0, 0, 1, 2),
   sweep: fc.boolean(),
