@@ -1,6 +1,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { NAME_BYTES_MAX, TTL_MS_MAX, canonicalKey, type Key } from './operation.ts';
 import {
+  ABSOLUTE,
   ADD,
   COMPARE_EXCHANGE,
   COUNT,
@@ -133,7 +134,7 @@ export class RowReader {
     const modifiers = this.has(MODIFIERS) ? this.flags & MODIFIERS : undefined;
     switch (this.kind) {
       case GET:
-        return { type: 'get', key };
+        return { type: 'get', key, modifiers };
       case ADD: {
         const min = this.#int64(this.minAt);
         const max = this.#int64(this.maxAt);
@@ -151,11 +152,11 @@ export class RowReader {
           modifiers,
         };
       case DELETE:
-        return { type: 'delete', key, expectedValue };
+        return { type: 'delete', key, expectedValue, modifiers };
       case EXPIRE:
         return { type: 'expire', key, ttlMs, modifiers, marginMs: this.marginMs };
       case COUNT:
-        return { type: 'count', key: readInt64(this.bytes, this.keyAt) };
+        return { type: 'count', key: readInt64(this.bytes, this.keyAt), modifiers };
     }
   }
 
@@ -250,7 +251,7 @@ function checkName(row: RowReader): void {
 function checkFields(row: RowReader, format: RowFormat): void {
   const { bytes, minAt, maxAt, ttlMs } = row;
   const ttlMsMin = format === 3 ? 0 : 1;
-  if (ttlMs !== undefined && (ttlMs < ttlMsMin || ttlMs > TTL_MS_MAX)) {
+  if (ttlMs !== undefined && !row.has(ABSOLUTE) && (ttlMs < ttlMsMin || ttlMs > TTL_MS_MAX)) {
     throw row.error('the TTL is not valid; use 1 ms to 100 years');
   }
   if (row.kind === EXPIRE && (row.marginMs ?? 0) > TTL_MS_MAX) {

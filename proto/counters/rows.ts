@@ -46,6 +46,7 @@ export const IF_TTL = 1 << 8;
 export const IF_NO_TTL = 1 << 9;
 /** The new expiry is later than the current one by more than the margin. No TTL counts as latest. */
 export const IF_LATER = 1 << 10;
+/** As IF_LATER. A TTL of 0 is always earlier. */
 export const IF_EARLIER = 1 << 11;
 /** The row's TTL replaces the key's. If the row has none, the key no longer expires. */
 export const REPLACE_TTL = 1 << 12;
@@ -53,7 +54,9 @@ export const REPLACE_TTL = 1 << 12;
 export const SATURATE = 1 << 13;
 /** If one of a run of linked rows, or the row after them, exceeds the memory budget, none applies. */
 export const LINKED = 1 << 14;
-export const MODIFIERS = (LINKED << 1) - IF_EXISTS;
+/** The TTL field is a Unix time. The leader converts it, so no row in the log has this flag. */
+export const ABSOLUTE = 1 << 15;
+export const MODIFIERS = (ABSOLUTE << 1) - IF_EXISTS;
 
 export const ROW_HEADER_BYTES = 3;
 export const NAME_LENGTH_BYTES = 2;
@@ -71,19 +74,23 @@ export const KIND_FLAGS: Readonly<Record<OperationKind, KindFlags>> = {
   [EXCHANGE]: {
     required: VALUE,
     optional: NAME | TTL | IF_ABSENT,
-    version3: IF_EXISTS | REPLACE_TTL | LINKED,
+    version3: IF_EXISTS | REPLACE_TTL | LINKED | ABSOLUTE,
   },
   [COMPARE_EXCHANGE]: {
     required: VALUE | EXPECTED,
     optional: NAME,
-    version3: TTL | IF_EXISTS | REPLACE_TTL | LINKED,
+    version3: TTL | IF_EXISTS | REPLACE_TTL | LINKED | ABSOLUTE,
   },
-  [ADD]: { required: VALUE, optional: NAME | MIN | MAX | TTL, version3: REPLACE_TTL | SATURATE | LINKED },
+  [ADD]: {
+    required: VALUE,
+    optional: NAME | MIN | MAX | TTL,
+    version3: REPLACE_TTL | SATURATE | LINKED | ABSOLUTE,
+  },
   [DELETE]: { required: 0, optional: NAME | EXPECTED, version3: LINKED },
   [EXPIRE]: {
     required: 0,
     optional: NAME | TTL,
-    version3: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | LINKED,
+    version3: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | LINKED | ABSOLUTE,
   },
   [COUNT]: { required: 0, optional: 0, version3: LINKED },
 };

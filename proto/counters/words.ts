@@ -7,6 +7,11 @@ export function readUint16(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
 }
 
+export function writeUint16(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value;
+  bytes[at + 1] = value >>> 8;
+}
+
 /** Reads a signed 32-bit integer. */
 export function readWord(bytes: Uint8Array, at: number): number {
   return readUint16(bytes, at) | (readUint16(bytes, at + 2) << 16);

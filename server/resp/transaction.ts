@@ -61,7 +61,9 @@ export class Transaction {
       return error('EXECABORT Transaction discarded because of previous errors.');
     const before = settingsOf(client);
     try {
-      const plans = this.#queued.map(({ command, request }) => planQueued(command, request, client));
+      const plans = this.#queued.map(({ command, request }) =>
+        planQueued(command, request, client),
+      );
       const after = settingsOf(client);
       const changesClient = after.protocol !== before.protocol || after.name !== before.name;
       const operations = linked(plans.flatMap((plan) => plan.operations));

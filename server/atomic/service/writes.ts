@@ -13,6 +13,7 @@ import { Results } from '../state/results.ts';
 import { encodeBatch, encodeWrites, type WriteColumns } from '../state/command.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
+import { withRelativeTimes } from './absolute-times.ts';
 import { batchBytes } from './admission.ts';
 import { BatchPacer, type Load } from './batch-pacer.ts';
 import type { BatcherDependencies } from './batching.ts';
@@ -151,9 +152,14 @@ export class WriteBatcher {
     if (stateMachine.state.formatVersion === 1) {
       return encodeBatch(writes.flatMap((write) => write.columns ?? []));
     }
+    // The wall clock is read first, so that a pause before the stamp makes keys expire later.
+    const wallTimeMs = Date.now();
     return encodeWrites(
       groupClock.now(),
-      writes.map((write) => write.batch),
+      writes.map(({ batch }) => {
+        const rows = withRelativeTimes(batch.rows, wallTimeMs);
+        return rows === batch.rows ? batch : { ...batch, rows };
+      }),
     );
   }
 

@@ -150,7 +150,12 @@ export class Counters {
   }
 
   /** Executes the rows, and undoes all of them at the first status that `aborts`. */
-  #executeAtomically(rows: Rows, results: Results, at: number, aborts: (status: number) => boolean): void {
+  #executeAtomically(
+    rows: Rows,
+    results: Results,
+    at: number,
+    aborts: (status: number) => boolean,
+  ): void {
     const { changes } = this;
     const undoLog: Undo[] = [];
     for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
@@ -361,7 +366,7 @@ function allowsExpiry(row: RowReader, remainingMs: number): boolean {
   if (row.has(remainingMs === Infinity ? IF_TTL : IF_NO_TTL)) return false;
   const { ttlMs = Infinity, marginMs = 0 } = row;
   if (row.has(IF_LATER) && ttlMs <= remainingMs + marginMs) return false;
-  return !row.has(IF_EARLIER) || ttlMs < remainingMs - marginMs;
+  return !row.has(IF_EARLIER) || ttlMs === 0 || ttlMs < remainingMs - marginMs;
 }
 
 /** Returns -1, 0 or 1, as the int64 with the given halves is to the one at `at`. */

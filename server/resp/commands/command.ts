@@ -23,7 +23,7 @@ export type ServerUsage = {
 export type ServerFacts = {
   /** The version of Atomicraft. */
   readonly version: string;
-  /** Returns the wall clock time in Unix milliseconds, which converts absolute expiry times. */
+  /** Returns the wall clock time in Unix milliseconds, for checking the range of arguments. */
   readonly wallTimeMs: () => number;
   /** Returns how many members have synced a write before it is acknowledged. */
   readonly quorumSize: () => number;

@@ -21,10 +21,12 @@ import {
   type Plan,
 } from './command.ts';
 import {
+  NO_EXPIRY,
+  expiryOf,
   isTimeUnit,
-  optionTtlMsOf,
-  ttlMsOf,
+  optionExpiryOf,
   type ExpiryTime,
+  type RowExpiry,
   type TimeUnit,
 } from './expiry-time.ts';
 
@@ -36,8 +38,8 @@ const CONDITIONS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * GT and LT treat times within this margin as equal. An absolute time becomes a duration before the
- * leader stamps it, so the same time given twice yields slightly different expiry times.
+ * GT and LT treat times within this margin as equal. The leader converts an absolute time with two
+ * clocks, so the same time given twice yields slightly different expiry times.
  */
 const MARGINS_MS: Readonly<Partial<Record<TimeUnit, number>>> = { exat: 500, pxat: 100 };
 
@@ -56,15 +58,14 @@ function expireCommand(name: string, unit: TimeUnit): Command {
   return {
     arity: -3,
     plan: (request, client) => {
-      const modifiers = conditionsOf(request.slice(3));
-      const ttlMs = ttlMsOf({ unit, text: argument(request, 2) }, name, client);
+      const conditions = conditionsOf(request.slice(3));
+      const expiry = expiryOf({ unit, text: argument(request, 2) }, name, client);
       const key = firstKey(request);
-      const compares = (modifiers & (IF_LATER | IF_EARLIER)) !== 0 && ttlMs > 0;
-      const marginMs = compares ? MARGINS_MS[unit] : undefined;
+      const marginMs = (conditions & (IF_LATER | IF_EARLIER)) === 0 ? undefined : MARGINS_MS[unit];
       const operation: RowOperation =
-        modifiers === 0
-          ? expireOrDelete(key, ttlMs)
-          : { type: 'expire', key, ttlMs, modifiers, marginMs };
+        conditions === 0
+          ? expireOrDelete(key, expiry)
+          : { type: 'expire', key, ...expiry, modifiers: expiry.modifiers | conditions, marginMs };
       return planOne(operation, ({ status, exists }) =>
         integer(status === DONE && exists === true ? 1 : 0),
       );
@@ -73,8 +74,8 @@ function expireCommand(name: string, unit: TimeUnit): Command {
 }
 
 /** A delete does not need format version 3, unlike a TTL of 0. */
-function expireOrDelete(key: string, ttlMs: number | undefined): RowOperation {
-  return ttlMs === 0 ? { type: 'delete', key } : { type: 'expire', key, ttlMs };
+function expireOrDelete(key: string, expiry: RowExpiry): RowOperation {
+  return expiry.ttlMs === 0 ? { type: 'delete', key } : { type: 'expire', key, ...expiry };
 }
 
 function conditionsOf(options: readonly string[]): number {
@@ -106,10 +107,10 @@ function planPersist(request: Request): OperationsPlan {
 
 function planGetAndExpire(request: Request, client: Client): Plan {
   const expiry = parseGetexOptions(request);
-  const ttlMs = typeof expiry === 'object' ? optionTtlMsOf(expiry, 'getex', client) : undefined;
+  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'getex', client) : NO_EXPIRY;
   const key = firstKey(request);
   const operation: RowOperation =
-    expiry === undefined ? { type: 'get', key } : expireOrDelete(key, ttlMs);
+    expiry === undefined ? { type: 'get', key } : expireOrDelete(key, time);
   return planOne(operation, valueReply(client));
 }
 

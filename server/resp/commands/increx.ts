@@ -14,7 +14,7 @@ import {
   type Commands,
   type Plan,
 } from './command.ts';
-import { isTimeUnit, optionTtlMsOf, type ExpiryTime } from './expiry-time.ts';
+import { NO_EXPIRY, isTimeUnit, optionExpiryOf, type ExpiryTime } from './expiry-time.ts';
 
 export const INCREX_COMMANDS: Commands = { increx: { arity: -2, plan: planIncrex } };
 
@@ -34,11 +34,12 @@ function planIncrex(request: Request, client: Client): Plan {
   if (given.has('enx') && time === undefined) {
     throw new CommandError('ERR ENX flag requires an expiration');
   }
-  const ttlMs = time && optionTtlMsOf(time, 'increx', client);
+  const expiry = time === undefined ? NO_EXPIRY : optionExpiryOf(time, 'increx', client);
   const replacesTtl = given.has('persist') || (time !== undefined && !given.has('enx'));
-  const modifiers = (replacesTtl ? REPLACE_TTL : 0) | (given.has('saturate') ? SATURATE : 0);
+  const modifiers =
+    expiry.modifiers | (replacesTtl ? REPLACE_TTL : 0) | (given.has('saturate') ? SATURATE : 0);
   const key = firstKey(request);
-  const add: RowOperation = { type: 'add', key, delta, min, max, ttlMs, modifiers };
+  const add: RowOperation = { type: 'add', key, delta, min, max, ...expiry, modifiers };
   if (given.has('saturate')) return planSaturating(add);
   return planOne(add, ({ status, value }) =>
     array([integer(value), integer(status === DONE ? delta : 0)]),

@@ -22,7 +22,13 @@ import {
   type Commands,
   type Plan,
 } from './command.ts';
-import { isTimeUnit, optionTtlMsOf, type ExpiryTime, type TimeUnit } from './expiry-time.ts';
+import {
+  NO_EXPIRY,
+  isTimeUnit,
+  optionExpiryOf,
+  type ExpiryTime,
+  type TimeUnit,
+} from './expiry-time.ts';
 
 export const SET_COMMANDS: Commands = {
   set: { arity: -3, plan: planSet },
@@ -58,8 +64,8 @@ function setWithTtl(name: string, unit: TimeUnit): Command {
   return {
     arity: 4,
     plan: (request, client) => {
-      const ttlMs = optionTtlMsOf({ unit, text: argument(request, 2) }, name, client);
-      return planOne({ ...exchangeOf(request, 3), ttlMs }, () => OK);
+      const expiry = optionExpiryOf({ unit, text: argument(request, 2) }, name, client);
+      return planOne({ ...exchangeOf(request, 3), ...expiry }, () => OK);
     },
   };
 }
@@ -72,8 +78,8 @@ function planOverwrite(exchange: Exchange, reply: (old: Result) => Reply): Plan 
 
 function planSet(request: Request, client: Client): Plan {
   const { condition, expiry, returnsOldValue } = parseOptions(request);
-  const ttlMs = typeof expiry === 'object' ? optionTtlMsOf(expiry, 'set', client) : undefined;
-  const exchange = { ...exchangeOf(request), ttlMs };
+  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'set', client) : NO_EXPIRY;
+  const exchange = { ...exchangeOf(request), ...time };
   const notSet = nil(client.protocol);
   const oldValue = returnsOldValue ? valueReply(client) : undefined;
   const reply = oldValue ?? (({ status }: Result) => (status === DONE ? OK : notSet));
@@ -81,9 +87,9 @@ function planSet(request: Request, client: Client): Plan {
     return expiry === undefined ? planOverwrite(exchange, reply) : planOne(exchange, reply);
   }
   if (condition === 'nx') return planOne({ ...exchange, ifAbsent: true }, reply);
-  const modifiers = IF_EXISTS | (expiry === undefined ? REPLACE_TTL : 0);
+  const modifiers = time.modifiers | IF_EXISTS | (expiry === undefined ? REPLACE_TTL : 0);
   if (condition === 'xx') return planOne({ ...exchange, modifiers }, reply);
-  const { key, value: newValue } = exchange;
+  const { key, value: newValue, ttlMs } = exchange;
   const expectedValue = parseInteger(condition.equals);
   // IFEQ compares text, so no counter equals `07` or `x`.
   if (expectedValue === undefined) return planOne({ type: 'get', key }, oldValue ?? (() => notSet));

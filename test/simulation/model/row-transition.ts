@@ -50,7 +50,7 @@ function conditionsHold(before: KeyState, row: KeyOperation, expiresAt: number):
     [IF_TTL, current < Infinity],
     [IF_NO_TTL, current === Infinity],
     [IF_LATER, expiresAt - current > marginMs],
-    [IF_EARLIER, current - expiresAt > marginMs],
+    [IF_EARLIER, row.ttlMs === 0 || current - expiresAt > marginMs],
   ] as const;
   return conditions.every(([modifier, holds]) => holds || !hasModifier(row, modifier));
 }

@@ -1,5 +1,6 @@
 import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Counters } from '../../../server/atomic/state/counters.ts';
 import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
 import { KeyTable } from '../../../server/atomic/state/key-table.ts';
@@ -48,7 +49,8 @@ export class MemorySession {
   #execute(plan: Plan): string {
     if (typeof plan === 'string') return plan;
     if ('query' in plan) return plan.reply({ counters: [], nextPosition: undefined });
-    const { bytes, count } = parseRows(encodeRows(plan.operations).bytes, 3);
+    const forwarded = parseRows(encodeRows(plan.operations).bytes, 3);
+    const { bytes, count } = parseRows(withRelativeTimes(forwarded, this.wallTimeMs).bytes, 3);
     const results = new Results(count);
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;

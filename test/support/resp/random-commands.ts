@@ -165,7 +165,9 @@ function sequencesOf(command: Part, end: Part): fc.Arbitrary<readonly Words[]> {
     .tuple(words('multi'), fc.array(command, { maxLength: 6 }), end)
     .map(([multi, queued, last]) => [multi, ...queued, last]);
   const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, transaction);
-  return fc.array(step, { maxLength: 30, size: 'max' }).map((steps) => withoutQueuedScans(steps.flat()));
+  return fc
+    .array(step, { maxLength: 30, size: 'max' })
+    .map((steps) => withoutQueuedScans(steps.flat()));
 }
 
 /** Sequences of all supported commands, except INCREX and QUIT. */

@@ -116,6 +116,11 @@ describe('an absolute time', () => {
       expect(run(`${name} k ${time} GT`)).toBe(':1\r\n');
     },
   );
+
+  it('in the past is earlier than any TTL', () => {
+    expect(run('SET k 1 PX 5', `PEXPIREAT k ${session.wallTimeMs - 1} LT`)).toBe(':1\r\n');
+    expect(run('EXISTS k')).toBe(':0\r\n');
+  });
 });
 
 describe('a transaction', () => {

@@ -1,0 +1,20 @@
+import { TTL_MS_MAX } from '../../../proto/counters/operation.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
+import { ABSOLUTE, type Rows } from '../../../proto/counters/rows.ts';
+import { writeSigned, writeUint16 } from '../../../proto/counters/words.ts';
+
+/**
+ * Replaces the absolute times in valid rows with TTLs from 0 to 100 years, counted from the Unix
+ * time `wallTimeMs`. It changes a copy, because a router may resend the rows to the next leader.
+ */
+export function withRelativeTimes(rows: Rows, wallTimeMs: number): Rows {
+  let bytes: Uint8Array | undefined;
+  for (const row = new RowReader(rows.bytes); row.next();) {
+    if (!row.has(ABSOLUTE)) continue;
+    bytes ??= new Uint8Array(rows.bytes);
+    writeUint16(bytes, row.startAt + 1, row.flags & ~ABSOLUTE);
+    if (row.ttlMs === undefined) continue;
+    writeSigned(bytes, row.ttlAt, Math.min(Math.max(0, row.ttlMs - wallTimeMs), TTL_MS_MAX));
+  }
+  return bytes === undefined ? rows : { bytes, count: rows.count };
+}

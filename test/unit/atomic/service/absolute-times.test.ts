@@ -1,0 +1,23 @@
+import { expect, it } from '@jest/globals';
+import { TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
+import { decodeRows, parseRows } from '../../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { ABSOLUTE, IF_LATER } from '../../../../proto/counters/rows.ts';
+import { withRelativeTimes } from '../../../../server/atomic/service/absolute-times.ts';
+
+const NOW_MS = Date.UTC(2026, 0);
+const EXPIRE = { type: 'expire', key: 'a', modifiers: IF_LATER } as const;
+
+it.each([
+  [NOW_MS + 5, 5],
+  [NOW_MS - 5, 0],
+  [2 ** 62, TTL_MS_MAX],
+  [undefined, undefined],
+])('converts the time %s to a TTL that is valid in the log, in a copy', (timeMs, ttlMs) => {
+  const relative = { ...EXPIRE, ttlMs: 9 };
+  const given = [relative, { ...EXPIRE, ttlMs: timeMs, modifiers: IF_LATER | ABSOLUTE }];
+  const rows = parseRows(encodeRows(given).bytes, 3);
+  const converted = parseRows(withRelativeTimes(rows, NOW_MS).bytes, 3);
+  expect(decodeRows(converted)).toEqual([relative, { ...EXPIRE, ttlMs }]);
+  expect(decodeRows(rows)).toEqual(given);
+});
