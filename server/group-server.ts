@@ -3,6 +3,7 @@ import type { ChannelCredentials } from '@grpc/grpc-js';
 import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { ActivityLog } from './observability/activity-log.ts';
+import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
 import { grpcForwardingTransport } from './atomic/grpc/forwarding/transport.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
@@ -53,6 +54,7 @@ export type GroupServer = {
   readonly availability: Availability;
   readonly activity: ActivityLog;
   readonly desiredSettings: Settings;
+  readonly clockSkews: ClockSkews;
   /** Shared with the node, which lists them in its status. */
   readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
@@ -187,7 +189,8 @@ function serve(
     appliedOperations: () => stateMachine.appliedOperations,
     loopDelayMaxMs: deps.loopDelayMaxMs,
   });
-  const hashes = new HashClient(group, deps.credentials, deps.access.metadata);
+  const clockSkews = new ClockSkews(clock);
+  const hashes = new HashClient(group, deps.credentials, deps.access.metadata, clockSkews);
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   const service = new AtomicServiceCore({
@@ -251,6 +254,7 @@ function serve(
     availability,
     activity,
     desiredSettings: settings,
+    clockSkews,
     close,
   };
 }

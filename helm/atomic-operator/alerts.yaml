@@ -210,6 +210,14 @@ groups:
         annotations:
           summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is {{ $value | humanize }} entries behind its leader.'
           runbook_url: docs/operations.md#atomicmemberlags
+      - alert: AtomicClockSkew
+        expr: max by (namespace, atomicraft_dev_cluster) (abs(atomic_clock_skew_seconds)) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The clocks of the members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} differ by {{ $value | humanizeDuration }}.
+          runbook_url: docs/operations.md#atomicclockskew
       - alert: AtomicClusterFrequentElections
         expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
         for: 5m

@@ -1,4 +1,5 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
+import type { ClockSkews } from '../atomic/clock-skews.ts';
 import type { OperationCounts } from '../atomic/service/operation-counts.ts';
 import type { AtomicState } from '../atomic/state/atomic-state.ts';
 
@@ -7,6 +8,7 @@ export type CounterMeasurements = {
   readonly group: string;
   readonly state: Pick<AtomicState, 'formatVersion' | 'settings' | 'timeMs' | 'usage'>;
   readonly counts: OperationCounts;
+  readonly clockSkews: ReturnType<ClockSkews['list']>;
 };
 
 type Measure = () => readonly CounterMeasurements[];
@@ -80,6 +82,22 @@ export function addCounterMetrics(registry: Registry, measure: Measure): void {
     });
   }
   addOperationCounts(registry, measure);
+  addClockSkews(registry, measure);
+}
+
+function addClockSkews(registry: Registry, measure: Measure): void {
+  const gauge: Gauge = new Gauge({
+    name: 'atomic_clock_skew_seconds',
+    help: "How far a member's wall clock is ahead of the leader's. Only the leader measures it.",
+    labelNames: ['group', 'peer'],
+    registers: [registry],
+    collect: () => {
+      gauge.reset();
+      for (const { group, clockSkews } of measure()) {
+        for (const { peer, skewMs } of clockSkews) gauge.set({ group, peer }, skewMs / 1_000);
+      }
+    },
+  });
 }
 
 function addOperationCounts(registry: Registry, measure: Measure): void {

@@ -49,13 +49,14 @@ export function monitoringSource(
 export function measurements(
   groups: readonly GroupServer[],
 ): readonly (GroupMeasurements & CounterMeasurements)[] {
-  return groups.map(({ group, node, stateMachine, service, router }) => ({
+  return groups.map(({ group, node, stateMachine, service, router, clockSkews }) => ({
     group,
     status: node.status(),
     routing: router.stats(),
     appliedOperations: stateMachine.appliedOperations,
     state: stateMachine.state,
     counts: service.counts,
+    clockSkews: clockSkews.list(),
   }));
 }
 

@@ -15,11 +15,12 @@ import {
   OperationBatch,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
+import { ClockSkews } from '../../server/atomic/clock-skews.ts';
 import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
 import { sessionRequestFrom } from '../../server/atomic/grpc/definition.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
-import { LogIndex, RaftError } from '../../server/raft/index.ts';
+import { LogIndex, RaftError, systemClock } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
 import { OTHER, peer } from '../support/atomic-node.ts';
 import { int64Column, int64Values, writes, type Write } from '../support/atomic-writes.ts';
@@ -364,11 +365,21 @@ describe('atomic.v1.MaintenanceService', () => {
       desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(7),
     });
-    using client = new HashClient('Atomic', credentials.createInsecure(), () => new Metadata());
+    using client = new HashClient(
+      'Atomic',
+      credentials.createInsecure(),
+      () => new Metadata(),
+      new ClockSkews(systemClock),
+    );
     const address = peer(rig.address);
     expect(await client.fetchHash(address, 7)).toBe(2n ** 63n + 5n);
     expect(await client.fetchHash(address, 8)).toBeUndefined();
-    using other = new HashClient('Other', credentials.createInsecure(), () => new Metadata());
+    using other = new HashClient(
+      'Other',
+      credentials.createInsecure(),
+      () => new Metadata(),
+      new ClockSkews(systemClock),
+    );
     await expect(other.fetchHash(address, 7)).rejects.toThrow(/no group "Other"/);
 
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

@@ -5,6 +5,7 @@ import {
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { ChannelPool } from '../../../proto/grpc/channel-pool.ts';
 import { peerAddress, type PeerId } from '../../raft/index.ts';
+import type { ClockSkews } from '../clock-skews.ts';
 import type { Settings } from '../state/settings.ts';
 
 const TIMEOUT_MS = 2_000;
@@ -19,12 +20,14 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 export class HashClient implements Disposable {
   readonly #group: string;
   readonly #metadata: () => Metadata;
+  readonly #skews: ClockSkews;
   readonly #clients: ChannelPool<MaintenanceServiceClient>;
 
   /** @param metadata - returns the metadata of a call, with the shared secret. */
-  constructor(group: string, credentials: ChannelCredentials, metadata: () => Metadata) {
+  constructor(group: string, credentials: ChannelCredentials, metadata: () => Metadata, skews: ClockSkews) {
     this.#metadata = metadata;
     this.#group = group;
+    this.#skews = skews;
     this.#clients = new ChannelPool(
       credentials,
       CHANNEL_OPTIONS,
@@ -48,15 +51,25 @@ export class HashClient implements Disposable {
     });
   }
 
-  /** Resolves to the settings that the member desires; rejects if it does not respond. */
+  /**
+   * Resolves to the settings that the member desires, and records the skew of its clock. Rejects if
+   * it does not respond.
+   */
   fetchSettings(peer: PeerId): Promise<Settings> {
     const client = this.#clients.to(peerAddress(peer));
-    const deadline = Date.now() + TIMEOUT_MS;
+    const sentMs = Date.now();
+    const deadline = sentMs + TIMEOUT_MS;
     return new Promise((resolve, reject) => {
       const request = { group: this.#group };
-      client.getDesiredSettings(request, this.#metadata(), { deadline }, (error, settings) => {
-        if (error !== null) reject(error);
-        else resolve(settings);
+      client.getDesiredSettings(request, this.#metadata(), { deadline }, (error, response) => {
+        if (error !== null) {
+          reject(error);
+          return;
+        }
+        const { wallTimeMs: peerMs, ...settings } = response;
+        const receivedMs = Date.now();
+        if (peerMs !== undefined) this.#skews.record(peer, { peerMs, sentMs, receivedMs });
+        resolve(settings);
       });
     });
   }

@@ -63,7 +63,7 @@ export function createMaintenanceService(
     getDesiredSettings: ({ request }, done) => {
       const group = groups.get(request.group);
       if (group === undefined) done(unknownGroup(request.group));
-      else done(null, group.desiredSettings);
+      else done(null, { ...group.desiredSettings, wallTimeMs: Date.now() });
     },
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);

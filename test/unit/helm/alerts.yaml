@@ -3,6 +3,24 @@ rule_files: [../../../helm/atomic-operator/alerts.yaml]
 evaluation_interval: 1m
 
 tests:
+  - name: a clock that is ahead or behind fires one alert, also across a leader change
+    interval: 1m
+    input_series:
+      - series: 'atomic_clock_skew_seconds{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",peer="b",pod="counters-0"}'
+        values: 0.5x9 -120x2 stale
+      - series: 'atomic_clock_skew_seconds{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",peer="a",pod="counters-1"}'
+        values: _x13 120x6 0x10
+    alert_rule_test:
+      - { alertname: AtomicClockSkew, eval_time: 14m, exp_alerts: [] }
+      - alertname: AtomicClockSkew
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: The clocks of the members of demo/counters differ by 2m 0s.
+              runbook_url: docs/operations.md#atomicclockskew
+      - { alertname: AtomicClockSkew, eval_time: 21m, exp_alerts: [] }
+
   - name: no alert fires for a healthy, a hibernated or a two-member cluster
     interval: 1m
     input_series:

@@ -55,6 +55,7 @@ async function serverText(): Promise<string> {
   const metrics = createServerMetrics('1.0.0', groups, () => [
     {
       ...measured,
+      clockSkews: [{ peer: LEADER_STATUS.peer, skewMs: 1 }],
       routing: { forwarded: 1, resent: 1, held: 1 },
       status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages },
     },

@@ -466,6 +466,8 @@ export interface GetDesiredSettingsResponse {
   memoryBudgetBytes: number;
   requestWindowMs: number;
   requestBytesMax: number;
+  /** The server's wall clock in Unix milliseconds, from which the leader measures the skew. */
+  wallTimeMs?: number | undefined;
 }
 
 export interface BackupRequest {
@@ -3417,7 +3419,7 @@ export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = 
 };
 
 function createBaseGetDesiredSettingsResponse(): GetDesiredSettingsResponse {
-  return { memoryBudgetBytes: 0, requestWindowMs: 0, requestBytesMax: 0 };
+  return { memoryBudgetBytes: 0, requestWindowMs: 0, requestBytesMax: 0, wallTimeMs: undefined };
 }
 
 export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> = {
@@ -3441,6 +3443,9 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
         throw new globalThis.Error("value provided for field BigInt(message.requestBytesMax) of type uint64 too large");
       }
       writer.uint32(24).uint64(BigInt(message.requestBytesMax));
+    }
+    if (message.wallTimeMs !== undefined) {
+      writer.uint32(33).double(message.wallTimeMs);
     }
     return writer;
   },
@@ -3482,6 +3487,14 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
             message.requestBytesMax = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.wallTimeMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3502,6 +3515,7 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
     message.memoryBudgetBytes = object.memoryBudgetBytes ?? 0;
     message.requestWindowMs = object.requestWindowMs ?? 0;
     message.requestBytesMax = object.requestBytesMax ?? 0;
+    message.wallTimeMs = object.wallTimeMs ?? undefined;
     return message;
   },
 };

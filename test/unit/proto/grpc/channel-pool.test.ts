@@ -3,8 +3,10 @@ import { describe, expect, it } from '@jest/globals';
 import { setTimeout } from 'node:timers/promises';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
+import { ClockSkews } from '../../../../server/atomic/clock-skews.ts';
 import { HashClient } from '../../../../server/atomic/grpc/hash-client.ts';
 import { PeerObserver } from '../../../../server/observability/peer-observer.ts';
+import { systemClock } from '../../../../server/raft/index.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
 import { TcpProxy } from '../../../support/tcp-proxy.ts';
 
@@ -31,7 +33,12 @@ async function connectionsAfterCalls(
 
 describe('a connection attempt to another member that gets no response', () => {
   it.concurrent('is replaced by the client of the self-check', async () => {
-    using client = new HashClient('Atomic', credentials.createInsecure(), () => new Metadata());
+    using client = new HashClient(
+      'Atomic',
+      credentials.createInsecure(),
+      () => new Metadata(),
+      new ClockSkews(systemClock),
+    );
     const connections = await connectionsAfterCalls(23_384, (peer) => client.fetchHash(peer, 1));
     expect(connections).toBeGreaterThan(1);
   });

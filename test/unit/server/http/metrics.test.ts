@@ -50,6 +50,7 @@ function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
       appliedOperations: 7,
       state,
       counts: new OperationCounts(),
+      clockSkews: [],
       routing: { forwarded: 5, resent: 2, held: 1 },
     },
   ]);
