@@ -6,6 +6,7 @@ import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
+import { TICK_INTERVAL_MS } from './atomic/forwarding/availability.ts';
 import { grpcErrorOf, notProposed } from './atomic/grpc/failure.ts';
 import { ForwardingService } from './atomic/grpc/forwarding/service.ts';
 import type { ServerOptions } from './config/server-options.ts';
@@ -38,7 +39,6 @@ import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openRespPassword } from './config/resp-password.ts';
 import { openSecret } from './config/secret.ts';
 import { openRespPort } from './resp-server.ts';
-import { watchMember } from './resp/member-watch.ts';
 import type { RespPort } from './resp/resp-port.ts';
 import { newRespStats } from './resp/stats.ts';
 import { MemoryBudget } from './grpc/memory-budget.ts';
@@ -48,7 +48,10 @@ import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const HEALTH_INTERVAL_MS = 250;
-/** How often a member that cannot serve tells its clients to reconnect. */
+/**
+ * How often a member that cannot serve tells its clients to reconnect. Until then, a new connection
+ * gets errors that give the cause.
+ */
 const DISMISS_INTERVAL_MS = 500;
 /**
  * Maximum wait for in-flight operations at shutdown. A leader with a quorum finishes much sooner;
@@ -249,12 +252,14 @@ export class AtomicServer {
       for (const { activity } of this.#groups) activity.endInterval();
       this.#resources.update();
     });
-    this.#every(HEALTH_INTERVAL_MS, () => {
+    this.#every(TICK_INTERVAL_MS, () => {
       this.#watch();
     });
     this.#every(DISMISS_INTERVAL_MS, () => {
       const rejects = ({ availability }: GroupServer) => availability.rejection() !== undefined;
-      if (this.#groups.some(rejects)) this.#port.dismissClients();
+      if (!this.#groups.some(rejects)) return;
+      this.#port.dismissClients();
+      this.#resp?.dismissClients();
     });
     this.#logger.info('serving', {
       peer,
@@ -321,9 +326,7 @@ export class AtomicServer {
     });
     if (resp === undefined) return;
     this.#resp = resp;
-    const checkMember = watchMember(group.availability, resp, systemClock);
     this.#every(HEALTH_INTERVAL_MS, () => {
-      checkMember();
       resp.enforceLimits();
     });
   }
@@ -349,7 +352,10 @@ export class AtomicServer {
 
   /** Updates each group's availability and the health services, and reports a failed node. */
   #watch(): void {
-    for (const { availability } of this.#groups) availability.update();
+    for (const { availability, handOver } of this.#groups) {
+      availability.tick();
+      handOver.tick();
+    }
     const ready = notReady(this.#monitored()).length === 0;
     this.#setReady(ready);
     const failure = failureOf(this.#monitored());

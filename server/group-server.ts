@@ -6,6 +6,8 @@ import { ActivityLog } from './observability/activity-log.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
 import { grpcForwardingTransport } from './atomic/grpc/forwarding/transport.ts';
+import { HandOver } from './atomic/forwarding/hand-over.ts';
+import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
 import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
 import type { Proposal } from './atomic/proposal.ts';
@@ -52,6 +54,7 @@ export type GroupServer = {
   /** Serves any call, through `service` or the leader. Close it after the node has stopped. */
   readonly router: ForwardingRouter;
   readonly availability: Availability;
+  readonly handOver: HandOver;
   readonly activity: ActivityLog;
   readonly desiredSettings: Settings;
   readonly clockSkews: ClockSkews;
@@ -217,7 +220,11 @@ function serve(
       deps.recorder.recordRead(group, durationMs);
     },
   });
-  const availability = new Availability(node, clock);
+  const ping: Ping = (call) => {
+    router.ping(call);
+  };
+  const availability = new Availability({ node, ping, problems, logger });
+  const handOver = new HandOver({ node, logger, expectsPings: () => service.hasVersion3() });
   const { credentials, access } = deps;
   const transport = grpcForwardingTransport({ group, clock, credentials, access });
   const router = new ForwardingRouter({
@@ -252,6 +259,7 @@ function serve(
     service,
     router,
     availability,
+    handOver,
     activity,
     desiredSettings: settings,
     clockSkews,

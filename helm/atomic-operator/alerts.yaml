@@ -139,6 +139,18 @@ groups:
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no disk space for new entries.
           runbook_url: docs/operations.md#atomicdiskfull
+      - alert: AtomicLeaderUnreachable
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="LeaderUnreachable", state="active"}
+            or atomic_cluster_condition{type="Degraded", reason="LeaderUnreachable"}
+          ) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} cannot reach the leader and serves no clients.
+          runbook_url: docs/operations.md#atomicleaderunreachable
       - alert: AtomicConnectionLimit
         expr: |
           max by (namespace, atomicraft_dev_cluster) (

@@ -44,10 +44,12 @@ export const CONDITIONS = {
   },
   Degraded: {
     meaning:
-      'A voter is missing, or the group tolerates fewer failures than its desired size allows.',
+      'A voter is missing or cannot serve, or the group tolerates fewer failures than its desired ' +
+      'size allows.',
     reasons: {
       AllMembersParticipate: 'Every voter is participating.',
       MembersMissing: 'Some voters are not participating.',
+      LeaderUnreachable: 'Every voter is participating, but some cannot forward calls.',
       TooFewVoters: 'Every voter is participating, but there are fewer than desired.',
       ToleranceZero:
         'A group of one or two voters tolerates no failure by design; the status is False.',

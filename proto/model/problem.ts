@@ -14,6 +14,8 @@ export const PROBLEM_KINDS = [
   'SyncStalled',
   /** The volume has no space for new entries. */
   'DiskFull',
+  /** This member has no leader or cannot forward calls to it, so it rejects them. */
+  'LeaderUnreachable',
   /** Client connections are rejected to keep file descriptors for storage and peers. */
   'ConnectionLimit',
   /** Log lines could not be written and were dropped. */

@@ -5,7 +5,6 @@ import { clusterView, otherMembers, type MemberResponse } from '../http/cluster-
 import type { CounterMeasurements } from '../http/counter-metrics.ts';
 import type { ServerMetrics } from '../http/metrics.ts';
 import type { GroupMeasurements } from '../http/status-metrics.ts';
-import { notReadyReason } from '../http/readiness.ts';
 import type { MonitoringSource } from '../http/routes.ts';
 import type { ClusterView, MemberActivityView } from '../http/view.ts';
 import { statusFrom, type PeerObserver } from './peer-observer.ts';
@@ -94,8 +93,8 @@ export function failureOf({ groups }: Monitored): string | undefined {
  */
 export function notReady({ groups, stopping }: Monitored): readonly string[] {
   if (stopping()) return ['the server is stopping'];
-  return groups.flatMap(({ group, node, availability }) => {
-    const reason = notReadyReason(node.status(), { expectsLeader: availability.expectsLeader() });
+  return groups.flatMap(({ group, availability }) => {
+    const reason = availability.notReadyReason();
     return reason === undefined ? [] : [`group ${group}: ${reason}`];
   });
 }

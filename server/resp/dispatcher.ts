@@ -100,7 +100,7 @@ export class Dispatcher {
   /** Never completes synchronously. */
   list(call: ListCall): void {
     this.#options.clock.afterPendingInput(() => {
-      this.#options.router.list(call);
+      this.#options.router.list({ ...call, isPinned: true });
     });
   }
 

@@ -139,15 +139,10 @@ export class RespPort {
     });
   }
 
-  /** While this is false, connections are dismissed, including new ones. */
-  setAdmitsClients(admits: boolean): void {
-    if (this.#admitsClients && !admits) this.dismissClients();
-    this.#admitsClients = admits;
-  }
-
   /** Stops listening and dismisses the clients. Idempotent. */
   drain(): void {
-    this.setAdmitsClients(false);
+    if (this.#admitsClients) this.dismissClients();
+    this.#admitsClients = false;
     if (!this.#listener.listening) return;
     this.#closed = new Promise((resolve) => this.#listener.close(resolve));
   }

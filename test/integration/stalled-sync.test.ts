@@ -1,9 +1,8 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import { spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/cluster-process.ts';
+import { holdSyncs } from '../support/hold-syncs.ts';
 import { requires } from '../support/requires.ts';
 
 const flags = ['--snapshot_interval=0'];
@@ -16,16 +15,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await cluster.stop();
 });
-
-/** Holds every fdatasync of the server until the returned process is killed. */
-async function holdSyncs({ child }: ServerProcess): Promise<ChildProcess> {
-  const hold = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_enter=600s'];
-  const strace = spawn('strace', ['-f', '-o', '/dev/null', '-p', String(child.pid), ...hold]);
-  // strace prints a message once it has attached to all threads.
-  const [output] = (await once(strace.stderr, 'data')) as [Buffer];
-  expect(output.toString()).toContain('attached');
-  return strace;
-}
 
 async function reportsTolerance(tolerance: number): Promise<boolean> {
   const metrics = await (await cluster.http(await cluster.leader(), '/metrics'))?.text();

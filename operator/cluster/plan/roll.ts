@@ -10,6 +10,7 @@ import {
   SPARE_VOTERS_MIN,
   voterOf,
 } from '../../observation/membership.ts';
+import { activeProblem } from '../../observation/problems.ts';
 import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
 import { obstacleOf } from './obstacles.ts';
 import { isOverdue, restartMessage } from './pod-repair.ts';
@@ -168,8 +169,9 @@ function planNextPod(
 }
 
 /**
- * Restarts the next voter. Pods that a sidecar keeps unready go first, even the leader's, and are
- * deleted: they count against the disruption budget, which may then allow no eviction.
+ * Restarts the next voter. Pods that participate but are unready, because of a sidecar or because
+ * they cannot forward calls, go first, even the leader's, and are deleted: they count against the
+ * disruption budget, which may then allow no eviction.
  */
 function planNextVoter(
   observed: Observed,
@@ -177,7 +179,10 @@ function planNextVoter(
   outdated: readonly PodView[],
   revision: string,
 ): Plan {
-  const unready = outdated.filter(({ sidecarProblem }) => sidecarProblem !== undefined);
+  const unready = outdated.filter(
+    (pod) =>
+      pod.sidecarProblem !== undefined || activeProblem(pod, ['LeaderUnreachable']) !== undefined,
+  );
   const next = (unready.length > 0 ? unready : outdated)
     .filter(({ ordinal }) => ordinal !== group.leader)
     .toSorted((a, b) => a.ordinal - b.ordinal)

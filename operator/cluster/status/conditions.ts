@@ -11,7 +11,7 @@ import { planLineage } from '../plan/presence.ts';
 import { undersizedClaims } from '../plan/volumes.ts';
 import { falseCondition, type ConditionState } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
-import { dataIntact, limitReached, stalledSyncs } from './problem-conditions.ts';
+import { cutOffMembers, dataIntact, limitReached, stalledSyncs } from './problem-conditions.ts';
 import { restored } from './restore-condition.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
@@ -157,6 +157,10 @@ function degraded(observed: Observed): ConditionState {
   const message = `${tolerance} more ${tolerance === 1 ? 'member' : 'members'} may fail`;
   if (participating(group).length < group.voters.length) {
     return { type, status: 'True', reason: 'MembersMissing', message };
+  }
+  const cutOff = cutOffMembers(observed);
+  if (cutOff !== undefined) {
+    return { type, status: 'True', reason: 'LeaderUnreachable', message: cutOff };
   }
   if (tolerance < spec.replicas - quorumOf(spec.replicas)) {
     const voters = `the group has ${group.voters.length} of ${spec.replicas} voters`;

@@ -22,6 +22,8 @@ function runningProblem(observed: Observed, pod: PodView): string | undefined {
   const detected = activeProblem(pod, [...DATA_PROBLEMS, 'SyncStalled']);
   if (detected !== undefined) return detected.message;
   if (pod.diskFull === true) return DISK_FULL;
+  const cutOff = activeProblem(pod, ['LeaderUnreachable']);
+  if (cutOff !== undefined) return cutOff.message;
   return pod.ready ? participationProblem(observed, ordinal) : unreadyProblem(observed, pod);
 }
 

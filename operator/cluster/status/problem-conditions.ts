@@ -41,6 +41,11 @@ export function stalledSyncs(observed: Observed): string | undefined {
   return summarize(observed, ['SyncStalled'], isActive)?.message;
 }
 
+/** Describes the members that cannot reach the leader, or returns undefined if there is none. */
+export function cutOffMembers(observed: Observed): string | undefined {
+  return summarize(observed, ['LeaderUnreachable'], isActive)?.message;
+}
+
 function isActive({ active }: ProblemView): boolean {
   return active;
 }

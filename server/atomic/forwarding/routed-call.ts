@@ -2,7 +2,7 @@ import type { Rows } from '../../../proto/counters/rows.ts';
 import { notProposed, status, type Failure } from '../grpc/failure.ts';
 import type { Link } from '../linked-list.ts';
 import type { ActivationPhase } from '../service/activation.ts';
-import type { Call, CounterService } from '../service/counter-service.ts';
+import type { Call } from '../service/counter-service.ts';
 import type { WriteId } from '../state/write-id.ts';
 import type { Reservation } from './forwarder-session.ts';
 import type { LeaderService } from './transport.ts';
@@ -30,10 +30,9 @@ export type CallRequest = {
   /**
    * - `write`: gets numbers in the forwarder session.
    * - `repeatable`: goes to the leader, and is safe to repeat as it is.
-   * - `read`: tries the local service, then the leader's.
-   * - `list`: uses only the local service.
+   * - `read`: tries the local service unless this member is behind, then the leader's.
    */
-  readonly kind: 'write' | 'repeatable' | 'read' | 'list';
+  readonly kind: 'write' | 'repeatable' | 'read';
   readonly operations: number;
   readonly rows?: Rows;
   /** A write that gets its numbers only after all earlier writes have completed. */
@@ -43,12 +42,11 @@ export type CallRequest = {
 };
 
 /** The service that decides whether the group uses format version 2 and executes calls. */
-export type LocalService = CounterService &
-  LeaderService & {
-    activation(): ActivationPhase;
-    checkActive(): Failure | undefined;
-    checkRows(rows: Rows): Failure | undefined;
-  };
+export type LocalService = LeaderService & {
+  activation(): ActivationPhase;
+  checkActive(): Failure | undefined;
+  checkRows(rows: Rows): Failure | undefined;
+};
 
 /** A call from its arrival at the router until its caller has a result. */
 export class RoutedCall {
@@ -71,8 +69,7 @@ export class RoutedCall {
 
   /** Whether the attempt in flight or an earlier one may have changed the state. */
   get mayBeApplied(): boolean {
-    const { kind } = this.request;
-    if (kind === 'read' || kind === 'list') return false;
+    if (this.request.kind === 'read') return false;
     return this.#hadUnknownOutcome || this.attempt !== undefined;
   }
 
@@ -80,12 +77,6 @@ export class RoutedCall {
     this.attempt = undefined;
     this.lastFailure = failure;
     this.#hadUnknownOutcome ||= failure.outcome === 'unknown';
-  }
-
-  canRetryAfter(failure: Failure): boolean {
-    // No other member would be asked, and this one will not start again.
-    if (this.request.kind === 'list' && failure.reason === 'ESHUTDOWN') return false;
-    return isTransient(failure);
   }
 
   /** Converts the failure of one attempt, or of the router, to that of the whole call. */

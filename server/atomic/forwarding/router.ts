@@ -57,7 +57,7 @@ export type RouterOptions = {
   readonly transport: ForwardingTransport;
   readonly clock: Clock;
   /** Default: the member always serves. */
-  readonly availability?: Pick<Availability, 'rejection' | 'leaderCandidates'>;
+  readonly availability?: Pick<Availability, 'rejection' | 'leaderCandidates' | 'isBehind'>;
   readonly limits?: Partial<RouterLimits>;
 };
 
@@ -190,8 +190,8 @@ export class ForwardingRouter implements CounterService {
 
   list(caller: ListCall): void {
     const { prefix, position, pageSize, signal } = caller;
-    this.#acceptOne('list', caller, (attempt) => {
-      this.#options.local.list({ ...replyTo(caller, attempt), prefix, position, pageSize, signal });
+    this.#acceptOne('read', caller, (attempt) => {
+      attempt.service.list({ ...replyTo(caller, attempt), prefix, position, pageSize, signal });
     });
   }
 
@@ -205,6 +205,30 @@ export class ForwardingRouter implements CounterService {
     this.#acceptOne('repeatable', caller, (attempt) => {
       attempt.service.closeSession({ ...replyTo(caller, attempt), sessionId: caller.sessionId });
     });
+  }
+
+  /**
+   * Pings the leader on the link that calls use, even while calls are rejected. Succeeds at once if
+   * this member forwards nothing. It is not retried, and never completes if the link is silent.
+   */
+  ping(caller: Call<void>): void {
+    const { node, local, clock } = this.#options;
+    this.#abandonSilentLink();
+    this.#observeNode();
+    if (this.#leader === undefined || this.#isClosed) return;
+    if (this.#leader === node.peer || local.activation() === 'blocked') {
+      caller.succeeded();
+      return;
+    }
+    const link = this.#linkTo(this.#leader);
+    if (link.owed++ === 0) link.progressAt = clock.now();
+    // A ping that fails stays owed, so that a link on which all of them fail is replaced too.
+    const succeeded: typeof caller.succeeded = (nothing, position) => {
+      link.owed--;
+      link.progressAt = clock.now();
+      caller.succeeded(nothing, position);
+    };
+    link.link.ping({ ...caller, succeeded });
   }
 
   /** Fails all calls, rejects later ones and releases the link and the timer. Idempotent. */
@@ -231,7 +255,7 @@ export class ForwardingRouter implements CounterService {
     }
     this.#observeNode();
     const call = this.#add(request);
-    const mustQueue = this.#held.size > 0 && request.kind !== 'read' && request.kind !== 'list';
+    const mustQueue = this.#held.size > 0 && request.kind !== 'read';
     if (mustQueue || !this.#route(call)) this.#held.add(call);
   }
 
@@ -305,12 +329,10 @@ export class ForwardingRouter implements CounterService {
   }
 
   #routeReadable(call: RoutedCall, activation: ActivationPhase): boolean {
-    const { local } = this.#options;
-    const { kind } = call.request;
+    const { local, availability } = this.#options;
     if (activation === 'blocked') return this.#routeUnnumbered(call);
-    if (kind === 'list' || (kind === 'read' && call.lastFailure === undefined)) {
-      return this.#send(call, local);
-    }
+    const isNewRead = call.request.kind === 'read' && call.lastFailure === undefined;
+    if (isNewRead && availability?.isBehind() !== true) return this.#send(call, local);
     if (activation === 'imminent' || this.#leader === undefined) return false;
     if (this.#needsNumbers(call)) return this.#routeWithNewNumbers(call, this.#leader);
     return this.#send(call, this.#serviceOf(this.#leader));
@@ -375,10 +397,14 @@ export class ForwardingRouter implements CounterService {
   }
 
   #serviceOf(leader: PeerId): LeaderService {
-    const { node, local, transport } = this.#options;
-    if (leader === node.peer) return local;
+    const { node, local } = this.#options;
+    return leader === node.peer ? local : this.#linkTo(leader).link;
+  }
+
+  #linkTo(leader: PeerId): OpenLink {
+    const { transport } = this.#options;
     this.#link ??= { link: transport.connect(leader, this.#origin), owed: 0, progressAt: 0 };
-    return this.#link.link;
+    return this.#link;
   }
 
   #send(call: RoutedCall, service: LeaderService, failures?: 'final'): true {
@@ -426,7 +452,7 @@ export class ForwardingRouter implements CounterService {
     const { node, local } = this.#options;
     if (failure.reason === 'FORWARDER_EXPIRED') {
       if (call.reservation?.session === this.#session) this.#session = undefined;
-    } else if (!call.canRetryAfter(failure)) {
+    } else if (!isTransient(failure)) {
       this.#fail(call, failure);
       return;
     }
@@ -473,13 +499,10 @@ export class ForwardingRouter implements CounterService {
     const now = this.#options.clock.now();
     this.#observeNode();
     if (now >= this.#earliestDeadline) this.#expire(now);
-    const link = this.#link;
-    if (link !== undefined && link.owed > 0 && now - link.progressAt >= LINK_SILENCE_MAX_MS) {
-      this.#abandonLink();
-      this.#wasRejected = true;
-    }
-    const rejection = this.#options.availability?.rejection();
-    if (rejection !== undefined && this.#leader === undefined) {
+    this.#abandonSilentLink();
+    const { availability } = this.#options;
+    const rejection = availability?.rejection();
+    if (rejection !== undefined && availability?.leaderCandidates().length === 0) {
       for (const call of [...this.#held]) this.#fail(call, rejection);
     }
     this.#routeHeld();
@@ -529,6 +552,14 @@ export class ForwardingRouter implements CounterService {
       // A new member learns its first lineage while calls are already waiting.
       if (previous.lineage !== '' || call.mayBeApplied) this.#fail(call, LINEAGE_LOST);
     }
+  }
+
+  #abandonSilentLink(): void {
+    const link = this.#link;
+    if (link === undefined || link.owed === 0) return;
+    if (this.#options.clock.now() - link.progressAt < LINK_SILENCE_MAX_MS) return;
+    this.#abandonLink();
+    this.#wasRejected = true;
   }
 
   /** Closes the link and holds the calls that were in flight on it. */

@@ -3,7 +3,7 @@ import { notProposed, status, type Failure } from '../grpc/failure.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 
 /** The calls that a member forwards. The leader's local service implements them. */
-export type LeaderService = Omit<CounterService, 'list'> & {
+export type LeaderService = CounterService & {
   /** Opens a session for the writes that a member numbers, and returns its ID. */
   registerForwarder(call: Call<number>): void;
 };
@@ -14,6 +14,8 @@ export type LeaderService = Omit<CounterService, 'list'> & {
  * unless the other member said so, and no call may be delivered twice.
  */
 export type LeaderLink = LeaderService & {
+  /** Succeeds with the other member's commit position, without using its disk or a quorum. */
+  ping(call: Call<void>): void;
   /** Releases the connection. The router ignores the results of calls that are still open. */
   close(): void;
 };

@@ -25,7 +25,7 @@ function planScan(request: Request): Reply | ScanPlan {
   const cursor = cursorOf(argument(request, 1));
   const { pattern, count, type } = parseOptions(request);
   if (type !== 'string' || cursor > POSITION_MAX) return pageReply(0, []);
-  const prefix = LITERAL_PREFIX.exec(pattern)?.[0] ?? '';
+  const prefix = (LITERAL_PREFIX.exec(pattern)?.[0] ?? '').slice(0, NAME_BYTES_MAX);
   const affordable = Math.ceil(MATCH_WORK_MAX / (pattern.length - prefix.length));
   const pageSize = Math.min(Number(count), PAGE_SIZE_MAX, affordable);
   return {

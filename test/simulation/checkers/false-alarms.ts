@@ -24,6 +24,7 @@ function isJustified({ suffered, diskIsFaulty }: SimulatedServer, kind: ProblemK
       return false;
     case 'SyncStalled':
     case 'DiskFull':
+    case 'LeaderUnreachable':
     case 'ConnectionLimit':
     case 'LogLinesDropped':
       return true;

@@ -8,7 +8,7 @@ import {
 } from '../../../server/atomic/forwarding/transport.ts';
 import { STOPPING, type Failure } from '../../../server/atomic/grpc/failure.ts';
 import type { Call } from '../../../server/atomic/service/counter-service.ts';
-import type { Clock, Origin } from '../../../server/raft/index.ts';
+import type { Clock, NodeApi, Origin } from '../../../server/raft/index.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { SimulatedNetwork } from './network.ts';
 import type { ProcessGate } from './process-gate.ts';
@@ -17,7 +17,7 @@ import type { ProcessGate } from './process-gate.ts';
 export type ForwardingTarget = {
   readonly local: LeaderService;
   readonly clock: Clock;
-  readonly origin: () => Origin;
+  readonly node: Pick<NodeApi<unknown>, 'origin' | 'commitPosition'>;
 };
 
 type Sender = {
@@ -49,6 +49,11 @@ export function simulatedForwarding(sender: Sender): ForwardingTransport {
       return {
         write: (call) => send(call, (local, reply) => local.write({ ...call, ...reply })),
         read: (call) => send(call, (local, reply) => local.read({ ...call, ...reply })),
+        list: (call) => send(call, (local, reply) => local.list({ ...call, ...reply })),
+        ping: (call) =>
+          send(call, (_local, reply) => {
+            reply.succeeded(undefined, sender.targetAt(leader)?.node.commitPosition());
+          }),
         registerSession: (call) => send(call, (local, reply) => local.registerSession(reply)),
         registerForwarder: (call) => send(call, (local, reply) => local.registerForwarder(reply)),
         closeSession: (call) =>
@@ -84,7 +89,7 @@ function forward<Value>(
   };
   const deliver = (): void => {
     const target = targetAt(leader);
-    const rejection = target && checkForwarder(target.origin(), origin);
+    const rejection = target && checkForwarder(target.node.origin(), origin);
     if (target === undefined || rejection !== undefined) {
       failed(rejection ?? STOPPING);
       return;

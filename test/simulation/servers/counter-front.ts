@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
-import { Availability } from '../../../server/atomic/forwarding/availability.ts';
+import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwarding/availability.ts';
 import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
 import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
@@ -34,8 +34,6 @@ import { Fencer } from './fencer.ts';
 
 /** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
 const REQUEST_TIMEOUT_MS = 2_000;
-/** The real server checks its availability at this interval. */
-const WATCH_INTERVAL_MS = 250;
 /** How long a server that is stopping waits for its own and for forwarded calls. */
 const DRAIN_MS_MAX = 200;
 const DRAIN_POLL_MS = 10;
@@ -97,7 +95,14 @@ export class CounterFront {
     const local =
       formatVersionMax === 1 ? replaced(this.core, { activation: () => 'blocked' }) : this.core;
     this.local = bug.local?.(local) ?? local;
-    this.#availability = new Availability(node, clock);
+    this.#availability = new Availability({
+      node,
+      problems,
+      logger: silentLogger,
+      ping: (call) => {
+        this.#router.ping(call);
+      },
+    });
     this.#router = new ForwardingRouter({
       node,
       clock,
@@ -224,8 +229,8 @@ export class CounterFront {
   }
 
   #watch(): void {
-    this.#cancelWatch = this.core.clock.after(WATCH_INTERVAL_MS, () => {
-      this.#availability.update();
+    this.#cancelWatch = this.core.clock.after(TICK_INTERVAL_MS, () => {
+      this.#availability.tick();
       this.#watch();
     });
   }

@@ -95,7 +95,7 @@ export class CounterNode {
     const { node, front, held } = parts;
     this.node = node;
     this.machine = parts.machine;
-    this.forwardingTarget = { local: front.local, clock: held.clock, origin: () => node.origin() };
+    this.forwardingTarget = { local: front.local, clock: held.clock, node };
     this.#parts = parts;
   }
 

@@ -621,6 +621,8 @@ tests:
         values: 0x9 1x9 0x20
       - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="SyncStalled",state="active"}'
         values: 0x9 1x9 0x20
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="LeaderUnreachable",state="active"}'
+        values: 0x9 1x9 0x20
       - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="DiskFull",state="active"}'
         values: 0x9 1x9 0x20
       - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="StateCorrupt",state="resolved"}'
@@ -694,6 +696,15 @@ tests:
               summary: A disk sync of a member of demo/counters is not completing.
               runbook_url: docs/operations.md#atomicsyncstalled
       - { alertname: AtomicSyncStalled, eval_time: 21m, exp_alerts: [] }
+      - { alertname: AtomicLeaderUnreachable, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicLeaderUnreachable
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters cannot reach the leader and serves no clients.
+              runbook_url: docs/operations.md#atomicleaderunreachable
+      - { alertname: AtomicLeaderUnreachable, eval_time: 21m, exp_alerts: [] }
       - { alertname: AtomicDiskFull, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicDiskFull
         eval_time: 16m

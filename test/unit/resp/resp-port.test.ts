@@ -4,10 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MemoryBudget } from '../../../server/grpc/memory-budget.ts';
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
-import { watchMember } from '../../../server/resp/member-watch.ts';
 import { RespPort, type RespPortLimits } from '../../../server/resp/resp-port.ts';
 import { newRespStats } from '../../../server/resp/stats.ts';
-import { STOPPING } from '../../../server/atomic/grpc/failure.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { serverFacts } from '../../support/resp/server-facts.ts';
 
@@ -176,19 +174,5 @@ describe('the RESP port', () => {
     expect(await unlucky.ask('WAIT 1 0')).toBe('');
     expect(log).toEqual([expect.stringMatching(/^bug: Error: a bug/)]);
     expect(await other.ask('PING')).toBe(PONG);
-  });
-
-  it('keeps the clients of a member without a leader for 30 s', async () => {
-    const { port, client, clock } = await open({});
-    const check = watchMember({ rejection: () => STOPPING, hasLeft: () => false }, port, clock);
-    const waiting = await client();
-    await clock.advance(29_000, 29_000);
-    check();
-    expect(await waiting.ask('PING')).toBe(PONG);
-    await clock.advance(1_000, 1_000);
-    check();
-    await waiting.closed;
-    check();
-    expect(await (await client()).ask('PING')).toBe(PONG);
   });
 });

@@ -17,7 +17,7 @@ import {
   type Metadata,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { Consistency, OutcomeDetail, WriteId } from "./atomic.ts";
+import { Consistency, ListRequest, OutcomeDetail, WriteId } from "./atomic.ts";
 
 export const protobufPackage = "atomic.v1";
 
@@ -55,6 +55,7 @@ export interface ForwardedCall {
   sessionId: number;
   /** The highest commit position that the caller has seen; see atomic.proto. */
   position?: string | undefined;
+  list?: ListRequest | undefined;
 }
 
 export const ForwardedCall_Kind = {
@@ -64,6 +65,9 @@ export const ForwardedCall_Kind = {
   KIND_REGISTER_SESSION: 3,
   KIND_CLOSE_SESSION: 4,
   KIND_REGISTER_FORWARDER: 5,
+  KIND_LIST: 6,
+  /** KIND_PING - Succeeds at once, with the receiver's commit position. */
+  KIND_PING: 7,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -76,6 +80,8 @@ export namespace ForwardedCall_Kind {
   export type KIND_REGISTER_SESSION = typeof ForwardedCall_Kind.KIND_REGISTER_SESSION;
   export type KIND_CLOSE_SESSION = typeof ForwardedCall_Kind.KIND_CLOSE_SESSION;
   export type KIND_REGISTER_FORWARDER = typeof ForwardedCall_Kind.KIND_REGISTER_FORWARDER;
+  export type KIND_LIST = typeof ForwardedCall_Kind.KIND_LIST;
+  export type KIND_PING = typeof ForwardedCall_Kind.KIND_PING;
   export type UNRECOGNIZED = typeof ForwardedCall_Kind.UNRECOGNIZED;
 }
 
@@ -97,6 +103,20 @@ export interface ForwardedResult {
     | undefined;
   /** A commit position at or after the result. */
   position?: string | undefined;
+  page?: ForwardedPage | undefined;
+}
+
+/** The result of a list call. */
+export interface ForwardedPage {
+  counters: ForwardedPage_Entry[];
+  /** Absent on the last page. */
+  nextPosition?: number | undefined;
+}
+
+export interface ForwardedPage_Entry {
+  name: string;
+  value?: bigint | undefined;
+  ttlMs?: number | undefined;
 }
 
 function createBaseForwardRequest(): ForwardRequest {
@@ -203,6 +223,7 @@ function createBaseForwardedCall(): ForwardedCall {
     consistency: 0,
     sessionId: 0,
     position: undefined,
+    list: undefined,
   };
 }
 
@@ -243,6 +264,9 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
     }
     if (message.position !== undefined) {
       writer.uint32(90).string(message.position);
+    }
+    if (message.list !== undefined) {
+      ListRequest.encode(message.list, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -348,6 +372,14 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
             message.position = reader.string();
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.list = ListRequest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -380,6 +412,9 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
     message.consistency = object.consistency ?? 0;
     message.sessionId = object.sessionId ?? 0;
     message.position = object.position ?? undefined;
+    message.list = (object.list !== undefined && object.list !== null)
+      ? ListRequest.fromPartial(object.list)
+      : undefined;
     return message;
   },
 };
@@ -448,6 +483,7 @@ function createBaseForwardedResult(): ForwardedResult {
     sessionId: 0,
     failure: undefined,
     position: undefined,
+    page: undefined,
   };
 }
 
@@ -476,6 +512,9 @@ export const ForwardedResult: MessageFns<ForwardedResult> = {
     }
     if (message.position !== undefined) {
       writer.uint32(58).string(message.position);
+    }
+    if (message.page !== undefined) {
+      ForwardedPage.encode(message.page, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -549,6 +588,14 @@ export const ForwardedResult: MessageFns<ForwardedResult> = {
             message.position = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.page = ForwardedPage.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -575,6 +622,161 @@ export const ForwardedResult: MessageFns<ForwardedResult> = {
       ? OutcomeDetail.fromPartial(object.failure)
       : undefined;
     message.position = object.position ?? undefined;
+    message.page = (object.page !== undefined && object.page !== null)
+      ? ForwardedPage.fromPartial(object.page)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseForwardedPage(): ForwardedPage {
+  return { counters: [], nextPosition: undefined };
+}
+
+export const ForwardedPage: MessageFns<ForwardedPage> = {
+  encode(message: ForwardedPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.counters) {
+      ForwardedPage_Entry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPosition !== undefined) {
+      writer.uint32(16).uint32(message.nextPosition);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForwardedPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForwardedPage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.counters.push(ForwardedPage_Entry.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.nextPosition = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ForwardedPage>, I>>(base?: I): ForwardedPage {
+    return ForwardedPage.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ForwardedPage>, I>>(object: I): ForwardedPage {
+    const message = createBaseForwardedPage();
+    message.counters = object.counters?.map((e) => ForwardedPage_Entry.fromPartial(e)) || [];
+    message.nextPosition = object.nextPosition ?? undefined;
+    return message;
+  },
+};
+
+function createBaseForwardedPage_Entry(): ForwardedPage_Entry {
+  return { name: "", value: undefined, ttlMs: undefined };
+}
+
+export const ForwardedPage_Entry: MessageFns<ForwardedPage_Entry> = {
+  encode(message: ForwardedPage_Entry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.value !== undefined) {
+      if (BigInt.asIntN(64, message.value) !== message.value) {
+        throw new globalThis.Error("value provided for field message.value of type int64 too large");
+      }
+      writer.uint32(16).int64(message.value);
+    }
+    if (message.ttlMs !== undefined) {
+      if (BigInt.asUintN(64, message.ttlMs) !== message.ttlMs) {
+        throw new globalThis.Error("value provided for field message.ttlMs of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.ttlMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForwardedPage_Entry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForwardedPage_Entry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ttlMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ForwardedPage_Entry>, I>>(base?: I): ForwardedPage_Entry {
+    return ForwardedPage_Entry.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ForwardedPage_Entry>, I>>(object: I): ForwardedPage_Entry {
+    const message = createBaseForwardedPage_Entry();
+    message.name = object.name ?? "";
+    message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
+    message.ttlMs = object.ttlMs ?? undefined;
     return message;
   },
 };

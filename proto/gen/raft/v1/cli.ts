@@ -293,7 +293,7 @@ export interface GetStatusResponse {
 export interface MemberProblem {
   /**
    * StateCorrupt, StorageCorrupt, LogRegressed, HistoryConflict, ClientAhead, SyncStalled, DiskFull,
-   * ConnectionLimit or LogLinesDropped. Later versions may add kinds.
+   * LeaderUnreachable, ConnectionLimit or LogLinesDropped. Later versions may add kinds.
    */
   kind: string;
   /** The affected follower if the leader reports it; empty if the reporting member is affected. */

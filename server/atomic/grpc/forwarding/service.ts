@@ -15,19 +15,23 @@ import {
   type ForwardedResult,
   type ForwardingServiceServer,
 } from '../../../../proto/gen/atomic/v1/forwarding.ts';
+import { ListRequest } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { parsePosition, positionText } from '../../../../proto/model/commit-position.ts';
 import type { CommitPosition, NodeApi } from '../../../raft/index.ts';
-import { consistencyOf } from '../arguments.ts';
+import { ArgumentError, consistencyOf, listQueryOf } from '../arguments.ts';
 import { RESPONSE_RESULTS_MAX } from '../definition.ts';
 import { detailOf, invalid, notProposed, type Failure } from '../failure.ts';
 import type { AtomicServiceCore } from '../../service/service-core.ts';
+import type { Call, CounterPage } from '../../service/counter-service.ts';
+import type { HandOver } from '../../forwarding/hand-over.ts';
 import type { WriteBatch } from '../../state/write-batch.ts';
 import type { WriteId } from '../../state/write-id.ts';
 import { checkForwarder, type LeaderService } from '../../forwarding/transport.ts';
 
 /** The part of a group that executes forwarded calls. */
 export type ForwardedGroup = {
-  readonly node: Pick<NodeApi<unknown>, 'origin'>;
+  readonly node: Pick<NodeApi<unknown>, 'origin' | 'commitPosition'>;
+  readonly handOver: Pick<HandOver, 'heardFollower'>;
   /** The local service, not the router, so that a call takes at most one hop. */
   readonly service: LeaderService & Pick<AtomicServiceCore, 'clock'>;
 };
@@ -36,6 +40,7 @@ type ForwardCall = ServerDuplexStream<ForwardRequest, ForwardResponse>;
 
 const NO_BYTES = new Uint8Array(0);
 const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
+const EMPTY_RESULT = { ...NO_COLUMNS, sessionId: 0, failure: undefined, page: undefined };
 
 /** Serves atomic.v1.ForwardingService for the groups of one server. */
 export class ForwardingService {
@@ -79,6 +84,7 @@ class ForwardStream {
         this.#failAll(request, unknownGroup(request.group));
         return;
       }
+      group.handOver.heardFollower();
       const rejection = checkForwarder(group.node.origin(), request);
       if (rejection !== undefined) this.#failAll(request, rejection);
       else for (const forwarded of request.calls) this.#execute(forwarded, group);
@@ -98,7 +104,7 @@ class ForwardStream {
     for (const { number } of calls) this.#fail(number, failure);
   }
 
-  #execute(forwarded: ForwardedCall, { service }: ForwardedGroup): void {
+  #execute(forwarded: ForwardedCall, { node, service }: ForwardedGroup): void {
     const { number, kind, sessionId } = forwarded;
     const deadline = service.clock.now() + forwarded.timeoutMs;
     const failed = (failure: Failure): void => {
@@ -115,6 +121,7 @@ class ForwardStream {
         ttls,
         sessionId: registered,
         failure: undefined,
+        page: undefined,
         position,
       });
     };
@@ -134,6 +141,12 @@ class ForwardStream {
         }
         return;
       }
+      case ForwardedCall_Kind.KIND_LIST:
+        this.#list(forwarded, service, { deadline, seen, failed });
+        return;
+      case ForwardedCall_Kind.KIND_PING:
+        succeeded(NO_COLUMNS, node.commitPosition());
+        return;
       case ForwardedCall_Kind.KIND_REGISTER_SESSION:
         service.registerSession({ deadline, seen, succeeded: succeededWithSession, failed });
         return;
@@ -156,8 +169,25 @@ class ForwardStream {
     }
   }
 
+  #list(
+    { number, list = ListRequest.create() }: ForwardedCall,
+    service: LeaderService,
+    call: Omit<Call<CounterPage>, 'succeeded'>,
+  ): void {
+    const succeeded = ({ counters, nextPosition }: CounterPage, at?: CommitPosition): void => {
+      const page = { counters: [...counters], nextPosition };
+      this.#respond({ ...EMPTY_RESULT, number, page, position: at && positionText(at) });
+    };
+    try {
+      service.list({ ...call, ...listQueryOf(list), succeeded });
+    } catch (error) {
+      if (!(error instanceof ArgumentError)) throw error;
+      call.failed(invalid(error.message));
+    }
+  }
+
   #fail(number: number, failure: Failure): void {
-    this.#respond({ number, ...NO_COLUMNS, sessionId: 0, failure: detailOf(failure) });
+    this.#respond({ ...EMPTY_RESULT, number, failure: detailOf(failure) });
   }
 
   #respond(result: ForwardedResult): void {

@@ -22,7 +22,7 @@ import {
   type PeerId,
 } from '../../../raft/index.ts';
 import { notProposed, type Failure } from '../failure.ts';
-import type { Call, ReadCall, WriteCall } from '../../service/counter-service.ts';
+import type { Call, ListCall, ReadCall, WriteCall } from '../../service/counter-service.ts';
 import type { ForwardingTransport, LeaderLink } from '../../forwarding/transport.ts';
 import { WIRE_CONSISTENCY, failureFromWire, type PeerAccess } from './wire.ts';
 
@@ -92,6 +92,26 @@ class GrpcLeaderLink implements LeaderLink {
     message.consistency = WIRE_CONSISTENCY[call.consistency];
   }
 
+  list(call: ListCall): void {
+    const { prefix, position, pageSize } = call;
+    const message = this.#enqueue(ForwardedCall_Kind.KIND_LIST, call, ({ page }, at) => {
+      const counters = (page?.counters ?? []).map(({ name, value = 0n, ttlMs }) => ({ name, value, ttlMs }));
+      call.succeeded({ counters, nextPosition: page?.nextPosition }, at);
+    });
+    message.list = { prefix, pageToken: String(position), pageSize };
+  }
+
+  ping(call: Call<void>): void {
+    const failed = (failure: Failure): void => {
+      // An older leader does not know the kind, but it has responded.
+      if (failure.reason === 'EINVAL') call.succeeded();
+      else call.failed(failure);
+    };
+    this.#enqueue(ForwardedCall_Kind.KIND_PING, { ...call, failed }, (_result, position) => {
+      call.succeeded(undefined, position);
+    });
+  }
+
   registerSession(call: Call<number>): void {
     this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_SESSION, call, ({ sessionId }, position) => {
       call.succeeded(sessionId, position);
@@ -141,6 +161,7 @@ class GrpcLeaderLink implements LeaderLink {
       forwarderId: undefined,
       consistency: 0,
       sessionId: 0,
+      list: undefined,
       // The leader ignores other lineages, and a caller's long one would be repeated for every batch.
       position: seen?.lineage === this.#origin.lineage ? positionText(seen) : undefined,
     };

@@ -58,6 +58,7 @@ class Member {
   rejection: Failure | undefined;
   formatRejection: Failure | undefined;
   candidates: PeerId[] = [];
+  isBehind = false;
 
   constructor(limits: Partial<RouterLimits> = {}) {
     this.router = new ForwardingRouter({
@@ -70,10 +71,20 @@ class Member {
       transport: {
         connect: (leader) => ({
           ...this.#serviceAt(leader),
+          ping: ({ succeeded, failed }) => {
+            const succeed = (): void => {
+              succeeded();
+            };
+            this.received.push({ at: leader, method: 'ping', batch: undefined, succeed, failed });
+          },
           close: () => this.closedLinks.push(leader),
         }),
       },
-      availability: { rejection: () => this.rejection, leaderCandidates: () => this.candidates },
+      availability: {
+        rejection: () => this.rejection,
+        leaderCandidates: () => this.candidates,
+        isBehind: () => this.isBehind,
+      },
       clock: this.clock,
       limits,
     });
@@ -446,6 +457,15 @@ describe('holding', () => {
     expect(sent.result).toMatchObject({ outcome: 'unknown' });
   });
 
+  it('fails the calls of a member that knows the leader but cannot reach it', async () => {
+    const member = await Member.registered();
+    const write = member.write();
+    member.next('write').failed(STOPPING);
+    member.rejection = notLeader(undefined);
+    await member.clock.advance(10);
+    expect(write.result).toEqual(member.rejection);
+  });
+
   it('searches for the leader to complete the calls of a removed member', async () => {
     const member = await Member.registered();
     const write = member.write();
@@ -494,13 +514,42 @@ describe('reads', () => {
     expect(read.result).toEqual(STOPPING);
   });
 
-  it('of a page are retried locally', async () => {
+  it('of a page go to the leader if the local attempt fails', () => {
     const member = new Member();
     member.call((call) => {
       member.router.list({ ...call, prefix: '', position: 0, pageSize: 1 });
     });
     member.next('list').failed(notLeader(undefined));
-    await member.clock.advance(RETRY_MS);
-    expect(member.next('list').at).toBe(SELF);
+    expect(member.next('list').at).toBe(A);
+  });
+
+  it('go to the leader at once while the member is behind', () => {
+    const member = new Member();
+    member.isBehind = true;
+    member.read();
+    expect(member.next('read').at).toBe(A);
+  });
+});
+
+describe('a ping', () => {
+  const ping = (member: Member): Outcome =>
+    member.call((call) => {
+      member.router.ping(call);
+    });
+
+  it.each(['is silent', 'fails'])('replaces a link that %s', async (fault) => {
+    const member = new Member();
+    member.rejection = STOPPING;
+    ping(member);
+    if (fault === 'fails') member.next('ping').failed(STOPPING);
+    await member.clock.advance(3_000, 1_000);
+    ping(member);
+    expect(member.closedLinks).toEqual([A]);
+  });
+
+  it('succeeds at once while nothing is forwarded', () => {
+    const member = new Member();
+    member.activation = 'blocked';
+    expect(ping(member).result).toBe('succeeded');
   });
 });

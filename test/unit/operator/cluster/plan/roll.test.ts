@@ -36,6 +36,14 @@ describe('planRoll', () => {
     expect(missing.operation?.message).toContain('c-2');
   });
 
+  it('first deletes a follower that cannot forward calls, which the budget does not count', () => {
+    const detected = [{ kind: 'LeaderUnreachable', active: true, message: 'cause' }] as const;
+    const pods = [pod(0), pod(1, { ready: false, detected }), pod(2)];
+    expect(plan(observed(3, { pods })).action).toBeUndefined();
+    const { action } = plan(observed(3, { ...applied, pods }));
+    expect(action).toMatchObject({ type: 'deletePod', ordinal: 1 });
+  });
+
   it('evicts the last follower first', () => {
     const next = plan(observed(3, applied));
     expect(next.action).toEqual({ type: 'evictPod', ordinal: 2, uid: 'pod-2' });

@@ -23,6 +23,7 @@ describe('a detected problem', () => {
     ['StorageCorrupt', true, 'DataIntact False StorageCorrupt', 'False'],
     ['LogRegressed', true, 'DataIntact False LogRegressed', 'False'],
     ['SyncStalled', true, 'StorageReady False SyncStalled', 'False'],
+    ['LeaderUnreachable', true, 'Degraded True LeaderUnreachable', 'False'],
     ['StateCorrupt', false, 'DataIntact True Repaired', 'True'],
     ['ClientAhead', false, 'DataIntact Unknown ClientAhead', 'True'],
     ['ConnectionLimit', true, 'LimitReached True ConnectionLimit', 'True'],
