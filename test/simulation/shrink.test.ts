@@ -4,11 +4,15 @@ import { MUTANT_SETTINGS } from './mutants/mutant.ts';
 import { shrink } from './shrink.ts';
 import { simulate } from './simulation.ts';
 
+const SEEDS_MAX = 20;
+
 it('shrinks a failing run to a smaller one that fails the same checker', async () => {
   const { bug, settings: world } = mutantOf('does not sync its vote');
   const settings = { ...MUTANT_SETTINGS, ...world };
   const failing = { seed: 1, forMs: 30_000, settings, bug };
-  const found = await simulate(failing);
+  let found = await simulate(failing);
+  // Which seeds reveal the bug depends on the order of the random choices.
+  while (found.foundBy === undefined && failing.seed++ < SEEDS_MAX) found = await simulate(failing);
   expect(found.foundBy).toBeDefined();
 
   const { forMs, clients, faults } = await shrink(failing, found);

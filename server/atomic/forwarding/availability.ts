@@ -90,10 +90,9 @@ export class Availability {
   /** Call it every `TICK_INTERVAL_MS`. */
   tick(): void {
     if (this.#hasStopped) return;
-    const status = this.#deps.node.status();
     this.#leaderlessMs += TICK_INTERVAL_MS;
-    this.#probe.tick(status.leader, TICK_INTERVAL_MS);
-    this.#decide(status);
+    this.#probe.tick(this.#deps.node.status().leader, TICK_INTERVAL_MS);
+    this.#decide();
   }
 
   /** Call this just before the node shuts down. Accepted calls then go to the other voters. */
@@ -105,8 +104,9 @@ export class Availability {
     if (this.#candidates.length === 0) this.#rejection = STOPPING;
   }
 
-  #decide(status = this.#deps.node.status()): void {
+  #decide(): void {
     if (this.#hasStopped) return;
+    const status = this.#deps.node.status();
     if (status.leader !== undefined) {
       this.#leaderlessMs = 0;
       this.#hasSeenLeader = true;

@@ -30,7 +30,7 @@ const names = [...new Set(rules.map(({ alert }) => alert))];
 it('has an alert for each condition that can need attention', () => {
   const intended = ['Paused', 'Hibernated'];
   // These also make Ready False or Stalled True.
-  const implied = ['Degraded', 'Reconciling', 'LineageConsistent', 'MembersUpToDate', 'Restored'];
+  const implied = ['Reconciling', 'LineageConsistent', 'MembersUpToDate', 'Restored'];
   const without = Object.keys(CONDITIONS).filter((type) => !read(RULES).includes(`type="${type}"`));
   expect(without.sort()).toEqual([...intended, ...implied].sort());
 });

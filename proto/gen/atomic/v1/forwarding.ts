@@ -712,10 +712,7 @@ export const ForwardedPage_Entry: MessageFns<ForwardedPage_Entry> = {
       writer.uint32(16).int64(message.value);
     }
     if (message.ttlMs !== undefined) {
-      if (BigInt.asUintN(64, message.ttlMs) !== message.ttlMs) {
-        throw new globalThis.Error("value provided for field message.ttlMs of type uint64 too large");
-      }
-      writer.uint32(24).uint64(message.ttlMs);
+      writer.uint32(25).double(message.ttlMs);
     }
     return writer;
   },
@@ -750,11 +747,11 @@ export const ForwardedPage_Entry: MessageFns<ForwardedPage_Entry> = {
             continue;
           }
           case 3: {
-            if (tag !== 24) {
+            if (tag !== 25) {
               break;
             }
 
-            message.ttlMs = longToNumber(reader.uint64());
+            message.ttlMs = reader.double();
             continue;
           }
         }

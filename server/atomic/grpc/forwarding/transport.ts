@@ -95,7 +95,11 @@ class GrpcLeaderLink implements LeaderLink {
   list(call: ListCall): void {
     const { prefix, position, pageSize } = call;
     const message = this.#enqueue(ForwardedCall_Kind.KIND_LIST, call, ({ page }, at) => {
-      const counters = (page?.counters ?? []).map(({ name, value = 0n, ttlMs }) => ({ name, value, ttlMs }));
+      const counters = (page?.counters ?? []).map(({ name, value = 0n, ttlMs }) => ({
+        name,
+        value,
+        ttlMs,
+      }));
       call.succeeded({ counters, nextPosition: page?.nextPosition }, at);
     });
     message.list = { prefix, pageToken: String(position), pageSize };

@@ -13,7 +13,6 @@ const C = toPeerId('c:1');
 function leader(unreachableVoters: PeerId[] = []) {
   const { peer, configuration: indexed } = LEADER_STATUS;
   const voters = new Set([peer, B, C]);
-  const healthy = { ...FOLLOWER_STATUS, consecutiveErrors: 0, installingSnapshot: false };
   const status: NodeStatus = {
     ...LEADER_STATUS,
     configuration: {
@@ -21,8 +20,8 @@ function leader(unreachableVoters: PeerId[] = []) {
       configuration: { ...indexed.configuration, voters, outgoing: voters },
     },
     stableFollowers: new Map([
-      [B, { ...healthy, unreachableVoters }],
-      [C, healthy],
+      [B, { ...FOLLOWER_STATUS, unreachableVoters }],
+      [C, FOLLOWER_STATUS],
     ]),
   };
   let transfers = 0;
