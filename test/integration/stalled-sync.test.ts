@@ -40,6 +40,9 @@ describe('a leader whose sync does not return', () => {
         const response = await cluster.http(stalled, '/readyz');
         return response?.status === 503 && (await response.text()).includes('sync');
       });
+      for (const server of cluster.servers.filter((one) => one !== stalled)) {
+        expect((await cluster.http(server, '/readyz'))?.status).toBe(200);
+      }
       const { problems } = await admin.getStatus(stalled.peer);
       expect(problems).toMatchObject([{ kind: 'SyncStalled', active: true }]);
     } finally {
