@@ -2,6 +2,8 @@ import type { PeerId } from '../../raft/index.ts';
 import type { Call } from '../service/counter-service.ts';
 
 const PING_INTERVAL_MS = 500;
+/** The text comes from the network, and becomes part of a problem's message. */
+const FAILURE_LENGTH_MAX = 500;
 
 /** Sends a ping on the path of forwarded calls. The result is the leader's commit position. */
 export type Ping = (call: Call<void>) => void;
@@ -44,7 +46,7 @@ export class LeaderProbe {
         this.leaderIndex = position?.index ?? 0;
       },
       failed: ({ message }) => {
-        this.failure = message;
+        this.failure = message.slice(0, FAILURE_LENGTH_MAX).toWellFormed();
       },
     });
   }
