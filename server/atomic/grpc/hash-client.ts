@@ -24,7 +24,12 @@ export class HashClient implements Disposable {
   readonly #clients: ChannelPool<MaintenanceServiceClient>;
 
   /** @param metadata - returns the metadata of a call, with the shared secret. */
-  constructor(group: string, credentials: ChannelCredentials, metadata: () => Metadata, skews: ClockSkews) {
+  constructor(
+    group: string,
+    credentials: ChannelCredentials,
+    metadata: () => Metadata,
+    skews: ClockSkews,
+  ) {
     this.#metadata = metadata;
     this.#group = group;
     this.#skews = skews;
