@@ -172,7 +172,7 @@ describe('the audit log', () => {
       await admin.call(Cli.setReadonly.path, readonly, WITH_SECRET);
     await admin.call(
       Cli.addPeer.path,
-      Cli.addPeer.requestSerialize({ groupId, leaderId: '', peerId: 'x' }),
+      Cli.addPeer.requestSerialize({ groupId, leaderId: '', peerId: 'x', guard: undefined }),
       WITH_SECRET,
     );
     const lines = await logged('administrative call', 'ada.test', 51);

@@ -5,11 +5,11 @@ import {
   Client,
   compressionAlgorithms,
   credentials,
+  Metadata,
   status,
   type MethodDefinition,
-  type sendUnaryData,
   type ServerDuplexStream,
-  type ServerUnaryCall,
+  type StatusObject,
 } from '@grpc/grpc-js';
 import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
@@ -42,13 +42,17 @@ let client: Client;
 let cancelledStreams = 0;
 
 function respondLater(
-  { request }: Pick<ServerUnaryCall<string, string>, 'request'>,
-  done: sendUnaryData<string>,
+  { request }: { readonly request: string },
+  done: (error: StatusObject | null, response?: string) => void,
 ): void {
   if (request === 'throw') throw new Error('a broken handler');
   setImmediate(() => {
     if (request === 'fail')
-      done({ code: status.ABORTED, details: `cut \ud83d${'x'.repeat(99_999)}` });
+      done({
+        metadata: new Metadata(),
+        code: status.ABORTED,
+        details: `cut \ud83d${'x'.repeat(99_999)}`,
+      });
     else done(null, request.toUpperCase());
   });
 }
