@@ -16,7 +16,7 @@ export const PROBLEM_KINDS = [
   'DiskFull',
   /** This member has no leader or cannot forward calls to it, so it rejects them. */
   'LeaderUnreachable',
-  /** Client connections are rejected to keep file descriptors for storage and peers. */
+  /** Client connections are rejected to keep file descriptors or memory for storage and peers. */
   'ConnectionLimit',
   /** Log lines could not be written and were dropped. */
   'LogLinesDropped',
