@@ -27,6 +27,7 @@ import { UnaryCall, type UnaryHandler } from './unary-call.ts';
 const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
 /** After this many wrong secrets, a connection is closed and no further secret on it is checked. */
 const WRONG_SECRETS_MAX = 5;
+const CLOSING = 'too many wrong secrets were sent on this connection; open a new one';
 const UNSUPPORTED_MEDIA_TYPE = 415;
 const BUSY =
   'the server is short of memory for calls, and this connection holds more than its share; read ' +
@@ -203,7 +204,10 @@ export class CallServer {
     { role }: MethodRule,
     headers: IncomingHttpHeaders,
   ): CallStatus | undefined {
-    const { connection, host } = caller;
+    const { connection, host, wrongSecrets } = caller;
+    // Behind a proxy, a valid caller can share the connection, so it must be able to retry.
+    if (role !== 'client' && wrongSecrets >= WRONG_SECRETS_MAX)
+      return this.#deps.limitStatus(CLOSING);
     const reason =
       checkRole(connection.role, role) ??
       (role === 'client' ? undefined : this.#checkSecret(caller, headers[SECRET_METADATA]));
@@ -216,8 +220,7 @@ export class CallServer {
   #checkSecret(caller: Caller, given: IncomingHttpHeaders[string]): string | undefined {
     const { secret } = this.#deps;
     if (secret === undefined) return undefined;
-    if (typeof given !== 'string' || caller.wrongSecrets >= WRONG_SECRETS_MAX)
-      return MISSING_SECRET;
+    if (typeof given !== 'string') return MISSING_SECRET;
     if (secret.accepts(given)) return undefined;
     caller.wrongSecrets++;
     return MISSING_SECRET;

@@ -123,7 +123,12 @@ describe('any member serves', () => {
     const status = await atomic('status', asAdministrator);
     expect(status.match(/\b(LEADER|FOLLOWER) +\d/g)).toHaveLength(3);
     expect(status).toMatch(new RegExp(`^${await cluster.leader()}\\.\\S+ +LEADER`, 'm'));
-    const backup = await atomic('admin', 'backup', `--to=${join(folder, 'backup')}`);
+    const backup = await atomic(
+      'admin',
+      'backup',
+      `--to=${join(folder, 'backup')}`,
+      asAdministrator,
+    );
     expect(backup).toContain('up to log index');
   });
 });

@@ -228,7 +228,7 @@ describe('Session', () => {
   it('stops decoding a message one batch past the limit', () => {
     const bytes = Buffer.alloc(2 * 100_000);
     for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
-    expect(sessionRequestFrom(bytes).batches).toHaveLength(16_385);
+    expect(sessionRequestFrom(bytes).batches).toHaveLength(2_049);
     expect(sessionRequestFrom(bytes.subarray(0, 40)).batches).toHaveLength(20);
   });
 

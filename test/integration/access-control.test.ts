@@ -15,7 +15,7 @@ import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authori
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { grpcFrame, openHttp2 } from '../support/greedy-callers.ts';
 
-const PORT = 24_101;
+const PORT = 22_835;
 const SECRET = 'the secret of this group';
 const WITH_SECRET = { 'atomic-auth': SECRET };
 const groupId = 'Atomic';

@@ -17,7 +17,7 @@ import { MemoryCgroup } from '../support/memory-cgroup.ts';
 import { requires } from '../support/requires.ts';
 
 const MIB = 1 << 20;
-const PORT = 24_100;
+const PORT = 22_830;
 const LONG_NAME = 'k'.repeat(500);
 
 const authority = await TestAuthority.create('trusted');

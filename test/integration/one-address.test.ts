@@ -78,7 +78,7 @@ describe('administration through the address of one follower', () => {
 
   it('backs up the leader', async () => {
     const to = join(cluster.folder, 'backup');
-    const backup = await atomic('admin', 'backup', `--to=${to}`, '--json');
+    const backup = await atomic('admin', 'backup', `--to=${to}`, '--json', withSecret);
     expect(backup).toMatchObject({ code: 0, stderr: '' });
     const { port } = await cluster.leader();
     expect(JSON.parse(backup.stdout)).toMatchObject({ source: `127.0.0.1:${port}` });
@@ -119,10 +119,10 @@ describe('administration through the address of one follower', () => {
     });
     expect((await members()).map((row) => row.status !== undefined)).toEqual([true, false, false]);
     const to = `--to=${join(cluster.folder, 'later')}`;
-    const failed = await atomic('admin', 'backup', to, '--max-retry=0');
+    const failed = await atomic('admin', 'backup', to, '--max-retry=0', withSecret);
     expect(failed.stderr).toContain('no member knows a leader');
     const connections = proxy.connections;
-    const waiting = atomic('admin', 'backup', to, '--max-retry=1000');
+    const waiting = atomic('admin', 'backup', to, '--max-retry=1000', withSecret);
     await cluster.until('it has connected', () => Promise.resolve(proxy.connections > connections));
     for (const server of others) cluster.restart(server);
     expect(await waiting).toMatchObject({ code: 0 });

@@ -170,7 +170,13 @@ describe('servers managed through the admin API, as by the operator', () => {
       text.split('no connection to a server').length - 1;
     // The leader cannot replicate to this server, so it keeps requesting votes.
     await cluster.until('the server logs the authentication failure', () =>
-      Promise.resolve(readFileSync(server.log, 'utf8').includes('authentication failed')),
+      Promise.resolve(
+        /no connection to a server.*authentication failed/.test(readFileSync(server.log, 'utf8')),
+      ),
+    );
+    await cluster.until(
+      'it listens',
+      async () => (await cluster.http(server, '/healthz'))?.ok === true,
     );
     await using client = new MembershipClient({
       group: 'Atomic',

@@ -32,7 +32,7 @@ const WRITERS = [
   'server/raft/storage/snapshot/intake.ts',
 ];
 const WRITING =
-  /\b(replaceFile|saveMetaFile|writeFile|appendFile|copyFile)\(|open\(.*'w'|\? 'create'|, 'create'/;
+  /\b(replaceFile|saveMetaFile|writeFile|appendFile|copyFile|createWriteStream)\(|open\(.*'w'|\? 'create'|, 'create'/;
 
 describe('one flipped bit in the data directory of a member', () => {
   it('is tested for every module that writes files', () => {
