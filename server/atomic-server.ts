@@ -1,5 +1,5 @@
 import { status } from '@grpc/grpc-js';
-import { HealthImplementation } from 'grpc-health-check';
+import type { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
@@ -15,6 +15,7 @@ import { startGroup, type GroupServer } from './group-server.ts';
 import { addReflection } from './reflection.ts';
 import { addCounterServices } from './counter-services.ts';
 import { HealthPort } from './observability/health-port.ts';
+import { addHealthService } from './observability/health-service.ts';
 import { openHttpPort } from './http-port.ts';
 import type { MonitoringHttpServer } from './http/http-server.ts';
 import { monitoringRoutes } from './http/routes.ts';
@@ -89,7 +90,7 @@ export class AtomicServer {
   readonly #acceptsPassword: ((password: string) => boolean) | undefined;
   readonly #memory = new MemoryBudget();
   readonly #respStats = newRespStats();
-  readonly #health = new HealthImplementation({ '': 'NOT_SERVING' });
+  readonly #health: HealthImplementation;
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #groups: GroupServer[] = [];
@@ -148,6 +149,7 @@ export class AtomicServer {
       limitStatus: (message) =>
         grpcErrorOf(notProposed({ status: status.UNAVAILABLE, reason: 'EAGAIN', message })),
     });
+    this.#health = addHealthService(this.#port, { '': 'NOT_SERVING' });
     const failure = Promise.withResolvers<string>();
     this.failed = failure.promise;
     this.#reportFailure = failure.resolve;
@@ -296,7 +298,6 @@ export class AtomicServer {
       relay: this.#relay,
       messageBytesMax: this.#options.messageBytesMax,
     });
-    this.#health.addToServer(this.#port);
     addReflection(this.#port, { allServices: this.#options.reflection });
   }
 

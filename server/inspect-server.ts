@@ -1,5 +1,4 @@
 import { status } from '@grpc/grpc-js';
-import { HealthImplementation } from 'grpc-health-check';
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
@@ -10,6 +9,7 @@ import { ATOMIC_SERVICE } from './atomic/grpc/definition.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart } from './data-dir/fresh-start.ts';
 import { HealthPort } from './observability/health-port.ts';
+import { addHealthService } from './observability/health-service.ts';
 import { openHttpPort } from './http-port.ts';
 import { plain, type HttpRoutes, type MonitoringHttpServer } from './http/http-server.ts';
 import { inspectDirectory, type InspectedDirectory } from './data-dir/inspect-disk.ts';
@@ -140,7 +140,7 @@ export class InspectServer {
     this.#port.addService(MaintenanceServiceService, maintenance, METHOD_RULES.maintenance);
     const monitoring = rejectingService(MonitoringServiceService, rejection);
     this.#port.addService(MonitoringServiceService, monitoring, METHOD_RULES.monitoring);
-    new HealthImplementation({ '': 'NOT_SERVING' }).addToServer(this.#port);
+    addHealthService(this.#port, { '': 'NOT_SERVING' });
   }
 
   async #joinFresh(request: JoinFreshRequest): Promise<object> {

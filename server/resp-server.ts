@@ -45,6 +45,7 @@ export async function openRespPort(
       clock,
       hasVersion3: () => service.hasVersion3(),
       callBytesMax: pendingBytesMax,
+      waitingBytesMax: deps.memory.bytesMax,
     }),
     server: serverFacts(group, deps),
     tls: deps.tls,

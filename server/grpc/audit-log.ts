@@ -3,11 +3,12 @@ import { RELAY_METADATA } from '../../proto/model/relay.ts';
 import { shortened } from '../../proto/model/shortened.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import type { Logger } from '../raft/node/logger.ts';
+import type { CallStatus } from './call-status.ts';
 import type { Caller } from './caller.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { ServedCall } from './served-call.ts';
 
-/** The message of an audit line. The logger's rate limit must not drop it. */
+/** The message of an audit line. Neither the logger's level nor its rate limit may drop it. */
 export const AUDIT_MESSAGE = 'administrative call';
 
 /** Members, the operator and the status page send the same queries every few seconds. */
@@ -27,21 +28,39 @@ export class AuditLog {
     this.#logger = logger;
   }
 
-  /** Records a call whose stream has closed. A CANCELLED call may still have been executed. */
-  record(caller: Caller, call: ServedCall, { isQuery = false }: MethodRule): void {
-    const { sentHeaders, sentTrailers } = call.stream;
-    const ending = { ...sentHeaders, ...sentTrailers };
-    const result = status[Number(ending['grpc-status'] ?? status.CANCELLED)];
+  /**
+   * Logs a call when its handler completes or its stream closes. A call that is cancelled and then
+   * completes gets both lines.
+   */
+  watch(caller: Caller, call: ServedCall, rule: MethodRule): void {
+    let hasResult = false;
+    call.onResult = (result) => {
+      hasResult = true;
+      this.#record(caller, call, rule, result);
+    };
+    call.stream.once('close', () => {
+      call.guard(() => {
+        if (!hasResult) this.#record(caller, call, rule, sentStatusOf(call));
+      });
+    });
+  }
+
+  #record(
+    caller: Caller,
+    call: ServedCall,
+    { isQuery = false }: MethodRule,
+    ending: CallStatus,
+  ): void {
+    const result = status[ending.code];
     const { name } = caller.connection;
     const repeated = isQuery ? this.#repeats([name, caller.host, call.path, result].join(' ')) : 0;
     if (repeated === undefined) return;
-    const details = result === 'OK' ? undefined : ending['grpc-message'];
     this.#logger.info(AUDIT_MESSAGE, {
       caller: name,
       address: caller.address,
       method: call.path,
       result,
-      reason: bounded(details && decodeURI(String(details))),
+      reason: result === 'OK' ? undefined : bounded(ending.details),
       request: bounded(
         call.request === undefined ? undefined : JSON.stringify(call.request, plain),
       ),
@@ -63,6 +82,14 @@ export class AuditLog {
     this.#queries.set(query, { loggedAt: now, repeated: 0 });
     return known?.repeated ?? 0;
   }
+}
+
+function sentStatusOf({ stream }: ServedCall): CallStatus {
+  const { 'grpc-status': code = status.CANCELLED, 'grpc-message': details = '' } = {
+    ...stream.sentHeaders,
+    ...stream.sentTrailers,
+  };
+  return { code: Number(code), details: decodeURI(String(details)) };
 }
 
 function plain(_key: string, value: unknown): unknown {

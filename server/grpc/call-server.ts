@@ -29,9 +29,8 @@ const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
 const WRONG_SECRETS_MAX = 5;
 const CLOSING = 'too many wrong secrets were sent on this connection; open a new one';
 const UNSUPPORTED_MEDIA_TYPE = 415;
-const BUSY =
-  'the server is short of memory for calls, and this connection holds more than its share; read ' +
-  'the responses, or send fewer calls at a time';
+const METHOD_NOT_ALLOWED = 405;
+const BUSY = 'the server is short of memory for calls; try again later, with fewer calls at a time';
 
 /** Handlers by method name in the service definition. */
 export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
@@ -139,7 +138,7 @@ export class CallServer {
     for (const caller of this.#callers.values()) {
       if (caller.calls.size > 0) caller.activeAt = now;
       else if (now - caller.activeAt >= limits.idleMaxMs) caller.session.close();
-      for (const call of caller.calls) call.cancelIfStalled(now);
+      caller.checkProgress(now);
     }
   }
 
@@ -160,38 +159,37 @@ export class CallServer {
     const method = this.#methods.get(path);
     const denial = method && this.#authorize(caller, method.rule, headers);
     const rule = denial === undefined ? method?.rule : undefined;
-    const account = caller.account(rule?.role === 'peer' ? 'peers' : 'callers');
-    const isBusy = rule?.role === 'client' && account.isOverShare;
+    const account = caller.account(
+      rule === undefined || rule.role === 'client' ? 'callers' : 'peers',
+    );
     const call = new ServedCall(stream, headers, account, this.#callDeps);
     caller.calls.add(call);
     caller.activeAt = this.#deps.clock.now();
     stream.once('close', () => {
       caller.calls.delete(call);
       call.closed();
-      if (rule?.role !== 'admin') return;
-      call.guard(() => {
-        this.#audit.record(caller, call, rule);
-      });
     });
+    if (rule?.role === 'admin') this.#audit.watch(caller, call, rule);
     call.guard(() => {
       if (!call.isOpen) return;
-      if (headers['content-type']?.startsWith('application/grpc') !== true) {
-        stream.respond({ ':status': UNSUPPORTED_MEDIA_TYPE }, { endStream: true });
+      const httpStatus = checkProtocol(headers);
+      if (httpStatus !== undefined) {
+        stream.respond({ ':status': httpStatus }, { endStream: true });
       } else if (method === undefined) {
         call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${path}` });
       } else {
-        const busy = isBusy ? this.#deps.limitStatus(BUSY) : undefined;
-        this.#dispatch(call, caller, method, denial ?? busy ?? checkTimeout(headers));
+        this.#dispatch(call, caller, method, denial ?? checkTimeout(headers));
       }
     });
   }
 
   #dispatch(call: ServedCall, caller: Caller, method: ServedMethod, rejection?: CallStatus): void {
     const overLimit = rejection === undefined ? caller.connection.checkLimit(call.path) : undefined;
-    const ending = rejection ?? overLimit;
+    const ending =
+      rejection ?? overLimit ?? (call.admit() ? undefined : this.#deps.limitStatus(BUSY));
     if (ending === undefined) {
       caller.hasUsedCounters ||= call.path.startsWith(COUNTER_SERVICE_PATH);
-      method.serve(call, caller);
+      if (call.isOpen) method.serve(call, caller);
       return;
     }
     call.end(ending);
@@ -225,6 +223,13 @@ export class CallServer {
     caller.wrongSecrets++;
     return MISSING_SECRET;
   }
+}
+
+/** Returns the HTTP status for a request that is not a gRPC call. */
+function checkProtocol(headers: IncomingHttpHeaders): number | undefined {
+  if (headers['content-type']?.startsWith('application/grpc') !== true)
+    return UNSUPPORTED_MEDIA_TYPE;
+  return headers[':method'] === 'POST' ? undefined : METHOD_NOT_ALLOWED;
 }
 
 function checkTimeout(headers: IncomingHttpHeaders): CallStatus | undefined {

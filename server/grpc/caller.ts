@@ -14,11 +14,11 @@ export type CallerConnection = CallerIdentity & {
   readonly checkLimit: (path: string) => CallStatus | undefined;
 };
 
-/** Calls between members have their own budget, so that clients cannot get a member disconnected. */
+/** Peers and administrators have their own budget, so that clients cannot get them disconnected. */
 export type Budgets = { readonly callers: MemoryBudget; readonly peers: MemoryBudget };
 
 /** What a connection needs from each of its open calls. */
-type OpenCall = { cancelIfStalled(now: number): void };
+type OpenCall = { checkProgress(now: number): void };
 
 /** One HTTP/2 connection: who has opened it, its open calls and their memory. */
 export class Caller {
@@ -65,6 +65,12 @@ export class Caller {
 
   account(budget: keyof Budgets): Account {
     return (this.#accounts[budget] ??= this.#newAccount(budget));
+  }
+
+  /** Finds the calls that wait for this caller, and cancels those that have waited too long. */
+  checkProgress(now: number): void {
+    for (const account of Object.values(this.#accounts)) account.isStalled = false;
+    for (const call of this.calls) call.checkProgress(now);
   }
 
   /** The session alone would wait to flush its socket, which a caller that does not read prevents. */

@@ -7,6 +7,7 @@ import {
   ServerCredentials,
   ServerInterceptingCall,
   setLogVerbosity,
+  status,
   type ConnectionInjector,
   type Metadata,
   type MethodDefinition,
@@ -16,7 +17,7 @@ import {
 } from '@grpc/grpc-js';
 import { assert } from '../raft/core/assert.ts';
 import type { Clock } from '../raft/node/clock.ts';
-import { sendableDetails } from './call-status.ts';
+import { sendableDetails, type CallStatus } from './call-status.ts';
 import { addHttp2Options, detachHttp2Server, type DetachedHttp2Server } from './grpc-internals.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { GrpcPortLimits } from './port-limits.ts';
@@ -35,6 +36,9 @@ const RESETS_PER_STREAM = 10;
 /** Above this, `write` asks the handler to wait for `drain`. grpc-js counts only messages. */
 const UNSENT_BYTES_MAX = 262_144;
 const LIGHT_BYTES_MAX = 1_024;
+
+const OK: CallStatus = { code: status.OK, details: '' };
+const UNKNOWN: CallStatus = { code: status.UNKNOWN, details: '' };
 
 const unchanged = (bytes: Buffer): Buffer => bytes;
 
@@ -229,6 +233,7 @@ function encodingCallback(
 ): sendUnaryData<unknown> {
   return (error, response, trailers) => {
     served.guard(() => {
+      served.onResult?.(error === null ? OK : { ...UNKNOWN, ...error });
       const bytes = error === null ? method.responseSerialize(response) : undefined;
       served.sending(bytes?.length ?? 0);
       done(error, bytes, trailers);

@@ -5,8 +5,15 @@ const MIB = 1 << 20;
 const CHECK_SHARE = 1 / 32;
 const TIGHT_SHARE = 1 / 4;
 const NEARLY_FULL_SHARE = 3 / 4;
+/** The rest is for responses, which cannot be rejected. */
+const REQUESTS_SHARE = 15 / 16;
+/** What stalled connections may keep once the budget is nearly full. */
+const STALLED_SHARE = 1 / 4;
 /** Callers without credentials get this share, so that they cannot displace clients. */
 const UNAUTHENTICATED_SHARE = 1 / 4;
+
+/** A connection is stalled once the server has waited this long for it to send or to read. */
+export const STALLED_AFTER_MS = 1_000;
 
 /** The smallest budget holds the largest client message and its response. */
 const BUDGET_BYTES = { min: 16 * MIB, max: 64 * MIB };
@@ -24,20 +31,24 @@ export type MemoryHolder = {
   /** An estimate of the memory of its requests, after decompression, and of its unsent responses. */
   readonly heldBytes: number;
   readonly isAuthenticated: boolean;
+  /** See `STALLED_AFTER_MS`. */
+  readonly isStalled: boolean;
   /** Closes the connection, which must release `heldBytes` at once. */
   evict(reason: string): void;
 };
 
 /**
- * Limits the memory that the connections of all ports hold. Above the limit, it closes those that
- * hold the most. It adds up their sizes from time to time, so that releasing memory needs no call.
+ * Limits the memory that the connections of all ports hold. When it is nearly full, it closes stalled
+ * connections, and the ports delay or reject new work. Above the limit, it closes those that hold the
+ * most. It adds up their sizes from time to time, so that a command needs no accounting.
  */
 export class MemoryBudget {
   readonly bytesMax: number;
+  /** The memory of cancelled calls that are still being executed. No eviction can release it. */
+  abandonedBytes = 0;
   readonly #holders = new Set<MemoryHolder>();
-  #addedBytes = 0;
+  #changedBytes = 0;
   #totalBytes = 0;
-  #averageBytes = 0;
 
   constructor(bytesMax = budgetBytesFor(process.constrainedMemory())) {
     this.bytesMax = bytesMax;
@@ -48,9 +59,21 @@ export class MemoryBudget {
     return this.#totalBytes > this.bytesMax * TIGHT_SHARE;
   }
 
-  /** Whether a connection should start no further work, so that it does not have to be closed. */
-  isOverShare({ heldBytes }: MemoryHolder): boolean {
-    return this.#totalBytes > this.bytesMax * NEARLY_FULL_SHARE && heldBytes >= this.#averageBytes;
+  /** Whether connections that hold memory should start no further work. */
+  get isNearlyFull(): boolean {
+    return this.#totalBytes > this.bytesMax * NEARLY_FULL_SHARE;
+  }
+
+  /** Whether cancelled calls alone fill the budget, so that no call should start. */
+  get isExhausted(): boolean {
+    return this.abandonedBytes > this.bytesMax * NEARLY_FULL_SHARE;
+  }
+
+  /** Returns whether a request of this size fits, after closing stalled connections if necessary. */
+  makeRoom(bytes: number): boolean {
+    const roomBytes = this.bytesMax * REQUESTS_SHARE - bytes;
+    if (this.#totalBytes + this.#changedBytes > roomBytes) this.check(bytes);
+    return this.#totalBytes <= roomBytes;
   }
 
   add(holder: MemoryHolder): void {
@@ -61,47 +84,49 @@ export class MemoryBudget {
     this.#holders.delete(holder);
   }
 
-  /** Reports that a holder has grown. This can evict any holder, including that one. */
-  grew(bytes: number): void {
-    this.#addedBytes += bytes;
-    if (this.#addedBytes >= this.bytesMax * CHECK_SHARE) this.check();
+  /** Reports that a holder has grown or shrunk. This can evict any holder, including that one. */
+  changed(bytes: number): void {
+    if (bytes > 0 || this.isNearlyFull) this.#changedBytes += Math.abs(bytes);
+    if (this.#changedBytes >= this.bytesMax * CHECK_SHARE) this.check();
   }
 
-  /** Enforces the limits. Also call it periodically, so that released memory is noticed. */
-  check(): void {
-    this.#addedBytes = 0;
+  /** Enforces the limits as if `plannedBytes` were added. Also call it periodically. */
+  check(plannedBytes = 0): void {
+    const { bytesMax, abandonedBytes } = this;
+    this.#changedBytes = 0;
     const holding = [...this.#holders].filter(({ heldBytes }) => heldBytes > 0);
     const unauthenticated = holding.filter(({ isAuthenticated }) => !isAuthenticated);
-    trim(unauthenticated, this.bytesMax * UNAUTHENTICATED_SHARE, 'callers without credentials');
-    this.#totalBytes = trim(holding, this.bytesMax, 'callers');
-    this.#averageBytes = this.#totalBytes / Math.max(1, holding.length);
+    trim(unauthenticated, bytesMax * UNAUTHENTICATED_SHARE, 'callers without credentials');
+    if (abandonedBytes + bytesOf(holding) + plannedBytes > bytesMax * NEARLY_FULL_SHARE) {
+      const stalled = holding.filter(({ isStalled }) => isStalled);
+      trim(stalled, bytesMax * STALLED_SHARE, 'callers that have stopped reading or sending');
+    }
+    trim(holding, bytesMax, 'callers');
+    this.#totalBytes = abandonedBytes + bytesOf(holding);
   }
 }
 
 /** A holder whose owner reports each change. It must be closed. */
 export class Account implements MemoryHolder {
   heldBytes = 0;
+  isStalled = false;
   readonly isAuthenticated: boolean;
-  readonly #budget: MemoryBudget;
+  readonly budget: MemoryBudget;
   readonly #onEvicted: (reason: string) => void;
   #isClosed = false;
 
   constructor(budget: MemoryBudget, isAuthenticated: boolean, onEvicted: (reason: string) => void) {
-    this.#budget = budget;
+    this.budget = budget;
     this.isAuthenticated = isAuthenticated;
     this.#onEvicted = onEvicted;
     budget.add(this);
   }
 
-  get isOverShare(): boolean {
-    return this.#budget.isOverShare(this);
-  }
-
-  /** `bytes` is negative when memory is released. Growth can close the connection. */
+  /** `bytes` is negative when memory is released. This can close the connection. */
   change(bytes: number): void {
     if (this.#isClosed) return;
     this.heldBytes += bytes;
-    if (bytes > 0) this.#budget.grew(bytes);
+    this.budget.changed(bytes);
   }
 
   evict(reason: string): void {
@@ -112,14 +137,18 @@ export class Account implements MemoryHolder {
   close(): void {
     this.#isClosed = true;
     this.heldBytes = 0;
-    this.#budget.delete(this);
+    this.budget.delete(this);
   }
 }
 
-/** Evicts the largest holders until the others fit, and returns the bytes that those hold. */
-function trim(holders: MemoryHolder[], bytesMax: number, subject: string): number {
-  let totalBytes = holders.reduce((sum, { heldBytes }) => sum + heldBytes, 0);
-  if (totalBytes <= bytesMax) return totalBytes;
+function bytesOf(holders: readonly MemoryHolder[]): number {
+  return holders.reduce((sum, { heldBytes }) => sum + heldBytes, 0);
+}
+
+/** Evicts the largest holders until the others fit. */
+function trim(holders: MemoryHolder[], bytesMax: number, subject: string): void {
+  let totalBytes = bytesOf(holders);
+  if (totalBytes <= bytesMax) return;
   const reason =
     `${subject} hold more than ${bytesMax} bytes of requests and unread responses, and this ` +
     'connection had the most; read the responses, or send fewer requests at a time';
@@ -128,5 +157,4 @@ function trim(holders: MemoryHolder[], bytesMax: number, subject: string): numbe
     holder.evict(reason);
     if (totalBytes <= bytesMax) break;
   }
-  return totalBytes;
 }

@@ -14,6 +14,11 @@ const MESSAGE_OVERHEAD_BYTES = 256;
 /** A message up to this size is decompressed at once, so that it does not wait for large ones. */
 const SMALL_BYTES_MAX = 16_384;
 
+const NO_MEMORY: CallStatus = {
+  code: status.RESOURCE_EXHAUSTED,
+  details: 'the server is short of memory for requests; try again later, or send smaller messages',
+};
+
 const DECOMPRESSORS = new Map([
   ['gzip', { now: gunzipSync, later: promisify(gunzip) }],
   ['deflate', { now: inflateSync, later: promisify(inflate) }],
@@ -120,9 +125,10 @@ export class RequestReader {
       this.#reject(status.INTERNAL, 'the request has more than one message');
     } else if (this.#length > this.#limits.requestBytesMax) {
       this.#fail(this.#tooLarge());
-    } else {
-      this.#call.hold(heldBytesOf(this.#length));
+    } else if (this.#call.admitMessage(heldBytesOf(this.#length))) {
       this.#frame = emptyFrame(this.#length);
+    } else {
+      this.#fail(NO_MEMORY);
     }
   }
 
@@ -149,8 +155,9 @@ export class RequestReader {
     }
     const { requestBytesMax } = this.#limits;
     const deliver = (message: Buffer): void => {
-      this.#call.hold(message.length - compressed.length);
-      this.#listener.message(framed(message));
+      this.#call.release(compressed.length);
+      if (this.#call.admitMessage(message.length)) this.#listener.message(framed(message));
+      else this.#fail(NO_MEMORY);
     };
     const smallBytesMax = Math.min(SMALL_BYTES_MAX, requestBytesMax);
     let small: Buffer | undefined;

@@ -1,11 +1,14 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { trailersOf, type CallStatus } from './call-status.ts';
-import type { Account } from './memory-budget.ts';
+import { STALLED_AFTER_MS, type Account } from './memory-budget.ts';
 
 /** The memory of an open call without its headers and messages: the stream and its handler. */
 const CALL_BYTES = 4_096;
-const HEADER_OVERHEAD_BYTES = 64;
+/** A rejected call ends at once. Counted in full, a burst of them would close honest connections. */
+const REJECTED_CALL_BYTES = 256;
+/** A connection that holds less is served even if others have nearly filled the budget. */
+const MODEST_BYTES = 16_384;
 
 /** UNKNOWN, because the handler may already have proposed a write. */
 const INTERNAL_ERROR: CallStatus = {
@@ -30,6 +33,8 @@ export class ServedCall {
   request: unknown;
   /** Whether the server waits for the rest of a request. */
   isReceiving = false;
+  /** Receives the result of the handler, which a caller that does not read may never get. */
+  onResult: ((result: CallStatus) => void) | undefined;
   /** Sends a status. Replaced once grpc-js serves the call, because it then owns the response. */
   end = (ending: CallStatus): void => {
     if (this.canRespond) this.stream.respond(trailersOf(ending), { endStream: true });
@@ -39,6 +44,7 @@ export class ServedCall {
   #heldBytes = 0;
   #unsentBytes = 0;
   #isClosed = false;
+  #isExecuting = false;
   #waitingSince: number | undefined;
 
   constructor(
@@ -51,7 +57,22 @@ export class ServedCall {
     this.headers = headers;
     this.#account = account;
     this.#deps = deps;
-    this.hold(CALL_BYTES + bytesOf(headers));
+    this.hold(REJECTED_CALL_BYTES + bytesOf(headers));
+  }
+
+  /** Counts the memory of a call that will be served, or returns false if the budget is too full. */
+  admit(): boolean {
+    const { budget, heldBytes } = this.#account;
+    if (budget.isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) return false;
+    this.hold(CALL_BYTES);
+    return true;
+  }
+
+  /** Counts the memory of a message that is about to arrive, or returns false if it does not fit. */
+  admitMessage(bytes: number): boolean {
+    if (bytes > MODEST_BYTES && !this.#account.budget.makeRoom(bytes)) return false;
+    this.hold(bytes);
+    return true;
   }
 
   get path(): string {
@@ -100,15 +121,28 @@ export class ServedCall {
 
   /** Call it when the stream has closed. */
   closed(): void {
-    this.release(this.#heldBytes);
     this.#isClosed = true;
+    if (this.#isExecuting) this.#account.budget.abandonedBytes += this.#heldBytes;
+    this.#account.change(-this.#heldBytes);
+  }
+
+  /** Keeps counting the call's memory until `executed`, even if the caller cancels or disconnects. */
+  executing(): void {
+    this.#isExecuting = !this.#isClosed;
+  }
+
+  executed(): void {
+    if (this.#isExecuting && this.#isClosed) this.#account.budget.abandonedBytes -= this.#heldBytes;
+    this.#isExecuting = false;
   }
 
   /** Call it periodically. */
-  cancelIfStalled(now: number): void {
+  checkProgress(now: number): void {
     const isWaiting = this.isReceiving || this.#unsentBytes > 0 || this.stream.writableEnded;
     this.#waitingSince = isWaiting ? (this.#waitingSince ?? now) : undefined;
-    if (now - (this.#waitingSince ?? now) >= this.#deps.stallMaxMs) this.#cancel();
+    const waitedMs = now - (this.#waitingSince ?? now);
+    if (waitedMs >= STALLED_AFTER_MS) this.#account.isStalled = true;
+    if (waitedMs >= this.#deps.stallMaxMs) this.#cancel();
   }
 
   /** Runs code of this call. An exception is logged and ends only this call. */
@@ -116,6 +150,7 @@ export class ServedCall {
     try {
       code();
     } catch (error) {
+      this.executed();
       this.#deps.onException(this.path, error);
       try {
         this.end(INTERNAL_ERROR);
@@ -135,7 +170,7 @@ export class ServedCall {
 function bytesOf(headers: IncomingHttpHeaders): number {
   let bytes = 0;
   for (const name in headers) {
-    bytes += HEADER_OVERHEAD_BYTES + name.length + String(headers[name]).length;
+    bytes += name.length + String(headers[name]).length;
   }
   return bytes;
 }

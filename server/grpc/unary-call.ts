@@ -45,18 +45,19 @@ export class UnaryCall implements HandledCall<never> {
   readonly metadata = { get: (key: string) => textOf(this.#call.headers[key]) };
   readonly #call: ServedCall;
   readonly #method: UnaryMethod;
-  #frame: Buffer | undefined;
   #responseHeaders: OutgoingHttpHeaders = RESPONSE_HEADERS;
 
   constructor(call: ServedCall, method: UnaryMethod) {
     this.#call = call;
     this.#method = method;
+    let received: Buffer | undefined;
     new RequestReader(call, method, {
       message: (frame) => {
-        this.#frame = frame;
+        received = frame;
       },
       end: (isComplete) => {
-        if (isComplete && this.#frame !== undefined) this.#serve(this.#frame);
+        if (isComplete && received !== undefined && call.isOpen) this.#serve(received);
+        received = undefined;
       },
     });
   }
@@ -89,7 +90,9 @@ export class UnaryCall implements HandledCall<never> {
       this.#call.end(undecodable(this.#method.path));
       return;
     }
+    this.#call.executing();
     this.#method.handler(this, (error, response) => {
+      this.#call.executed();
       this.guard(() => {
         // gRPC clients retry a call only if they have received no headers before its status.
         if (error !== null) this.#call.end(error);

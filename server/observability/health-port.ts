@@ -1,9 +1,10 @@
-import { HealthImplementation } from 'grpc-health-check';
+import type { HealthImplementation } from 'grpc-health-check';
 import type { ServerOptions } from '../config/server-options.ts';
 import { RaftError, systemClock } from '../raft/index.ts';
 import { monitoringConnectionsMax } from '../grpc/descriptors.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
 import type { MemoryBudget } from '../grpc/memory-budget.ts';
+import { addHealthService } from './health-service.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 /** A probe makes one call on each connection. */
@@ -18,12 +19,7 @@ const CALLS_PER_CONNECTION_MAX = 16;
  */
 export class HealthPort {
   readonly #port: GrpcPort;
-  readonly #health = new HealthImplementation({
-    '': 'NOT_SERVING',
-    startup: 'NOT_SERVING',
-    liveness: 'SERVING',
-    readiness: 'NOT_SERVING',
-  });
+  readonly #health: HealthImplementation;
 
   private constructor(memory: MemoryBudget) {
     const limits = {
@@ -31,7 +27,12 @@ export class HealthPort {
       concurrentStreamsMax: CALLS_PER_CONNECTION_MAX,
     };
     this.#port = new GrpcPort({ memory, clock: systemClock, limits, isPublic: true });
-    this.#health.addToServer(this.#port);
+    this.#health = addHealthService(this.#port, {
+      '': 'NOT_SERVING',
+      startup: 'NOT_SERVING',
+      liveness: 'SERVING',
+      readiness: 'NOT_SERVING',
+    });
   }
 
   /**

@@ -4,7 +4,8 @@ import { transportTo, type LogSink } from '../log-transport.ts';
 import type { LogFields, Logger } from '../raft/index.ts';
 
 /** The levels, most severe first. */
-export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
+const LEVELS = ['error', 'warn', 'info', 'debug'] as const;
+export type LogLevel = (typeof LEVELS)[number];
 
 export type LoggingOptions = {
   readonly level: LogLevel;
@@ -23,11 +24,11 @@ const MESSAGES_WATCHED_MAX = 1000;
 /** Creates the server's winston logger, which writes one human-readable or JSON line per event. */
 export function createServerLogger(options: LoggingOptions): Logger {
   const winston = createLogger({
-    level: options.level,
+    level: 'debug',
     format: options.format === 'json' ? jsonLine(options.now) : humanLine(options.now),
     transports: transportTo(options.sink),
   });
-  return limited(winston, options.now);
+  return limited(winston, options);
 }
 
 /** Resolves `auto` to `human` on a terminal and to `json` otherwise. */
@@ -40,19 +41,19 @@ export function chosenFormat(
 }
 
 /**
- * Rate-limits repeated messages, except those of the audit log. The first line of the next window
- * reports how many were omitted.
+ * Applies the level and rate-limits repeated messages, except to the audit log. The first line of the
+ * next window reports how many were omitted.
  */
-function limited(winston: WinstonLogger, now: () => number): Logger {
+function limited(winston: WinstonLogger, { now, level: lowest }: LoggingOptions): Logger {
   const seen = new Map<string, { since: number; count: number }>();
   const logAt =
     (level: LogLevel) =>
     (message: string, fields: LogFields = {}): void => {
-      if (!winston.isLevelEnabled(level)) return;
       if (message === AUDIT_MESSAGE) {
         winston.log(level, message, { fields });
         return;
       }
+      if (LEVELS.indexOf(level) > LEVELS.indexOf(lowest)) return;
       const key = `${level} ${message}`;
       const at = now();
       const line = seen.get(key);

@@ -1,7 +1,7 @@
 import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
 import type { Failure } from '../atomic/grpc/failure.ts';
-import type { MemoryBudget, MemoryHolder } from '../grpc/memory-budget.ts';
+import { STALLED_AFTER_MS, type MemoryBudget, type MemoryHolder } from '../grpc/memory-budget.ts';
 import type { Clock } from '../raft/index.ts';
 import { Batch, failureReply } from './batch.ts';
 import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
@@ -48,6 +48,8 @@ const QUEUED_BYTES_MAX = 1 << 20;
  * stopped as soon as the socket is full. This limit allows for some millions of replies.
  */
 const UNSENT_BYTES_MAX = 32 * (1 << 20);
+/** Behind unsent replies, the kernel's buffers are full too, and no budget counts those. */
+const UNREAD_MS_MAX = 60_000;
 /** How long a closing connection waits for room in the socket for its last replies. */
 const FLUSH_TIMEOUT_MS = 30_000;
 /** How long it then waits for the client to read them. */
@@ -71,6 +73,8 @@ export class Connection implements MemoryHolder {
   #isStreaming = false;
   /** Timeouts start again when a blocked client has read, and when a streaming one gets a result. */
   #restartedAt = 0;
+  /** When the connection last received input, added unsent replies or sent all of them. */
+  #progressAt = 0;
   #state: 'open' | 'inputEnded' | 'draining' | 'finishing' | 'closed' = 'open';
 
   /** @param socket - must allow half-open use, because a client may end its input and then read. */
@@ -82,13 +86,13 @@ export class Connection implements MemoryHolder {
     this.#socket = socket;
     this.#host = socket.remoteAddress ?? 'unknown';
     this.#context = context;
-    const onWrongPassword = (): void => {
-      context.passwords.recordWrongPassword(this.#host);
+    const onWrongPassword = (): boolean => {
       context.owner?.wrongPassword(this.#host);
+      return context.passwords.recordWrongPassword(this.#host);
     };
     this.#plans = new PlanReader(new Interpreter(id, context.server, onWrongPassword));
     this.#replies = new ReplyWriter(socket, () => {
-      this.#restartedAt = context.clock.now();
+      this.#restartedAt = this.#progressAt = context.clock.now();
       this.#advance();
     });
     socket.on('data', (chunk: Buffer) => {
@@ -122,6 +126,17 @@ export class Connection implements MemoryHolder {
     return this.#socket.destroyed ? 0 : this.#plans.heldBytes + this.#replies.unsentBytes;
   }
 
+  get isStalled(): boolean {
+    return !this.#isBusy && this.#context.clock.now() - this.#progressAt >= STALLED_AFTER_MS;
+  }
+
+  /** Closes the connection if its replies have been unread for long. Call it periodically. */
+  checkProgress(): void {
+    if (this.#replies.unsentBytes === 0 || this.#socket.destroyed) return;
+    if (this.#context.clock.now() - this.#progressAt < UNREAD_MS_MAX) return;
+    this.evict(`it has not read its replies for ${UNREAD_MS_MAX} ms`);
+  }
+
   /**
    * Closes the connection as soon as every command that has arrived has its reply. A client that
    * resends a whole pipeline or transaction then finds none of them half done.
@@ -147,13 +162,14 @@ export class Connection implements MemoryHolder {
 
   #receive(chunk: Buffer): void {
     if (this.#state === 'closed' || this.#state === 'finishing') return;
-    this.#plans.push(chunk.toString('latin1'), this.#context.clock.now());
+    this.#progressAt = this.#context.clock.now();
+    this.#plans.push(chunk.toString('latin1'), this.#progressAt);
     this.#advance();
     if (!this.#hasRoom()) {
       this.#socket.pause();
       this.#isStreaming = true;
     }
-    this.#context.memory.grew(chunk.length + CHUNK_OVERHEAD_BYTES);
+    this.#context.memory.changed(chunk.length + CHUNK_OVERHEAD_BYTES);
   }
 
   #hasRoom(): boolean {
@@ -164,7 +180,7 @@ export class Connection implements MemoryHolder {
   #isBlocked(): boolean {
     const { unsentBytes } = this.#replies;
     if (unsentBytes === 0) return false;
-    return unsentBytes > UNSENT_BYTES_MAX || this.#context.memory.isOverShare(this);
+    return unsentBytes > UNSENT_BYTES_MAX || this.#context.memory.isNearlyFull;
   }
 
   /** Starts the next commands, unless the connection is waiting for something. */
@@ -229,7 +245,10 @@ export class Connection implements MemoryHolder {
   }
 
   #write(replies: Reply): void {
-    this.#context.memory.grew(this.#replies.write(replies));
+    const unsentBytes = this.#replies.write(replies);
+    if (unsentBytes === 0) return;
+    this.#progressAt = this.#context.clock.now();
+    this.#context.memory.changed(unsentBytes);
   }
 
   #count({ operations }: Batch, outcome: OperationOutcome): void {

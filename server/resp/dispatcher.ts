@@ -14,8 +14,9 @@ const CALL_OPERATIONS_MAX = 2_048;
 const OPERATION_BYTES_MAX = NAME_BYTES_MAX + 96;
 /** With more waiting operations, connections should submit small batches. */
 const OVERLOAD_OPERATIONS = 8_192;
-/** With more waiting operations, large batches are rejected. A command cannot be made smaller. */
-const WAITING_OPERATIONS_MAX = 262_144;
+/** The memory of a waiting operation. Beyond their budget, only large batches are rejected. */
+const WAITING_OPERATION_BYTES = 256;
+const WAITING_BYTES_DEFAULT = 64 * (1 << 20);
 const LARGE_BATCH_OPERATIONS = 32;
 
 const BUSY = exhausted('EBUSY', 'too many operations are waiting; try again later');
@@ -26,6 +27,8 @@ export type DispatcherOptions = {
   readonly hasVersion3: () => boolean;
   /** The size above which the leader rejects a call. */
   readonly callBytesMax: number;
+  /** The memory for operations that wait for their turn. Default: 64 MiB. */
+  readonly waitingBytesMax?: number;
   readonly clock: Clock;
 };
 
@@ -87,8 +90,9 @@ export class Dispatcher {
 
   /** Never completes synchronously. A fence has no operations; see `ForwardingRouter.fence`. */
   submit(kind: 'write' | 'read' | 'fence', submission: Submission): void {
+    const { waitingBytesMax = WAITING_BYTES_DEFAULT } = this.#options;
     const isLarge = submission.operations.length > LARGE_BATCH_OPERATIONS;
-    if (isLarge && this.#operationsWaiting() > WAITING_OPERATIONS_MAX) {
+    if (isLarge && this.#operationsWaiting() * WAITING_OPERATION_BYTES > waitingBytesMax) {
       this.#options.clock.afterPendingInput(() => {
         submission.failed(BUSY);
       });

@@ -24,11 +24,11 @@ export class Interpreter {
   #transaction: Transaction | undefined;
   #hasQuit = false;
 
-  constructor(id: number, server: ServerFacts, onWrongPassword?: () => void) {
+  /** @param onWrongPassword - returns whether the connection may try again. */
+  constructor(id: number, server: ServerFacts, onWrongPassword = (): boolean => true) {
     let wrongPasswords = 0;
     const sentWrongPassword = (): void => {
-      this.#hasQuit ||= ++wrongPasswords >= WRONG_PASSWORDS_MAX;
-      onWrongPassword?.();
+      if (!onWrongPassword() || ++wrongPasswords >= WRONG_PASSWORDS_MAX) this.#hasQuit = true;
     };
     this.#client = newClient({ id, server, sentWrongPassword });
     server.received.connections++;
@@ -43,9 +43,9 @@ export class Interpreter {
     return this.#client.isAuthenticated;
   }
 
-  /** The memory of the open transaction and of the client's name. */
+  /** The memory of the open transaction. */
   get heldBytes(): number {
-    return (this.#transaction?.bytes ?? 0) + (this.#client.name?.length ?? 0);
+    return this.#transaction?.bytes ?? 0;
   }
 
   get isInTransaction(): boolean {

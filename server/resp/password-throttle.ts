@@ -25,13 +25,15 @@ export class PasswordThrottle {
     this.#clock = clock;
   }
 
-  recordWrongPassword(host: string): void {
+  /** Returns false above the rate. The connection must then close, so that others get a turn. */
+  recordWrongPassword(host: string): boolean {
     const address = this.#addresses.get(host) ?? { forgivenAt: 0, waiting: new Set() };
     address.forgivenAt = Math.max(address.forgivenAt, this.#clock.now()) + INTERVAL_MS;
     this.#addresses.delete(host);
     this.#addresses.set(host, address);
     const [oldest = host] = this.#addresses.keys();
     if (this.#addresses.size > ADDRESSES_MAX) this.#addresses.delete(oldest);
+    return this.#delayMs(address) <= 0;
   }
 
   /** Runs `attempt`, which may check passwords, as soon as the address may send one. */
@@ -46,9 +48,13 @@ export class PasswordThrottle {
     this.#addresses.get(host)?.waiting.delete(attempt);
   }
 
+  #delayMs({ forgivenAt }: Address): number {
+    return forgivenAt - BURST * INTERVAL_MS - this.#clock.now();
+  }
+
   #resume(address: Address): void {
     for (const attempt of address.waiting) {
-      const delayMs = address.forgivenAt - BURST * INTERVAL_MS - this.#clock.now();
+      const delayMs = this.#delayMs(address);
       if (delayMs > 0) {
         this.#clock.after(delayMs, () => {
           this.#resume(address);

@@ -120,6 +120,7 @@ export class RespPort {
 
   enforceLimits(): void {
     this.#options.memory.check();
+    for (const connection of this.#connections.keys()) connection.checkProgress();
     const excess = this.#slots.excess();
     if (excess === undefined) return;
     for (const { socket, served } of excess.slots) {

@@ -192,6 +192,13 @@ describe('the audit log', () => {
     expect(readFileSync(cluster.server(0).log, 'utf8')).not.toContain(SECRET);
   });
 
+  it('has the result of a call whose response is never read', async () => {
+    using admin = new Caller({ port: PORT, tls: ada }, { initialWindowSize: 0 });
+    const request = Cli.getReplica.requestSerialize({ groupId, peerId: '', verify: true });
+    admin.begin(Cli.getReplica.path, WITH_SECRET).end(grpcFrame(request));
+    expect(await logged('administrative call', 'verify\\":true')).toMatchObject([{ result: 'OK' }]);
+  });
+
   it('combines repeated status queries', async () => {
     using admin = new Caller({ port: PORT, tls: ada });
     const request = Cli.getStatus.requestSerialize({ groupId, peerId: '', linearizable: false });

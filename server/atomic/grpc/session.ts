@@ -129,7 +129,9 @@ export class SessionStream {
     rejection: Failure | undefined,
   ): void {
     this.#waiting++;
+    // The callbacks must not keep `batch`, whose columns are views of the whole message.
     const { number } = batch;
+    const isColumns = usesColumns(batch);
     const parsed = rejection ?? parseBatch(batch);
     if ('outcome' in parsed) {
       this.#fail(number, parsed);
@@ -139,7 +141,7 @@ export class SessionStream {
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
       this.#position = laterPosition(this.#position, position);
-      this.#succeed(batch, results);
+      this.#succeed(number, results, isColumns);
     };
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);
@@ -153,10 +155,9 @@ export class SessionStream {
     }
   }
 
-  #succeed(batch: OperationBatch, results: ResultColumns): void {
-    const { number } = batch;
+  #succeed(number: number, results: ResultColumns, isColumns: boolean): void {
     const { statuses, values, ttls } = results;
-    if (!usesColumns(batch)) {
+    if (!isColumns) {
       this.#finish({ number, statuses, values, ttls });
       return;
     }

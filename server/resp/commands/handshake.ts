@@ -39,6 +39,8 @@ export const HANDSHAKE_COMMANDS: Commands = {
 const DEFAULT_USER = 'default';
 /** Valkey has this many databases by default, so a URL may well name one of them. */
 const VALKEY_DATABASES = 16;
+/** Each CLIENT GETNAME of a pipeline repeats the name. */
+const NAME_BYTES_MAX = 1_024;
 const PRINTABLE = /^[!-~]*$/;
 
 type Credentials = { readonly user: string; readonly password: string };
@@ -80,7 +82,7 @@ function parseHelloOptions(request: Request): { credentials?: Credentials; name?
     if (option.toLowerCase() === 'auth' && remaining >= 2) {
       options.credentials = { user: argument(request, ++at), password: argument(request, ++at) };
     } else if (option.toLowerCase() === 'setname' && remaining >= 1) {
-      options.name = printable(argument(request, ++at), 'Client names');
+      options.name = nameOf(argument(request, ++at));
     } else {
       throw new CommandError(`ERR Syntax error in HELLO option '${option}'`);
     }
@@ -122,7 +124,7 @@ function select(request: Request): Reply {
 }
 
 function setName(request: Request, client: Client): Reply {
-  const name = printable(argument(request, 2), 'Client names');
+  const name = nameOf(argument(request, 2));
   client.name = name === '' ? undefined : name;
   return OK;
 }
@@ -135,6 +137,12 @@ function setInfo(request: Request): Reply {
   }
   printable(argument(request, 3), attribute);
   return OK;
+}
+
+/** Copies the name, because an argument keeps its whole chunk of input in memory. */
+function nameOf(text: string): string {
+  if (text.length <= NAME_BYTES_MAX) return structuredClone(printable(text, 'Client names'));
+  throw new LimitError(`ERR a client name may have at most ${NAME_BYTES_MAX} bytes; shorten it`);
 }
 
 function printable(text: string, subject: string): string {

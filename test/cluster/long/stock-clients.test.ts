@@ -14,6 +14,8 @@ import { OperatorProcess } from '../support/operator-process.ts';
 const NAMESPACE = 'stock-clients';
 const MINUTES = 60_000;
 
+const WRITE_SECRET = `fs.writeFileSync('/tmp/secret', Buffer.from(process.argv[1], 'base64'))`;
+
 /** Adds new keys, 256 at a time, until one is rejected or there are more than 96 MiB could hold. */
 const FILL = `
 import { connect } from '/app/dist/client/index.js';
@@ -117,7 +119,9 @@ requires('expendableNodes')(
     await expect(atomic('add', 'a-key-that-does-not-fit')).rejects.toThrow('memory budget');
     expect(await atomic('add', 'key-0')).toBe('2');
     // A snapshot needs memory too.
-    await atomic('admin', 'backup', '--to=/tmp/backup');
+    const secret = await cluster.kubectl('get', 'secret/small-auth', '-o=jsonpath={.data.secret}');
+    await cluster.kubectl('exec', LOAD_POD, '--', 'node', '--eval', WRITE_SECRET, secret);
+    await atomic('admin', 'backup', '--to=/tmp/backup', '--auth-secret-file=/tmp/secret');
 
     const [container] = (await cluster.pod(0))?.status.containerStatuses ?? [];
     expect(container?.restartCount).toBe(0);

@@ -116,14 +116,14 @@ describe('the RESP port', () => {
     const { client, clock, stats } = await open({}, 'pw');
     const guessers = await Promise.all(Array.from({ length: 10 }, client));
     for (const { socket } of guessers) socket.write('AUTH guess\r\n'.repeat(100));
-    await until(() => stats.wrongPasswords >= 25);
+    await until(() => stats.wrongPasswords >= 21);
     const valid = await client();
     valid.socket.write('AUTH pw\r\n');
     await clock.advance(300, 100);
-    expect([stats.wrongPasswords, valid.received]).toEqual([25, '']);
+    expect([stats.wrongPasswords, valid.received]).toEqual([24, '']);
     await clock.advance(3_000, 100);
     await until(() => valid.received === '+OK\r\n');
-    expect(stats.wrongPasswords).toBe(50);
+    expect(stats.wrongPasswords).toBe(26);
   });
 
   it('leaves descriptors free, and closes the newest connections if there are fewer', async () => {
@@ -166,6 +166,27 @@ describe('the RESP port', () => {
     await clock.advance(32_000, 1_000);
     await until(() => stats.connections === 0);
     expect(port.isExecuting).toBe(false);
+  });
+
+  it('closes a connection whose replies stay unread', async () => {
+    const { port, client, clock, stats, log } = await open({});
+    const { socket } = await client();
+    const command = `*2\r\n$4\r\nECHO\r\n$1000000\r\n${'a'.repeat(1_000_000)}\r\n`;
+    await new Promise((resolve) => socket.pause().write(command.repeat(24), resolve));
+    while (stats.connections > 0) {
+      await clock.advance(30_000, 30_000);
+      port.enforceLimits();
+      await pause(2);
+    }
+    expect(log).toEqual([expect.stringContaining('has not read its replies')]);
+  });
+
+  it('rejects a long client name, which each CLIENT GETNAME would repeat', async () => {
+    const caller = await (await open({})).client();
+    expect(await caller.ask(`CLIENT SETNAME ${'a'.repeat(1_025)}`)).toContain('at most 1024 bytes');
+    expect(await caller.ask(`HELLO 2 SETNAME ${'a'.repeat(1_025)}`)).toContain(
+      'at most 1024 bytes',
+    );
   });
 
   it('closes only the connection whose command throws', async () => {

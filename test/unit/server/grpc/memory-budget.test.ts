@@ -29,3 +29,18 @@ it('does not let many small callers without credentials displace a large client'
   }
   expect(evicted).toEqual(Array(15).fill('anonymous'));
 });
+
+it('closes stalled connections to make room, and leaves a larger one that makes progress', () => {
+  const budget = new MemoryBudget(1_000);
+  const evicted: string[] = [];
+  for (let count = 0; count < 14; count++) {
+    const account = new Account(budget, true, () => evicted.push('stalled'));
+    account.isStalled = true;
+    account.change(50);
+  }
+  expect(evicted).toEqual([]);
+  expect(budget.makeRoom(400)).toBe(true);
+  new Account(budget, true, () => evicted.push('active')).change(400);
+  expect(evicted).toEqual(Array(9).fill('stalled'));
+  expect(budget.makeRoom(400)).toBe(false);
+});

@@ -12,6 +12,7 @@ import {
   type StatusObject,
 } from '@grpc/grpc-js';
 import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+import { MemoryBudget } from '../../../../server/grpc/memory-budget.ts';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
 import { grpcFrame, openHttp2 } from '../../../support/greedy-callers.ts';
 import { RecordingLogger, until } from '../../../support/transport-host.ts';
@@ -146,4 +147,30 @@ describe('a stream', () => {
     await until(() => cancelledStreams > cancelledBefore, 'the handler is notified');
     session.destroy();
   });
+});
+
+it('counts cancelled calls until their handlers have completed', async () => {
+  const waiting: (() => void)[] = [];
+  const small = new GrpcPort({ clock: systemClock, memory: new MemoryBudget(50_000) });
+  small.addUnaryCalls(
+    { fast: FAST },
+    { fast: (_call, done) => waiting.push(() => done(null, '')) },
+  );
+  const to = { port: await small.listen('127.0.0.1', 0) };
+  const headers = { ':method': 'POST', ':path': FAST.path, 'content-type': 'application/grpc' };
+  /** Disconnects as soon as the call is executed or rejected. */
+  const isExecuted = async (): Promise<boolean> => {
+    const session = openHttp2(to);
+    const stream = session.request(headers).on('error', () => undefined);
+    const before = waiting.length;
+    stream.resume().end(grpcFrame(Buffer.alloc(10)));
+    await until(() => waiting.length > before || stream.closed, 'the call has arrived');
+    session.destroy();
+    return waiting.length > before;
+  };
+  while (waiting.length < 50 && (await isExecuted()));
+  expect(waiting.length).toBeLessThan(15);
+  for (const complete of waiting) complete();
+  expect(await isExecuted()).toBe(true);
+  await small.close(0);
 });
