@@ -30,12 +30,15 @@ export class RollSlots {
     const isInherited = this.#isInherited(key, observed);
     const next = plan(observed);
     const nowMs = Date.parse(observed.now);
-    const sinceMs = this.#holders.get(key) ?? nowMs;
-    if (isOver(observed, next) || nowMs - sinceMs >= HOLD_MAX_MS) this.#holders.delete(key);
+    if (isOver(observed, next)) this.#holders.delete(key);
+    // A holder whose spec is invalid or whose reconciliation fails is not planned at all.
+    for (const [holder, sinceMs] of this.#holders) {
+      if (nowMs - sinceMs >= HOLD_MAX_MS) this.#holders.delete(holder);
+    }
     const begins = next.operation?.type === 'Roll' && next.action?.type === 'applyTemplate';
-    if (!begins || !isInherited) return next;
-    if (!this.#holders.has(key) && this.#holders.size >= this.#max) return this.#without(observed);
-    this.#holders.set(key, sinceMs);
+    if (!begins || !isInherited || this.#holders.has(key)) return next;
+    if (this.#holders.size >= this.#max) return this.#without(observed);
+    this.#holders.set(key, nowMs);
     return next;
   }
 

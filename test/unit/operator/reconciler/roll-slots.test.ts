@@ -50,6 +50,12 @@ describe('clusters whose template changes with an operator upgrade', () => {
     expect(admitted('b', inherited)?.type).toBe('applyTemplate');
   });
 
+  it('wait at most an hour for one that is no longer planned, because its spec is invalid', () => {
+    admitted('a', inherited);
+    const now = new Date(Date.parse(inherited.now) + 3_600_000).toISOString();
+    expect(admitted('b', { ...inherited, now })?.type).toBe('applyTemplate');
+  });
+
   it('wait while the first lacks a member or a leader', () => {
     admitted('a', inherited);
     const short = group([0, 1, voter(2, { participating: false })]);
