@@ -10,6 +10,7 @@ import { systemClock } from '../../../operator/controller/clock.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
+import { ownerOf } from '../../../operator/recovery/recovery-object.ts';
 import { CONTAINERS } from '../../../operator/resources/names.ts';
 import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../../operator/resources/resource-types.ts';
 import { podTemplate } from '../../../operator/resources/stateful-set.ts';
@@ -20,6 +21,7 @@ import { BareApiServer } from '../support/bare-api-server.ts';
 
 const MINUTES = 60_000;
 const NAMESPACES = { group: '', version: 'v1', plural: 'namespaces', kind: 'Namespace' };
+const QUOTAS = { group: '', version: 'v1', plural: 'resourcequotas', kind: 'ResourceQuota' };
 /** The longest name that a cluster may have. */
 const NAME = 'c'.repeat(40);
 const DESTINATION = { s3: { url: 's3://bucket/daily', secretName: 'keys' } };
@@ -63,13 +65,14 @@ class Run {
   /** How far the controller's clock is ahead. */
   aheadMs = 0;
 
-  async create({ schedule = '', hasAccount = true } = {}): Promise<this> {
+  async create({ schedule = '' } = {}): Promise<this> {
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
     await api.create(NAMESPACES, { metadata: { name: this.namespace, labels } });
     const metadata = { namespace: this.namespace, name: NAME };
-    if (hasAccount) await api.create(SERVICE_ACCOUNTS, { metadata });
     const backup = { destination: DESTINATION, ...(schedule !== '' && { schedule }) };
-    await api.create(ATOMIC_CLUSTER, { metadata, spec: { backup } });
+    const cluster = await api.create(ATOMIC_CLUSTER, { metadata, spec: { backup } });
+    const ownerReferences = [{ ...ownerOf(cluster), controller: true }];
+    await api.create(SERVICE_ACCOUNTS, { metadata: { ...metadata, ownerReferences } });
     const status = { clusterID: 'id', leader: `${NAME}-0` };
     await api.patch(ATOMIC_CLUSTER, metadata, { body: { status }, subresource: 'status' });
     return this;
@@ -192,11 +195,17 @@ describe('a backup controller that is killed after every write', () => {
   });
 
   it('reports why the Job has no pod, and deletes the Job after ten minutes', async () => {
-    const run = await new Run().create({ hasAccount: false });
+    const run = await new Run().create();
+    const metadata = { namespace: run.namespace, name: 'no-pods' };
+    const hard = { pods: '0' };
+    await api.create(QUOTAS, { metadata, spec: { hard } });
+    // Admission reads the status, and the quota controller does not run here.
+    const status = { hard, used: hard };
+    await api.patch(QUOTAS, metadata, { body: { status }, subresource: 'status' });
     await run.request('a');
-    await run.reach(/^Running\/CannotStart: .*serviceaccount .* not found/);
+    await run.reach(/^Running\/CannotStart: .*quota: no-pods/);
     run.aheadMs = 11 * MINUTES;
-    await run.reach(/^Failed\/CannotStart: .*serviceaccount .* not found/);
+    await run.reach(/^Failed\/CannotStart: .*quota: no-pods/);
     await run.hasNoJobs();
   });
 });
