@@ -259,9 +259,9 @@ export class AtomicServer {
     });
     this.#every(DISMISS_INTERVAL_MS, () => {
       const rejects = ({ availability }: GroupServer) => availability.rejection() !== undefined;
-      if (!this.#groups.some(rejects)) return;
-      this.#port.dismissClients();
-      this.#resp?.dismissClients();
+      if (this.#groups.some(rejects)) this.#port.dismissClients();
+      // The Redis port serves only the first group.
+      if (this.#groups.slice(0, 1).some(rejects)) this.#resp?.dismissClients();
     });
     this.#logger.info('serving', {
       peer,

@@ -47,6 +47,8 @@ async function idleClients({ port, respPort }: ServerProcess) {
   await once(call.end(Buffer.alloc(5)).resume(), 'close');
   const redis = await RawClient.connect(respPort);
   return {
+    goAway,
+    redis,
     closed: () => Promise.all([goAway, redis.rest()]),
     expectOpen: async () => {
       expect(await redis.call('INCR', 'open')).toMatch(/^:\d+/);
@@ -187,6 +189,22 @@ describe('a follower whose forwarded calls are denied', () => {
       return /cannot forward calls.*secret/.test((await response?.text()) ?? '');
     });
     expect(await metric(cluster, follower, UNREACHABLE)).toBe(1);
+  });
+});
+
+describe('a server that has left its second group', () => {
+  it('keeps its Redis clients, which use the first group', async () => {
+    await using running = new AsyncDisposableStack();
+    const flags = ['--group=Atomic', '--group=Second'];
+    const cluster = new ClusterProcess({ size: 2, firstPort: 23_680, resp: true, flags });
+    running.defer(() => cluster.stop());
+    await cluster.start();
+    const server = cluster.server(0);
+    const clients = running.use(await idleClients(server));
+    const admin = running.use(new MembershipClient({ group: 'Second', conf: cluster.conf }));
+    await admin.removePeer(server.peer);
+    await clients.goAway;
+    expect(await clients.redis.call('INCR', 'open')).toBe(':1\r\n');
   });
 });
 
