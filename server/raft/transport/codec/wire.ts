@@ -13,6 +13,7 @@ import type {
   HeartbeatResponse,
   Message,
 } from '../../core/message.ts';
+import { LINEAGE_LENGTH_MAX } from '../../../../proto/model/lineage-path.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
 import {
   electionsFrom,
@@ -30,7 +31,7 @@ export type Response = Extract<Message, { readonly type: `${string}Response` }>;
 export type BatchEnvelope = Pick<AddressedMessage, 'group' | 'clusterId' | 'lineage'> &
   Pick<Message, 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
 
-/** The maximum length of a received group name, cluster ID, lineage or incarnation. */
+/** The maximum length of a received group name, cluster ID or incarnation. */
 const NAME_LENGTH_MAX = 256;
 const COPY_ID_LENGTH_MAX = 64;
 
@@ -111,7 +112,8 @@ export function envelopeFromWire(batch: wire.PeerBatch): BatchEnvelope {
   return {
     group: name(batch.group, 'group'),
     clusterId: shortText(batch.clusterId, 'cluster id'),
-    lineage: lineage === undefined ? undefined : Lineage(name(lineage, 'lineage')),
+    lineage:
+      lineage === undefined ? undefined : Lineage(name(lineage, 'lineage', LINEAGE_LENGTH_MAX)),
     from: peer(batch.from),
     fromIncarnation: Incarnation(name(batch.fromIncarnation, 'sender incarnation')),
     to: peer(batch.to),
@@ -335,12 +337,12 @@ export function peer(text: string): PeerId {
 }
 
 /** Validates a required name. Throws WireError if it is empty or too long. */
-export function name(text: string, what: string): string {
+export function name(text: string, what: string, lengthMax = NAME_LENGTH_MAX): string {
   if (text === '') throw new WireError(`the ${what} is missing`);
-  return shortText(text, what);
+  return shortText(text, what, lengthMax);
 }
 
-function shortText(text: string, what: string): string {
-  if (text.length > NAME_LENGTH_MAX) throw new WireError(`the ${what} is too long`);
+function shortText(text: string, what: string, lengthMax = NAME_LENGTH_MAX): string {
+  if (text.length > lengthMax) throw new WireError(`the ${what} is too long`);
   return text;
 }

@@ -3,6 +3,7 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import fc from 'fast-check';
 import * as wire from '../../../../../proto/gen/raft/v1/raft.ts';
 import { Lineage } from '../../../../../proto/model/ids.ts';
+import { LINEAGE_LENGTH_MAX } from '../../../../../proto/model/lineage-path.ts';
 import type { Message } from '../../../../../server/raft/core/message.ts';
 import { recordOf } from '../../../../../server/raft/encoding/record.ts';
 import { decodeFrame } from '../../../../../server/raft/transport/codec/frame-decoder.ts';
@@ -251,11 +252,17 @@ describe('an invalid message', () => {
     ['a receiver with a witness role above 1', { to: '127.0.0.1:21001:0:7' }],
     ['no sender incarnation', { fromIncarnation: '' }],
     ['an empty lineage', { lineage: '' }],
+    ['a lineage that is too long', { lineage: 'l'.repeat(LINEAGE_LENGTH_MAX + 1) }],
     ['a huge receiver incarnation', { toIncarnation: 'x'.repeat(1_000) }],
   ])('is dropped with its batch while the other batch is kept: %s', (_, envelope) => {
     const { messages, malformed } = received(frameWith(heartbeatBody, envelope));
     expect(malformed).toHaveLength(1);
     expect(messages).toHaveLength(1);
+  });
+
+  it('is not assumed for the longest lineage that resets can create', () => {
+    const lineage = 'l'.repeat(LINEAGE_LENGTH_MAX);
+    expect(received(frameWith(heartbeatBody, { lineage })).malformed).toEqual([]);
   });
 
   it('never makes the decoder throw', () => {
