@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { groupNameRejection } from '../../proto/model/group-name.ts';
+import { ELECTION_TIMEOUT_MS_MIN } from '../raft/admin/cli-service.ts';
 import { parsePeerId, parsePeers } from '../raft/index.ts';
 import { boolean, choice, integer, list, text } from './flag-kinds.ts';
 
@@ -230,7 +231,7 @@ const STORAGE_FLAGS = {
 
 const TIMING_FLAGS = {
   electionTimeoutMs: integer(
-    { min: 20, max: 3_600_000, fallback: 1000 },
+    { min: ELECTION_TIMEOUT_MS_MIN, max: 3_600_000, fallback: 1000 },
     {
       section: timing,
       help:

@@ -18,6 +18,8 @@ import { unaryHandler } from '../transport/raft-service.ts';
  */
 const OPERATION_ID_LENGTH_MAX = 256;
 const PEERS_MAX = 100;
+/** With a shorter timeout, a leader would step down before its followers can respond. */
+export const ELECTION_TIMEOUT_MS_MIN = 20;
 
 export type CliServiceOptions = {
   /** Returns all nodes of a group in this process. */
@@ -108,9 +110,10 @@ function withOrigin<Request extends { readonly groupId: string }, Response>(
 
 function membershipHandlers(guarded: Guarded, find: Find) {
   return {
-    addPeer: guarded(async ({ groupId, leaderId, peerId, guard }: wire.AddPeerRequest) =>
-      changed(await find(groupId, leaderId).addPeer(member(peerId), guardFrom(guard))),
-    ),
+    addPeer: guarded(async ({ groupId, leaderId, peerId, guard }: wire.AddPeerRequest) => {
+      const node = find(groupId, leaderId);
+      return changed(await node.addPeer(newMember(node, peerId), guardFrom(guard)));
+    }),
     removePeer: guarded(async ({ groupId, leaderId, peerId, guard }: wire.RemovePeerRequest) =>
       changed(await find(groupId, leaderId).removePeer(member(peerId), guardFrom(guard))),
     ),
@@ -118,7 +121,8 @@ function membershipHandlers(guarded: Guarded, find: Find) {
       changed(await find(groupId, leaderId).changePeers(peerSet(newPeers), guardFrom(guard))),
     ),
     addLearner: guarded(async ({ groupId, leaderId, peerId, guard }: wire.AddLearnerRequest) => {
-      await find(groupId, leaderId).addLearner(member(peerId), guardFrom(guard));
+      const node = find(groupId, leaderId);
+      await node.addLearner(newMember(node, peerId), guardFrom(guard));
       return {};
     }),
     removeLearner: guarded(
@@ -159,6 +163,10 @@ function nodeHandlers(guarded: Guarded, find: Find) {
     campaign: guarded(async ({ groupId, peerId, electionTimeoutMs }: wire.CampaignRequest) => {
       const node = find(groupId, peerId);
       const kept = electionTimeoutMs === 0;
+      if (!kept && electionTimeoutMs < ELECTION_TIMEOUT_MS_MIN) {
+        const text = `the election timeout must be at least ${ELECTION_TIMEOUT_MS_MIN} ms`;
+        throw new RaftError('EINVAL', `${text}, or 0 to keep the current one`);
+      }
       await node.vote(kept ? node.status().electionTimeoutMs : electionTimeoutMs);
       return {};
     }),
@@ -333,6 +341,15 @@ function member(text: string): PeerId {
   if (port === 0) throw new RaftError('EINVAL', `${peer}: the port must not be 0`);
   if (role === 'replica') return peer;
   throw new RaftError('EINVAL', `${peer}: witnesses (role 1) are not supported; use role 0`);
+}
+
+/** Parses the ID of a member to add, and checks that the group may grow. */
+function newMember(node: AdministeredNode, text: string): PeerId {
+  const peer = member(text);
+  const members = membersOf(node.status().configuration.configuration);
+  if (members.size < PEERS_MAX || members.has(peer)) return peer;
+  const cause = `a group may have at most ${PEERS_MAX} members`;
+  throw new RaftError('EINVAL', `${cause}; remove one before you add ${peer}`);
 }
 
 function peerSet(texts: readonly string[]): ReadonlySet<PeerId> {

@@ -11,6 +11,12 @@ import {
 import { RaftError } from '../../../proto/model/error.ts';
 import type { NodeApi, ResetPlan } from '../node/node-api.ts';
 
+/**
+ * The largest term or index in a plan. It leaves room for later elections and entries within the
+ * fifteen digits of a commit position.
+ */
+const PLAN_NUMBER_MAX = 1e14;
+
 export type Guarded = <Request, Response>(
   serve: (request: Request) => Promise<Response>,
 ) => handleUnaryCall<Request, Response>;
@@ -64,7 +70,7 @@ export function resetHandlers(
 /**
  * Builds the plan from a request and its parsed peers.
  *
- * @throws RaftError EINVAL if a log position is missing.
+ * @throws RaftError EINVAL if a log position is missing, or a term or index is out of range.
  */
 export function planFrom(
   request: wire.PrepareResetRequest,
@@ -84,17 +90,25 @@ export function planFrom(
   return {
     planHash,
     voters,
-    term: Term(term),
+    term: Term(inRange('term', term)),
     lineage: Lineage(request.lineage),
-    lastLog: logIdOf(lastLog),
+    lastLog: logIdOf('last_log', lastLog),
     expected: {
       incarnation: Incarnation(request.expectedIncarnation),
       lineage: Lineage(request.expectedLineage),
-      lastLog: logIdOf(expectedLastLog),
+      lastLog: logIdOf('expected_last_log', expectedLastLog),
     },
   };
 }
 
-function logIdOf({ term, index }: wire.ReplicaLogId): LogId {
-  return { term: Term(term), index: LogIndex(index) };
+function logIdOf(field: string, { term, index }: wire.ReplicaLogId): LogId {
+  return {
+    term: Term(inRange(`${field}.term`, term)),
+    index: LogIndex(inRange(`${field}.index`, index)),
+  };
+}
+
+function inRange(field: string, value: number): number {
+  if (value >= 0 && value <= PLAN_NUMBER_MAX) return value;
+  throw new RaftError('EINVAL', `${field} must be between 0 and ${PLAN_NUMBER_MAX}, not ${value}`);
 }

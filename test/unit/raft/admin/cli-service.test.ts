@@ -1,7 +1,11 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { ServiceError } from '@grpc/grpc-js';
 import { credentials, Metadata, status } from '@grpc/grpc-js';
-import { CliServiceClient, CliServiceService } from '../../../../proto/gen/raft/v1/cli.ts';
+import {
+  CliServiceClient,
+  CliServiceService,
+  PrepareResetRequest,
+} from '../../../../proto/gen/raft/v1/cli.ts';
 import { LogIndex, Term } from '../../../../proto/model/ids.ts';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
@@ -285,6 +289,38 @@ describe('CliService', () => {
     });
     expect(await request(true, 'l:4:3')).toMatchObject({ lacksPosition: true });
     expect(await request(false, 'l:4:3')).not.toMatchObject({ lacksPosition: true });
+  });
+
+  it.each(['addPeer', 'addLearner'] as const)('rejects %s in a full group', async (method) => {
+    const learners = new Set(Array.from({ length: 100 }, (_, at) => peerId(`learner-${at}:1`)));
+    const configuration = { ...LEADER_STATUS.configuration.configuration, learners };
+    node.facts = { configuration: { ...LEADER_STATUS.configuration, configuration } };
+    const request = { groupId, leaderId, peerId: 'another:1', guard };
+    const failed = responseTo((done) => client[method](request, done));
+    await expect(failed).rejects.toMatchObject({ code: 'EINVAL' });
+    expect(node.calls).toEqual([]);
+  });
+
+  it('rejects an election timeout that a server would not start with', async () => {
+    const failed = responseTo((done) => client.campaign({ groupId, electionTimeoutMs: 19 }, done));
+    await expect(failed).rejects.toMatchObject({ code: 'EINVAL' });
+    expect(node.calls).toEqual([]);
+  });
+
+  it.each<[string, Partial<PrepareResetRequest>]>([
+    ['term', { term: -1 }],
+    ['term', { term: Number.MAX_SAFE_INTEGER }],
+    ['last_log.term', { lastLog: { term: -1, index: 1 } }],
+    ['expected_last_log.index', { expectedLastLog: { term: 1, index: -1 } }],
+  ])('rejects a reset plan whose %s is out of range: %j', async (field, change) => {
+    const lastLog = { term: 1, index: 1 };
+    const plan = { groupId, newPeers: [A], term: 2, lastLog, expectedLastLog: lastLog, ...change };
+    const request = PrepareResetRequest.fromPartial(plan);
+    await expect(responseTo((done) => client.prepareReset(request, done))).rejects.toMatchObject({
+      code: 'EINVAL',
+      message: expect.stringContaining(`${field} must be`),
+    });
+    expect(node.calls).toEqual([]);
   });
 
   it('bootstraps the named node and returns its incarnation', async () => {
