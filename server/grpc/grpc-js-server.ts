@@ -160,6 +160,10 @@ export class GrpcJsServer {
           ...(takesTurns && { onReceiveMessage }),
         });
       },
+      // `served.end` overtakes queued responses, and a write after it would keep the status unsent.
+      sendMessage: (message, send) => {
+        if (!served.stream.writableEnded) send(message);
+      },
       sendStatus: (ending, send) => {
         send({ ...ending, details: sendableDetails(ending.details) });
       },

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
-import { constants } from 'node:http2';
+import { connect, constants } from 'node:http2';
 import {
   Client,
   compressionAlgorithms,
@@ -115,6 +115,27 @@ describe('a stream', () => {
   it.each(['throw', 'unencodable'])('ends alone after an exception (%s)', async (request) => {
     expect(await converse(['a', request, 'b'])).toMatchObject({ code: status.UNKNOWN });
     expect(await converse(['next'])).toEqual(['NEXT']);
+  });
+
+  it('gets its status if an exception occurs while responses are queued', async () => {
+    logger.lines.length = 0;
+    const session = connect(`http://127.0.0.1:${number}`);
+    try {
+      const headers = {
+        ':method': 'POST',
+        ':path': STREAM.path,
+        'content-type': 'application/grpc',
+      };
+      const stream = session.request(headers);
+      // Flow control holds back the large responses, so the last one waits in the handler's queue.
+      const requests = ['a'.repeat(90_000), 'b'.repeat(90_000), 'c', 'throw'];
+      stream.end(Buffer.concat(requests.map((text) => grpcFrame(Buffer.from(text)))));
+      await until(() => logger.lines.length > 0, 'the exception is logged');
+      const [trailers] = (await once(stream.resume(), 'trailers')) as unknown[];
+      expect(trailers).toMatchObject({ 'grpc-status': String(status.UNKNOWN) });
+    } finally {
+      session.destroy();
+    }
   });
 
   it('keeps the order of small and large compressed messages under flow control', async () => {
