@@ -36,6 +36,7 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
     { timeoutMs },
     {
       admitted: (stream, { role }, socket) => {
+        stream.allowHalfOpen = true;
         if (role === 'unknown') denied(stream, NOT_A_CLIENT, error(`NOPERM ${NOT_A_CLIENT}`));
         else admitted(stream, socket);
       },
@@ -45,6 +46,8 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
   return (socket) => {
     peekFirstByte(socket, options, (byte) => {
       if (byte === TLS_HANDSHAKE) {
+        // Otherwise a caller that leaves during the handshake keeps its slot until the timeout.
+        socket.allowHalfOpen = false;
         handshakes.accept(socket);
       } else if (tls.mode === 'require') {
         denied(socket, 'it does not use TLS', TLS_REQUIRED);

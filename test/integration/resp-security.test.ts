@@ -85,6 +85,8 @@ describe('the RESP port with TLS and a password', () => {
     expect(await exchange(commands, await certify('other.test'))).toMatch(/^-NOPERM .*\r\n$/);
     expect(await exchange('AUTH "ä b"\r\nINCR b\r\n', app)).toMatch(/^-WRONGPASS.*\r\n-NOAUTH/);
     expect(await exchange(`${login}EXISTS b\r\n`, app)).toBe('+OK\r\n:0\r\n');
+    // A caller that leaves during the handshake is not counted, unlike one that times out.
+    expect(await exchange('\x16\x03\x01')).toBe('');
     const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
     expect(metrics).toContain('atomic_resp_rejected_connections_total{reason="tls"} 4\n');
     expect(metrics).toContain('atomic_resp_wrong_passwords_total 1\n');
