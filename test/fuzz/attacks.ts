@@ -1,23 +1,18 @@
+import type { DescMethod } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/atomic/grpc/definition.ts';
 import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
+import type { Attack } from './attacker.ts';
+import { awkwardCalls } from './awkward-calls.ts';
+import { awkwardCommands, awkwardHttpRequests } from './awkward-requests.ts';
+import { pathOf } from './described-methods.ts';
 import { METHODS } from './methods.ts';
 import { respInputs } from './resp-samples.ts';
 import { forwardRequests, framesTo, sessionRequests, unaryRequests } from './sample-messages.ts';
 import type { Ports, Recordings } from './target-server.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
-
-/** Raw bytes on a new connection, or the body of one call on a shared HTTP/2 connection. */
-export type Attack =
-  | { readonly type: 'connection'; readonly port: number; readonly bytes: Uint8Array }
-  | {
-      readonly type: 'call';
-      readonly port: number;
-      readonly path: string;
-      readonly metadata: Readonly<Record<string, string>>;
-      readonly body: Uint8Array;
-    };
+import type { ValidFields } from './valid-fields.ts';
 
 /** The HTTP/2 connection preface and an empty SETTINGS frame. */
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0', 'latin1');
@@ -33,7 +28,29 @@ const METADATA_VALUES = ['Atomic', 'gzip', 'deflate', '1n', '0S', '99999999H'];
 const HARMLESS =
   /\/(GetLeader|ListPeers|GetStatus|GetReplica|Snapshot|GetStateHash|GetDesiredSettings|Backup)$/;
 
-/** Generates network input for every port of a server. */
+/** Generates well-formed requests with awkward values, for every method, command and port. */
+export function awkwardAttacks(
+  { grpc, http, health, resp }: Ports,
+  methods: readonly DescMethod[],
+  valid: ValidFields,
+): fc.Arbitrary<Attack> {
+  const calls = methods.flatMap((method) => {
+    const path = pathOf(method);
+    // `fuzzAdministration` calls the other methods with the real group name.
+    const changesGroup = path.includes('CliService') && !HARMLESS.test(path);
+    const own = changesGroup ? { ...valid, group_id: ['Other'] } : valid;
+    const ports = HEALTH.includes(path) ? [grpc, health] : [grpc];
+    const weight = changesGroup ? 1 : 4;
+    return ports.map((port) => ({ weight, arbitrary: awkwardCalls(port, method, own) }));
+  });
+  return fc.oneof(
+    { weight: 7, arbitrary: fc.oneof(...calls) },
+    { weight: 2, arbitrary: on(resp, awkwardCommands(), 'requests') },
+    on(http, awkwardHttpRequests(), 'requests'),
+  );
+}
+
+/** Generates malformed input for every port of a server. */
 export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Attack> {
   const { peer, grpc, http, health, resp } = ports;
   const talk = mutated([...recordings.client, PREFACE]);
@@ -62,8 +79,12 @@ function seldom<T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
   return fc.oneof({ weight: 15, arbitrary: fc.constant(undefined) }, arbitrary);
 }
 
-function on(port: number, arbitrary: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Attack> {
-  return arbitrary.map((bytes) => ({ type: 'connection', port, bytes }));
+function on(
+  port: number,
+  arbitrary: fc.Arbitrary<Uint8Array>,
+  type: 'connection' | 'requests' = 'connection',
+): fc.Arbitrary<Attack> {
+  return arbitrary.map((bytes) => ({ type, port, bytes }));
 }
 
 /** Generates prefixes of recorded peer traffic, as if the network had replayed it. */

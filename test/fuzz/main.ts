@@ -2,6 +2,7 @@ import { SingleBar } from 'cli-progress';
 import { Command } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { commit } from '../simulation/report/record.ts';
+import { fuzzAdministration } from './administration.ts';
 import { flipBits } from './bit-flips.ts';
 import { fuzzDecoder, type Tally } from './decoder.ts';
 import { allDecoders } from './decoders.ts';
@@ -11,6 +12,8 @@ import { record, reportText, type Report } from './report.ts';
 const INPUTS = 1_000_000;
 /** One in this many inputs is sent over the network, which is ten times as expensive. */
 const ONE_IN_PORTS = 20;
+/** One server receives administrative calls for every this many inputs. */
+const INPUTS_PER_SERVER = 25_000;
 const FIRST_PORT = 28_600;
 const MIB = 2 ** 20;
 /** Allowed heap growth, which covers JIT-compiled code. */
@@ -25,7 +28,7 @@ type Flags = {
 
 const flags = new Command('npm run fuzz --')
   .description(
-    'Flip single bits in data directories, and send malformed input to every file and message decoder and to every port of a real server. Fail on a crash, hang, leak or wrong state.',
+    'Flip single bits in data directories, and send malformed input to every file and message decoder and to every port of a real server. Send awkward values to every method and command. Fail on a crash, hang, leak or wrong state.',
   )
   .option(
     '--inputs <n>',
@@ -78,7 +81,9 @@ async function fuzz(): Promise<Report> {
       bar.increment(sent);
     };
     const held = await fuzzPorts({ inputs: toPorts, seed, firstPort: FIRST_PORT, onSent });
-    return { seed, flips, decoders, toPorts, held };
+    const servers = Math.ceil(inputs / INPUTS_PER_SERVER);
+    const { calls } = await fuzzAdministration({ servers, seed, firstPort: FIRST_PORT });
+    return { seed, flips, decoders, toPorts: toPorts + calls, held };
   } finally {
     bar.stop();
   }

@@ -1,7 +1,9 @@
 import fc from 'fast-check';
-import { Attacker } from './attacker.ts';
-import { attacks, type Attack } from './attacks.ts';
+import { Attacker, describeAttack, type Attack } from './attacker.ts';
+import { attacks, awkwardAttacks } from './attacks.ts';
+import { describedMethods } from './described-methods.ts';
 import { TargetServer, type Footprint } from './target-server.ts';
+import { validFields } from './valid-fields.ts';
 
 /** Number of inputs in flight at once. */
 const BATCH = 64;
@@ -19,8 +21,8 @@ export type PortsOptions = {
 };
 
 /**
- * Sends malformed input to every port of a real server while a valid client keeps writing. Returns
- * the server's resource usage after each round.
+ * Sends malformed and awkward input to every port of a real server while a valid client keeps
+ * writing. Returns the server's resource usage after each round.
  *
  * @throws Error if the server exits, hangs, returns a wrong value, or leaks connections or memory.
  */
@@ -28,7 +30,10 @@ export async function fuzzPorts(options: PortsOptions): Promise<readonly Footpri
   const { inputs, seed, firstPort, onSent } = options;
   const { target, recordings } = await TargetServer.start(firstPort);
   await using server = target;
-  const arbitrary = attacks(server.ports, recordings);
+  const arbitrary = fc.oneof(
+    attacks(server.ports, recordings),
+    awkwardAttacks(server.ports, describedMethods(), validFields(await server.replica())),
+  );
   const held: Footprint[] = [];
   for (let round = 0; round < ROUNDS; round++) {
     await server.lead(round % 2 === 1);
@@ -60,16 +65,8 @@ async function sendAll(
     server.assertAlive();
   } catch (cause) {
     throw new Error(
-      `seed ${String(seed)}, failed on one of these inputs: ${batch.map(text).join('\n')}`,
+      `seed ${String(seed)}, failed on one of these inputs: ${batch.map(describeAttack).join('\n')}`,
       { cause },
     );
   }
-}
-
-function text(attack: Attack): string {
-  if (attack.type === 'connection') {
-    return `port ${String(attack.port)} ${Buffer.from(attack.bytes).toString('hex')}`;
-  }
-  const { path, metadata, body } = attack;
-  return `${path} ${JSON.stringify(metadata)} ${Buffer.from(body).toString('hex')}`;
 }

@@ -6,6 +6,7 @@ import { duplexPair } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
+import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { bulk } from '../../server/resp/protocol/reply.ts';
@@ -14,6 +15,7 @@ import { RawClient } from '../support/resp/raw-client.ts';
 import { peerId } from '../support/transport-host.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { evaluateIn } from './inspector.ts';
+import { checkProcess } from './verdict.ts';
 
 /** Recording of a connection stops after this many bytes. */
 const RECORDED_BYTES_MAX = 32_768;
@@ -120,6 +122,10 @@ export class TargetServer implements AsyncDisposable {
     });
   }
 
+  replica(): Promise<GetReplicaResponse> {
+    return this.#admin.getReplica(this.ports.peer);
+  }
+
   /** Writes the next value to every known counter, and fails if a previous value was wrong. */
   async checkCounters(): Promise<void> {
     const next = this.#value + 1n;
@@ -139,11 +145,12 @@ export class TargetServer implements AsyncDisposable {
     throw new Error(`GET returned ${JSON.stringify(reply)}, expected ${expected}`);
   }
 
-  /** @throws Error with the end of the server's log if the server has exited. */
+  /** @throws Error if a server has logged an exception or has exited. */
   assertAlive(): void {
-    const { child, log } = this.#cluster.server(0);
-    if (child.exitCode === null && child.signalCode === null) return;
-    throw new Error(`the server has exited: ${readFileSync(log, 'utf8').slice(-2_000)}`);
+    for (const server of this.#cluster.servers) {
+      checkProcess(server);
+      if (server.child.exitCode === 0) throw new Error(`server ${server.number} has stopped`);
+    }
   }
 
   /** Waits until the server has closed the fuzzer's connections, and returns its resource usage. */
@@ -182,6 +189,7 @@ function flagsOfFirst(firstPort: number, ports: Ports, tls: string): readonly st
     `--health_port=${String(ports.health)}`,
     `--resp_port=${String(ports.resp)}`,
     `--peer=127.0.0.1:${String(firstPort)}`,
+    '--reflection=true',
     // Accept both TLS and plaintext, so that both are fuzzed.
     '--tls_mode=prefer',
     `--tls_path=${tls}`,

@@ -12,7 +12,7 @@ import { SET_COMMANDS } from './set.ts';
 import { unknownSubcommandError, unsupportedError } from './unsupported.ts';
 
 /** All commands except those that the interpreter handles itself, such as MULTI. */
-const COMMANDS: ReadonlyMap<string, Command> = new Map(
+export const COMMANDS: ReadonlyMap<string, Command> = new Map(
   Object.entries({
     ...INCREMENT_COMMANDS,
     ...INCREX_COMMANDS,
