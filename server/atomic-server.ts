@@ -353,9 +353,9 @@ export class AtomicServer {
 
   /** Updates each group's availability and the health services, and reports a failed node. */
   #watch(): void {
-    for (const { availability, handOver } of this.#groups) {
+    for (const { availability, leadershipTransfer } of this.#groups) {
       availability.tick();
-      handOver.tick();
+      leadershipTransfer.tick();
     }
     const ready = notReady(this.#monitored()).length === 0;
     this.#setReady(ready);

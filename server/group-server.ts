@@ -6,7 +6,7 @@ import { ActivityLog } from './observability/activity-log.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
 import { grpcForwardingTransport } from './atomic/grpc/forwarding/transport.ts';
-import { HandOver } from './atomic/forwarding/hand-over.ts';
+import { LeadershipTransfer } from './atomic/forwarding/leadership-transfer.ts';
 import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
 import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
@@ -54,7 +54,7 @@ export type GroupServer = {
   /** Serves any call, through `service` or the leader. Close it after the node has stopped. */
   readonly router: ForwardingRouter;
   readonly availability: Availability;
-  readonly handOver: HandOver;
+  readonly leadershipTransfer: LeadershipTransfer;
   readonly activity: ActivityLog;
   readonly desiredSettings: Settings;
   readonly clockSkews: ClockSkews;
@@ -224,7 +224,11 @@ function serve(
     router.ping(call);
   };
   const availability = new Availability({ node, ping, problems, logger });
-  const handOver = new HandOver({ node, logger, expectsPings: () => service.hasVersion3() });
+  const leadershipTransfer = new LeadershipTransfer({
+    node,
+    logger,
+    expectsPings: () => service.hasVersion3(),
+  });
   const { credentials, access } = deps;
   const transport = grpcForwardingTransport({ group, clock, credentials, access });
   const router = new ForwardingRouter({
@@ -259,7 +263,7 @@ function serve(
     service,
     router,
     availability,
-    handOver,
+    leadershipTransfer,
     activity,
     desiredSettings: settings,
     clockSkews,

@@ -23,7 +23,7 @@ import { RESPONSE_RESULTS_MAX } from '../definition.ts';
 import { detailOf, invalid, notProposed, type Failure } from '../failure.ts';
 import type { AtomicServiceCore } from '../../service/service-core.ts';
 import type { Call, CounterPage } from '../../service/counter-service.ts';
-import type { HandOver } from '../../forwarding/hand-over.ts';
+import type { LeadershipTransfer } from '../../forwarding/leadership-transfer.ts';
 import type { WriteBatch } from '../../state/write-batch.ts';
 import type { WriteId } from '../../state/write-id.ts';
 import { checkForwarder, type LeaderService } from '../../forwarding/transport.ts';
@@ -31,7 +31,7 @@ import { checkForwarder, type LeaderService } from '../../forwarding/transport.t
 /** The part of a group that executes forwarded calls. */
 export type ForwardedGroup = {
   readonly node: Pick<NodeApi<unknown>, 'origin' | 'commitPosition'>;
-  readonly handOver: Pick<HandOver, 'heardFollower'>;
+  readonly leadershipTransfer: Pick<LeadershipTransfer, 'heardFollower'>;
   /** The local service, not the router, so that a call takes at most one hop. */
   readonly service: LeaderService & Pick<AtomicServiceCore, 'clock'>;
 };
@@ -84,7 +84,7 @@ class ForwardStream {
         this.#failAll(request, unknownGroup(request.group));
         return;
       }
-      group.handOver.heardFollower();
+      group.leadershipTransfer.heardFollower();
       const rejection = checkForwarder(group.node.origin(), request);
       if (rejection !== undefined) this.#failAll(request, rejection);
       else for (const forwarded of request.calls) this.#execute(forwarded, group);

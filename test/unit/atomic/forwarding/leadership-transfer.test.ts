@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
 import { TICK_INTERVAL_MS } from '../../../../server/atomic/forwarding/availability.ts';
-import { HandOver } from '../../../../server/atomic/forwarding/hand-over.ts';
+import { LeadershipTransfer } from '../../../../server/atomic/forwarding/leadership-transfer.ts';
 import { silentLogger, type NodeStatus, type PeerId } from '../../../../server/raft/index.ts';
 import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/leader-status.ts';
 import { settled } from '../../../support/manual-clock.ts';
@@ -30,20 +30,24 @@ function leader(unreachableVoters: PeerId[] = []) {
     return Promise.resolve();
   };
   const node = { group: 'g', status: () => status, transferLeadershipTo };
-  const handOver = new HandOver({ node, logger: silentLogger, expectsPings: () => true });
+  const leadershipTransfer = new LeadershipTransfer({
+    node,
+    logger: silentLogger,
+    expectsPings: () => true,
+  });
   const transfersAfter = async (durationMs: number): Promise<number> => {
-    for (let ms = 0; ms < durationMs; ms += TICK_INTERVAL_MS) handOver.tick();
+    for (let ms = 0; ms < durationMs; ms += TICK_INTERVAL_MS) leadershipTransfer.tick();
     await settled();
     return transfers;
   };
-  return { handOver, transfersAfter };
+  return { leadershipTransfer, transfersAfter };
 }
 
 describe('a leader to which nothing is forwarded', () => {
   it('transfers leadership after the last follower has become silent, and then pauses', async () => {
-    const { handOver, transfersAfter } = leader();
+    const { leadershipTransfer, transfersAfter } = leader();
     expect(await transfersAfter(4_750)).toBe(0);
-    handOver.heardFollower();
+    leadershipTransfer.heardFollower();
     expect(await transfersAfter(4_750)).toBe(0);
     expect(await transfersAfter(250)).toBe(1);
     expect(await transfersAfter(299_000)).toBe(1);

@@ -4,7 +4,7 @@ import { TICK_INTERVAL_MS, cutOffMs } from './availability.ts';
 /** If no member can be reached as the leader, leadership must not keep moving. */
 const PAUSE_MS = 300_000;
 
-type HandOverDependencies = {
+type LeadershipTransferDependencies = {
   readonly node: Pick<NodeApi<unknown>, 'group' | 'status' | 'transferLeadershipTo'>;
   readonly logger: Logger;
   /** Whether the followers are new enough to ping. */
@@ -15,12 +15,12 @@ type HandOverDependencies = {
  * Transfers leadership when no follower can forward to this leader. Raft keeps such a leader, which
  * opens its own connections, but it would be the only ready member and clients may not reach it.
  */
-export class HandOver {
-  readonly #deps: HandOverDependencies;
+export class LeadershipTransfer {
+  readonly #deps: LeadershipTransferDependencies;
   #silentMs = 0;
   #pauseMs = 0;
 
-  constructor(deps: HandOverDependencies) {
+  constructor(deps: LeadershipTransferDependencies) {
     this.#deps = deps;
   }
 
