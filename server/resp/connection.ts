@@ -75,6 +75,8 @@ export class Connection implements MemoryHolder {
   #restartedAt = 0;
   /** When the connection last received input, added unsent replies or sent all of them. */
   #progressAt = 0;
+  /** When the client last had read all its replies, if some are unsent now. */
+  #unsentSince = 0;
   #state: 'open' | 'inputEnded' | 'draining' | 'finishing' | 'closed' = 'open';
 
   /** @param socket - must allow half-open use, because a client may end its input and then read. */
@@ -127,7 +129,9 @@ export class Connection implements MemoryHolder {
   }
 
   get isStalled(): boolean {
-    return !this.#isBusy && this.#context.clock.now() - this.#progressAt >= STALLED_AFTER_MS;
+    const now = this.#context.clock.now();
+    if (this.#replies.unsentBytes > 0) return now - this.#unsentSince >= STALLED_AFTER_MS;
+    return !this.#isBusy && now - this.#progressAt >= STALLED_AFTER_MS;
   }
 
   /** Closes the connection if its replies have been unread for long. Call it periodically. */
@@ -245,9 +249,11 @@ export class Connection implements MemoryHolder {
   }
 
   #write(replies: Reply): void {
+    const wasDrained = this.#replies.unsentBytes === 0;
     const unsentBytes = this.#replies.write(replies);
     if (unsentBytes === 0) return;
     this.#progressAt = this.#context.clock.now();
+    if (wasDrained) this.#unsentSince = this.#progressAt;
     this.#context.memory.changed(unsentBytes);
   }
 

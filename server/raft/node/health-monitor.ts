@@ -53,7 +53,7 @@ export class HealthMonitor {
     const isApplyStalled = this.#apply.observe(applying, timeoutMs);
     const impaired = this.#isSyncStalled || isApplyStalled || !state.hasSpace;
     if (impaired !== state.impaired) submit({ type: 'setImpaired', impaired });
-    if (this.#isSyncStalled) this.#leadershipTransfer();
+    if (this.#isSyncStalled) this.#handOver();
     for (const peer of this.#regressed) if (!this.#isRegressed(peer)) this.#repaired(peer);
   }
 
@@ -101,7 +101,7 @@ export class HealthMonitor {
     logger.warn(message, { group });
   }
 
-  #leadershipTransfer(): void {
+  #handOver(): void {
     const { state, transferLeadership } = this.#deps;
     if (state.now < this.#nextTransferAt || !followersCanTakeOver(state)) return;
     // A transfer blocks writes for up to an election timeout, so pause after one that fails.
