@@ -110,6 +110,7 @@ export class AtomicServer {
     this.#version = version;
     this.#metrics = createServerMetrics(version, options.groups, () => measurements(this.#groups), {
       droppedLogLines: () => logOutput.droppedLines,
+      memory: this.#memory,
       resp: options.respPort === 0 ? undefined : this.#respStats,
     });
     this.#resources = new ResourceProblems({

@@ -1,12 +1,17 @@
 import { messageOf } from '../../proto/model/error.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { samePeer } from '../../proto/model/peer-id.ts';
+import { MembershipError } from '../errors/membership-error.ts';
 
 /** After a follower has named a leader, the wait for a member that reports itself as the leader. */
 const CONFIRMATION_WAIT_MS = 1_000;
 
 /** The leader, if any member knows one, and the errors of the members that failed to name one. */
-export type LeaderReports = { readonly leader: PeerId | undefined; readonly errors: string[] };
+export type LeaderReports = {
+  readonly leader: PeerId | undefined;
+  readonly errors: string[]; /** Set if every member has denied the caller, which no retry changes. */
+  readonly denial: MembershipError | undefined;
+};
 
 /** Asks all `peers` for the leader, and prefers one that names itself. */
 export async function leaderAmong(
@@ -15,6 +20,7 @@ export async function leaderAmong(
 ): Promise<LeaderReports> {
   let leader: PeerId | undefined;
   const errors: string[] = [];
+  const denials: MembershipError[] = [];
   let timer: NodeJS.Timeout | undefined;
   let isDecided = false;
   await new Promise<void>((resolve) => {
@@ -27,6 +33,7 @@ export async function leaderAmong(
         if (isDecided) resolve();
         else timer ??= setTimeout(resolve, CONFIRMATION_WAIT_MS);
       } catch (error) {
+        if (error instanceof MembershipError && error.code === 'EACCES') denials.push(error);
         errors[at] = `${peer}: ${messageOf(error)}`;
       }
     });
@@ -35,5 +42,5 @@ export async function leaderAmong(
     });
   });
   clearTimeout(timer);
-  return { leader, errors };
+  return { leader, errors, denial: denials.length === peers.length ? denials[0] : undefined };
 }

@@ -327,6 +327,7 @@ export class MembershipClient implements AsyncDisposable {
     }
     const found = await leaderAmong(this.#conf, (peer) => this.#leaderAt(peer));
     if (found.leader !== undefined) return found.leader;
+    if (found.denial !== undefined) throw found.denial;
     throw new MembershipError('EAGAIN', `no member knows a leader (${found.errors.join('; ')})`, {
       number: ERRORS.EAGAIN,
       outcome: 'notProposed',

@@ -89,7 +89,11 @@ function sentStatusOf({ stream }: ServedCall): CallStatus {
     ...stream.sentHeaders,
     ...stream.sentTrailers,
   };
-  return { code: Number(code), details: decodeURI(String(details)) };
+  const known = Object.values(status).find((one) => String(one) === String(code));
+  return {
+    code: typeof known === 'number' ? known : status.UNKNOWN,
+    details: decodeURI(String(details)),
+  };
 }
 
 function plain(_key: string, value: unknown): unknown {

@@ -12,7 +12,7 @@ import type { Clock } from '../raft/node/clock.ts';
 import type { Logger } from '../raft/node/logger.ts';
 import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
 import type { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
-import { MISSING_SECRET, type SharedSecret } from '../raft/transport/shared-secret.ts';
+import type { SharedSecret } from '../raft/transport/shared-secret.ts';
 import { AuditLog } from './audit-log.ts';
 import type { CallStatus } from './call-status.ts';
 import { checkRole } from './caller-role.ts';
@@ -27,6 +27,10 @@ import { UnaryCall, type UnaryHandler } from './unary-call.ts';
 const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
 /** After this many wrong secrets, a connection is closed and no further secret on it is checked. */
 const WRONG_SECRETS_MAX = 5;
+const MISSING_SECRET =
+  'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
+const WRONG_SECRET =
+  "authentication failed: the caller's secret is wrong; compare its --auth_secret_file with the server's";
 const CLOSING = 'too many wrong secrets were sent on this connection; open a new one';
 const UNSUPPORTED_MEDIA_TYPE = 415;
 const METHOD_NOT_ALLOWED = 405;
@@ -210,8 +214,8 @@ export class CallServer {
       checkRole(connection.role, role) ??
       (role === 'client' ? undefined : this.#checkSecret(caller, headers[SECRET_METADATA]));
     if (reason === undefined) return undefined;
-    const fields = { caller: connection.name, method: headers[':path'] };
-    this.#deps.traffic.warn('denied', 'denied a call', host, reason, fields);
+    const fields = { peer: host, caller: connection.name, method: headers[':path'] };
+    this.#deps.traffic.warn('denied', 'denied a call', fields, reason);
     return grpcErrorOf(new RaftError('EACCES', reason));
   }
 
@@ -221,7 +225,7 @@ export class CallServer {
     if (typeof given !== 'string') return MISSING_SECRET;
     if (secret.accepts(given)) return undefined;
     caller.wrongSecrets++;
-    return MISSING_SECRET;
+    return WRONG_SECRET;
   }
 }
 

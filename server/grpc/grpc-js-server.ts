@@ -38,7 +38,6 @@ const UNSENT_BYTES_MAX = 262_144;
 const LIGHT_BYTES_MAX = 1_024;
 
 const OK: CallStatus = { code: status.OK, details: '' };
-const UNKNOWN: CallStatus = { code: status.UNKNOWN, details: '' };
 
 const unchanged = (bytes: Buffer): Buffer => bytes;
 
@@ -237,7 +236,9 @@ function encodingCallback(
 ): sendUnaryData<unknown> {
   return (error, response, trailers) => {
     served.guard(() => {
-      served.onResult?.(error === null ? OK : { ...UNKNOWN, ...error });
+      served.onResult?.(
+        error === null ? OK : { code: error.code ?? status.UNKNOWN, details: error.details ?? '' },
+      );
       const bytes = error === null ? method.responseSerialize(response) : undefined;
       served.sending(bytes?.length ?? 0);
       done(error, bytes, trailers);

@@ -65,7 +65,7 @@ export class GrpcPort {
     const traffic = new TrafficLog(clock, logger);
     const peers = new MemoryBudget(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
     const budgets = { callers: memory, peers };
-    const { limitStatus = (text) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
+    const { limitStatus = (text: string) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
     this.#clock = clock;
     this.#traffic = traffic;
     this.#budgets = budgets;

@@ -46,12 +46,19 @@ export class MemoryBudget {
   readonly bytesMax: number;
   /** The memory of cancelled calls that are still being executed. No eviction can release it. */
   abandonedBytes = 0;
+  /** The calls that the ports have rejected because the budget had no room. */
+  rejectedCalls = 0;
   readonly #holders = new Set<MemoryHolder>();
   #changedBytes = 0;
   #totalBytes = 0;
 
   constructor(bytesMax = budgetBytesFor(process.constrainedMemory())) {
     this.bytesMax = bytesMax;
+  }
+
+  /** The total at the latest check. */
+  get usedBytes(): number {
+    return this.#totalBytes;
   }
 
   /** Whether connections should stop reading ahead. */

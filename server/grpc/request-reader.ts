@@ -189,10 +189,10 @@ export class RequestReader {
   #enqueue(step: () => Promise<void> | void): void {
     this.#queued++;
     decompressions = decompressions.then(async () => {
-      let running: Promise<void> | void = undefined;
+      let running = Promise.resolve();
       this.#call.guard(() => {
         if (!this.#call.isOpen) this.#finish(false);
-        if (!this.#hasEnded) running = step();
+        if (!this.#hasEnded) running = Promise.resolve(step());
       });
       await running;
       this.#queued--;

@@ -63,14 +63,21 @@ export class ServedCall {
   /** Counts the memory of a call that will be served, or returns false if the budget is too full. */
   admit(): boolean {
     const { budget, heldBytes } = this.#account;
-    if (budget.isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) return false;
+    if (budget.isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) {
+      budget.rejectedCalls++;
+      return false;
+    }
     this.hold(CALL_BYTES);
     return true;
   }
 
   /** Counts the memory of a message that is about to arrive, or returns false if it does not fit. */
   admitMessage(bytes: number): boolean {
-    if (bytes > MODEST_BYTES && !this.#account.budget.makeRoom(bytes)) return false;
+    const { budget } = this.#account;
+    if (bytes > MODEST_BYTES && !budget.makeRoom(bytes)) {
+      budget.rejectedCalls++;
+      return false;
+    }
     this.hold(bytes);
     return true;
   }

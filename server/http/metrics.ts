@@ -1,7 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
+import type { MemoryBudget } from '../grpc/memory-budget.ts';
 import type { RespStats } from '../resp/stats.ts';
+import { addCallerMetrics } from './caller-metrics.ts';
 import { addCounterMetrics, type CounterMeasurements } from './counter-metrics.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
 import { addForwardingMetrics } from './forwarding-metrics.ts';
@@ -19,6 +21,7 @@ export type ServerMetrics = Recorder & {
 
 type ProcessMeasurements = {
   readonly droppedLogLines?: () => number;
+  readonly memory?: MemoryBudget;
   /** Undefined if the port for Redis clients is disabled. */
   readonly resp?: RespStats | undefined;
 };
@@ -28,7 +31,7 @@ export function createServerMetrics(
   version: string,
   groups: readonly ServerGroup[],
   measure: () => readonly (GroupMeasurements & CounterMeasurements)[],
-  { droppedLogLines = () => 0, resp }: ProcessMeasurements = {},
+  { droppedLogLines = () => 0, memory, resp }: ProcessMeasurements = {},
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
@@ -57,6 +60,7 @@ export function createServerMetrics(
   addCounterMetrics(registry, measure);
   addProblemMetrics(registry, measure);
   addDiskMetrics(registry, groups);
+  if (memory !== undefined) addCallerMetrics(registry, memory);
   if (resp !== undefined) addRespMetrics(registry, resp);
   // A scrape takes milliseconds, so the requests of one event loop turn share one.
   let scrape: ReturnType<ServerMetrics['text']> | undefined;

@@ -101,6 +101,8 @@ export class Connection implements MemoryHolder {
       this.#receive(chunk);
     });
     socket.on('end', () => {
+      // An abandoned guess must not delay the logins behind it.
+      if (context.passwords.cancel(this.#host, this.#step)) this.#destroy();
       if (this.#state === 'open' || this.#state === 'draining') this.#state = 'inputEnded';
       this.#advance();
     });

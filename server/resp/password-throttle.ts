@@ -43,9 +43,9 @@ export class PasswordThrottle {
     else if (address.waiting.add(attempt).size === 1) this.#resume(address);
   }
 
-  /** Drops the waiting attempt of a connection that has closed. */
-  cancel(host: string, attempt: () => void): void {
-    this.#addresses.get(host)?.waiting.delete(attempt);
+  /** Drops the attempt of a connection that has ended. Returns whether it was waiting. */
+  cancel(host: string, attempt: () => void): boolean {
+    return this.#addresses.get(host)?.waiting.delete(attempt) === true;
   }
 
   #delayMs({ forgivenAt }: Address): number {

@@ -34,6 +34,7 @@ const cluster: ClusterProcess = new ClusterProcess({
   flags: ['--tls_mode=prefer', '--tls_peer_names=server.test', '--tls_admin_names=ada.test'],
   flagsOf: () => [
     '--connections_max=30',
+    '--tls_client_names=app.test',
     `--tls_path=${join(cluster.folder, 'tls')}`,
     `--auth_secret_file=${join(cluster.folder, 'secret')}`,
     `--resp_password_file=${join(cluster.folder, 'secret')}`,
@@ -155,10 +156,21 @@ describe('a caller without the secret', () => {
   });
 });
 
+describe('an administrator whose certificate has no role', () => {
+  it('is told so, and not that the leader is lost', async () => {
+    const folder = join(cluster.folder, 'other');
+    writeTlsFolder(folder, await certify('other.test'));
+    const flags = [`--conf=${cluster.conf}`, `--tls-path=${folder}`, `--to=${folder}/backup`];
+    const { stderr } = await cluster.atomic('admin', 'backup', ...flags);
+    expect(stderr).toContain('permission denied');
+    expect(stderr).not.toContain('leader');
+  });
+});
+
 describe('a Redis client without the password', () => {
   it('loses its connection after five guesses, which are logged', async () => {
     const socket = connectSocket(cluster.server(0).respPort, '127.0.0.1');
-    const replies = await text(socket.end(`${'AUTH guess\r\nRESET\r\n'.repeat(20_000)}`));
+    const replies = await text(socket.end('AUTH guess\r\nRESET\r\n'.repeat(20_000)));
     expect(replies.match(/WRONGPASS/g)).toHaveLength(5);
     expect(await logged('denied a RESP login', '127.0.0.1')).toHaveLength(1);
   });

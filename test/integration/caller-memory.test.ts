@@ -139,6 +139,9 @@ async function survive(loads: Loads): Promise<void> {
   cleanup.defer(() => ioredis.disconnect());
   await Promise.all(Array.from({ length: 1_000 }, (_, at) => counter.add(`${LONG_NAME}${at}`, 1n)));
 
+  const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
+  expect(metrics).toContain(`atomic_caller_memory_budget_bytes ${16 * MIB}\n`);
+
   let count = 0n;
   const keepCounting = async (callers: GreedyCallers): Promise<string> => {
     do {

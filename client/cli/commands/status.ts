@@ -127,15 +127,18 @@ function problemLines(rows: readonly Row[]): readonly string[] {
   return lines.length === 0 ? [] : ['', ...lines];
 }
 
+const USUAL_CAUSES =
+  'it is behind, its disk fails, or another member cannot reach it; fix any problem below first';
+
 function unavailableLine(member: MemberStatus, leader: MemberStatus): string {
   const { peerId, lineage, incarnation } = member;
-  const line = `${peerId}: cannot acknowledge writes and does not count in the fault tolerance`;
+  const line = `${peerId}: does not count in the fault tolerance`;
   if (lineage !== '' && lineage !== leader.lineage) {
     const cause = `its lineage ${lineage} differs from the leader's, ${leader.lineage}`;
     return `${line}: ${cause}, so it belongs to another restore, reset or group`;
   }
   const known = leader.followers.find((one) => one.peerId === peerId)?.incarnation ?? '';
-  if (known === '' || known === incarnation) return line;
+  if (known === '' || known === incarnation) return `${line}: ${USUAL_CAUSES}`;
   const cause = `its disk ${incarnation} is not the disk ${known} that the group knows`;
   return `${line}: ${cause}; put that disk back, or run remove_peer and then add_peer`;
 }

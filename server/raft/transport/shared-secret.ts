@@ -9,10 +9,6 @@ export type SharedSecret = {
   accepts(given: string): boolean;
 };
 
-/** The error message for a caller whose secret is missing or wrong. */
-export const MISSING_SECRET =
-  'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
-
 /** Returns gRPC metadata that carries the secret, if there is one. */
 export function metadataWith(secret: SharedSecret | undefined): Metadata {
   const metadata = new Metadata();

@@ -50,16 +50,16 @@ export class TrafficLog {
   }
 
   /**
-   * Counts an event and logs a rate-limited warning about the peer `about`. It escapes and bounds
-   * `about` and `why`, but not `fields`.
+   * Counts an event and logs a rate-limited warning about a peer, which is an address or has further
+   * fields for the log. The address and `why` are escaped and bounded.
    */
   warn(
     event: TrafficEvent,
     message: string,
-    about: string,
+    peer: string | (LogFields & { readonly peer: string }),
     why: string,
-    fields: LogFields = {},
   ): void {
+    const { peer: about, ...fields } = typeof peer === 'string' ? { peer } : peer;
     this.count(event);
     const now = this.#clock.now();
     const key = [event, printable(about), printable(why), ...Object.values(fields)].join(' ');

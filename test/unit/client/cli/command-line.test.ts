@@ -301,7 +301,7 @@ describe('status', () => {
     const exit = await atomic('status', CONF);
     server.adminReplies.delete('getStatus');
     expect(exit.stdout.split('\n').slice(3)).toEqual([
-      `${peerId}: cannot acknowledge writes and does not count in the fault tolerance`,
+      expect.stringContaining(`${peerId}: does not count in the fault tolerance: it is behind`),
       `${peerId}: SyncStalled: check the disk`,
       'b:1:0:0: LogRegressed (resolved): an older copy',
     ]);

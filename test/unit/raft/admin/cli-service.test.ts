@@ -392,7 +392,7 @@ describe('CliService', () => {
         await expect(failed).rejects.toMatchObject({
           code: 'EACCES',
           cause: { code: status.PERMISSION_DENIED },
-          message: expect.stringContaining('authentication failed: pass --auth_secret_file'),
+          message: expect.stringMatching(/^authentication failed: .*--auth_secret_file/),
         });
       }
     });

@@ -192,7 +192,7 @@ describe('GrpcPort', () => {
     for (let call = 0; call < 5; call++) greedy.begin(1);
     expect(await greedy.echo(10)).toBe(10);
     greedy.begin(1);
-    const [headers] = await once(greedy.begin(1), 'response');
+    const [headers] = (await once(greedy.begin(1), 'response')) as [unknown];
     expect(headers).toMatchObject({ 'grpc-status': String(status.UNAVAILABLE) });
   });
 
