@@ -62,8 +62,10 @@ export class ServedCall {
 
   /** Counts the memory of a call that will be served, or returns false if the budget is too full. */
   admit(): boolean {
-    const { budget, heldBytes } = this.#account;
-    if (budget.isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) {
+    const { budget, heldBytes, isAuthenticated } = this.#account;
+    // A rejected liveness probe would let clients get the server restarted.
+    const isExhausted = budget.isExhausted && isAuthenticated;
+    if (isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) {
       budget.rejectedCalls++;
       return false;
     }

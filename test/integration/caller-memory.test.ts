@@ -139,8 +139,10 @@ async function survive(loads: Loads): Promise<void> {
   cleanup.defer(() => ioredis.disconnect());
   await Promise.all(Array.from({ length: 1_000 }, (_, at) => counter.add(`${LONG_NAME}${at}`, 1n)));
 
-  const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
-  expect(metrics).toContain(`atomic_caller_memory_budget_bytes ${16 * MIB}\n`);
+  await cluster.until('the budget follows the memory limit', async () => {
+    const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
+    return metrics?.includes(`atomic_caller_memory_budget_bytes ${16 * MIB}\n`) === true;
+  });
 
   let count = 0n;
   const keepCounting = async (callers: GreedyCallers): Promise<string> => {

@@ -11,11 +11,8 @@ async function statuses(): Promise<readonly string[]> {
   return await Promise.all(SERVICES.map((service) => client.check(service)));
 }
 
-async function open(): Promise<HealthPort> {
-  const port = await HealthPort.open(
-    { listenAddress: '127.0.0.1', healthPort: PORT },
-    new MemoryBudget(),
-  );
+async function open(memory = new MemoryBudget()): Promise<HealthPort> {
+  const port = await HealthPort.open({ listenAddress: '127.0.0.1', healthPort: PORT }, memory);
   if (port === undefined) throw new Error('the port is disabled');
   return port;
 }
@@ -30,6 +27,14 @@ describe('HealthPort', () => {
     expect(await statuses()).toEqual(['SERVING', 'SERVING', 'SERVING', 'SERVING']);
     port.setReady(false);
     expect(await statuses()).toEqual(['SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);
+    await port.close();
+  });
+
+  it('responds to probes while the cancelled calls of clients fill the memory budget', async () => {
+    const memory = new MemoryBudget();
+    memory.abandonedBytes = memory.bytesMax;
+    const port = await open(memory);
+    expect(await statuses()).toEqual(['NOT_SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);
     await port.close();
   });
 
