@@ -65,3 +65,7 @@ export function byAge(a: KubernetesObject, b: KubernetesObject): number {
     a.metadata.name.localeCompare(b.metadata.name, 'en', { numeric: true })
   );
 }
+
+export function controllerOf({ metadata }: KubernetesObject): OwnerReference | undefined {
+  return metadata.ownerReferences?.find((one) => one.controller === true);
+}

@@ -1,5 +1,5 @@
 import type { KubernetesApi } from '../controller/api-client.ts';
-import type { ObjectKey } from '../controller/kubernetes-object.ts';
+import { controllerOf, type ObjectKey } from '../controller/kubernetes-object.ts';
 import { SERVICE_ACCOUNTS } from '../resources/resource-types.ts';
 
 /**
@@ -16,8 +16,8 @@ export async function serviceAccountProblem(
 ): Promise<string | undefined> {
   // The cache may lag, and holds only objects with the operator's label.
   const account = await api.get(SERVICE_ACCOUNTS, { namespace, name });
-  const owners = account?.metadata.ownerReferences ?? [];
-  if (owners.some((owner) => owner.controller === true && owner.uid === uid)) return undefined;
+  const controller = account && controllerOf(account);
+  if (controller !== undefined && controller.uid === uid) return undefined;
   const state = account === undefined ? 'does not exist' : 'does not belong to this cluster';
   return `the ServiceAccount ${name} ${state}, so no pod is started: see the cluster's Stalled condition`;
 }

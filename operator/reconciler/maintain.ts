@@ -1,5 +1,6 @@
 import { ApiError } from '../controller/api-error.ts';
 import {
+  controllerOf,
   keyText,
   type KubernetesObject,
   type ResourceType,
@@ -12,7 +13,6 @@ import type { ClusterStores } from './cluster-stores.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observed } from '../observation/observed.ts';
 import {
-  controllerOf,
   isControlledBy,
   isUpToDate,
   ensureObject,

@@ -13,6 +13,7 @@ import type { Clock } from '../controller/clock.ts';
 import type { ReconcileContext, ReconcileResult } from '../controller/controller.ts';
 import type { EventRecorder, RecordedEvent } from '../controller/event-recorder.ts';
 import {
+  controllerOf,
   apiVersionOf,
   keyText,
   type OwnerReference,
@@ -47,7 +48,6 @@ import { maintain } from './maintain.ts';
 import { reconcileServiceMonitor, type MonitorMemory } from '../cluster/objects/monitoring.ts';
 import { observe, type Observation } from '../observation/observe.ts';
 import {
-  controllerOf,
   ForeignObject,
   belongsToFormerCluster,
   TerminatingObject,

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import {
+  controllerOf,
   keyText,
   type KubernetesObject,
   type OwnerReference,
@@ -40,10 +41,6 @@ export function belongsToFormerCluster(object: KubernetesObject, owner: OwnerRef
   const controller = controllerOf(object);
   if (controller === undefined || controller.uid === owner.uid) return false;
   return controller.kind === owner.kind && controller.name === owner.name;
-}
-
-export function controllerOf({ metadata }: KubernetesObject): OwnerReference | undefined {
-  return metadata.ownerReferences?.find((one) => one.controller === true);
 }
 
 export function isControlledBy(object: KubernetesObject | undefined, uid: string): boolean {
