@@ -24,7 +24,7 @@ import type { GrpcPortLimits } from './port-limits.ts';
 import { RequestReader, heldBytesOf, type RequestLimits } from './request-reader.ts';
 import type { ServedCall } from './served-call.ts';
 import { withLimitedTimeout } from './timeout-header.ts';
-import { TurnQueue } from './turn-queue.ts';
+import { TurnQueues } from './turn-queue.ts';
 import { undecodable } from './unary-call.ts';
 
 type Method = MethodDefinition<unknown, unknown>;
@@ -35,7 +35,6 @@ type HandlerCall = EventEmitter & { readonly metadata: Metadata; readonly reques
 const RESETS_PER_STREAM = 10;
 /** Above this, `write` asks the handler to wait for `drain`. grpc-js counts only messages. */
 const UNSENT_BYTES_MAX = 262_144;
-const LIGHT_BYTES_MAX = 1_024;
 
 const OK: CallStatus = { code: status.OK, details: '' };
 
@@ -56,11 +55,10 @@ export class GrpcJsServer {
   readonly #calls = new WeakMap<Metadata, ServedCall>();
   /** The call that `serve` is passing to grpc-js. */
   #starting: { readonly served: ServedCall; readonly takesTurns: boolean } | undefined;
-  /** Small messages have their own time budget, so that they do not wait for large ones. */
-  readonly #turns: { readonly light: TurnQueue; readonly heavy: TurnQueue };
+  readonly #turns: TurnQueues;
 
   constructor(limits: GrpcPortLimits, clock: Clock) {
-    this.#turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
+    this.#turns = new TurnQueues(clock);
     // grpc-js prints to standard error by itself what reaches us as errors anyway.
     setLogVerbosity(logVerbosity.NONE);
     this.#server = new Server({
@@ -144,8 +142,7 @@ export class GrpcJsServer {
     assert(this.#starting !== undefined, 'grpc-js did not start a call synchronously');
     const { served, takesTurns } = this.#starting;
     const onReceiveMessage = (bytes: Buffer, proceed: (bytes: Buffer) => void): void => {
-      const { light, heavy } = this.#turns;
-      (bytes.length <= LIGHT_BYTES_MAX ? light : heavy).run(() => {
+      this.#turns.run(bytes.length, () => {
         proceed(bytes);
       });
     };

@@ -2,6 +2,7 @@ import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
 import type { Failure } from '../atomic/grpc/failure.ts';
 import { STALLED_AFTER_MS, type MemoryBudget, type MemoryHolder } from '../grpc/memory-budget.ts';
+import type { TurnQueues } from '../grpc/turn-queue.ts';
 import type { Clock } from '../raft/index.ts';
 import { Batch, failureReply } from './batch.ts';
 import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
@@ -13,7 +14,6 @@ import { CHUNK_OVERHEAD_BYTES, PlanReader } from './plan-reader.ts';
 import type { Reply } from './protocol/reply.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import type { OperationOutcome, RespStats } from './stats.ts';
-import type { TurnQueue } from '../grpc/turn-queue.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
@@ -22,8 +22,7 @@ export type ConnectionContext = {
   readonly server: ServerFacts;
   readonly memory: MemoryBudget;
   readonly passwords: PasswordThrottle;
-  /** Connections with little input have their own budget, so that they do not wait for the others. */
-  readonly turns: { readonly light: TurnQueue; readonly heavy: TurnQueue };
+  readonly turns: TurnQueues;
   readonly owner?: ConnectionOwner;
 };
 
@@ -40,7 +39,6 @@ type ConnectionOwner = {
 const COMMAND_TIMEOUT_MS = 2_800;
 /** The size of a batch while other connections wait, which bounds their delay and the memory. */
 const CONTENDED_BATCH_SIZE = 16;
-const LIGHT_BYTES_MAX = 1_024;
 /** The socket is not read while more input than this waits. */
 const QUEUED_BYTES_MAX = 1 << 20;
 /**
@@ -193,8 +191,7 @@ export class Connection implements MemoryHolder {
   #advance(): void {
     if (this.#isBusy || this.#state === 'closed') return;
     this.#isBusy = true;
-    const { light, heavy } = this.#context.turns;
-    (this.#plans.heldBytes <= LIGHT_BYTES_MAX ? light : heavy).run(this.#takeTurn);
+    this.#context.turns.run(this.#plans.heldBytes, this.#takeTurn);
   }
 
   readonly #takeTurn = (): void => {
@@ -216,7 +213,7 @@ export class Connection implements MemoryHolder {
   /** A batch ends once it has this many commands or operations. */
   #batchSize(): number {
     const { dispatcher, turns } = this.#context;
-    const isContended = dispatcher.isOverloaded || turns.heavy.isOverloaded;
+    const isContended = dispatcher.isOverloaded || turns.isOverloaded;
     return isContended ? CONTENDED_BATCH_SIZE : dispatcher.batchSizeMax;
   }
 

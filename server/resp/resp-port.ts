@@ -3,6 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { messageOf } from '../../proto/model/error.ts';
 import { SOCKET_BUFFER_BYTES, type ConnectionLimit } from '../grpc/connection-memory.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
+import { TurnQueues } from '../grpc/turn-queue.ts';
 import type { Clock } from '../raft/index.ts';
 import { createAcceptor } from './acceptor.ts';
 import { ClientSlots, type Slot } from './client-slots.ts';
@@ -11,7 +12,6 @@ import { PasswordThrottle } from './password-throttle.ts';
 import { error, type Reply } from './protocol/reply.ts';
 import { Rejections } from './rejections.ts';
 import type { RejectionReason, RespStats } from './stats.ts';
-import { TurnQueue } from '../grpc/turn-queue.ts';
 
 /** How long a draining connection may continue to start commands. */
 const DRAIN_GRACE_MS = 500;
@@ -73,7 +73,7 @@ export class RespPort {
       options.onWrongPassword(address);
     };
     const owner = { operations: stats.operations, crashed, evicted, wrongPassword };
-    const turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
+    const turns = new TurnQueues(clock);
     const passwords = new PasswordThrottle(clock);
     this.#context = { clock, dispatcher, server, memory, passwords, turns, owner };
     const accept = createAcceptor({

@@ -12,7 +12,7 @@ import { Connection, type ConnectionContext } from '../../../server/resp/connect
 import { Dispatcher } from '../../../server/resp/dispatcher.ts';
 import { MemoryBudget } from '../../../server/grpc/memory-budget.ts';
 import { PasswordThrottle } from '../../../server/resp/password-throttle.ts';
-import { TurnQueue } from '../../../server/grpc/turn-queue.ts';
+import { TurnQueue, TurnQueues } from '../../../server/grpc/turn-queue.ts';
 import { ManualClock, settled } from '../../support/manual-clock.ts';
 import { serverFacts } from '../../support/resp/server-facts.ts';
 
@@ -44,7 +44,7 @@ class Server {
         },
       },
     });
-    const turns = { light: new TurnQueue(clock), heavy: new TurnQueue(clock) };
+    const turns = new TurnQueues(clock);
     const limits = { memory: new MemoryBudget(), passwords: new PasswordThrottle(clock) };
     this.context = { dispatcher, clock, server: serverFacts(), turns, ...limits };
   }
@@ -332,7 +332,7 @@ describe('many busy connections', () => {
     const { server, client } = connected();
     const other = new Client(server);
     await settled();
-    server.context.turns.heavy.run(() => void server.clock.advance(30, 30));
+    server.context.turns.run(Infinity, () => void server.clock.advance(30, 30));
     other.socket.emit('data', Buffer.from('PING\r\n'.repeat(500)));
     client.socket.emit('data', Buffer.from('PING\r\n'));
     expect([client.lines(), other.lines()]).toEqual([['+PONG'], []]);
