@@ -48,7 +48,7 @@ import type { ServerTls } from './grpc/tls-acceptor.ts';
 import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
-const HEALTH_INTERVAL_MS = 250;
+const RESP_LIMITS_INTERVAL_MS = 250;
 /**
  * How often a member that cannot serve tells its clients to reconnect. Until then, a new connection
  * gets errors that give the cause.
@@ -328,7 +328,7 @@ export class AtomicServer {
     });
     if (resp === undefined) return;
     this.#resp = resp;
-    this.#every(HEALTH_INTERVAL_MS, () => {
+    this.#every(RESP_LIMITS_INTERVAL_MS, () => {
       resp.enforceLimits();
     });
   }

@@ -9,7 +9,8 @@ const CONFIRMATION_WAIT_MS = 1_000;
 /** The leader, if any member knows one, and the errors of the members that failed to name one. */
 export type LeaderReports = {
   readonly leader: PeerId | undefined;
-  readonly errors: string[]; /** Set if every member has denied the caller, which no retry changes. */
+  readonly errors: string[];
+  /** Set if every member has denied the caller, which no retry changes. */
   readonly denial: MembershipError | undefined;
 };
 

@@ -70,8 +70,8 @@ export function cliService(options: CliServiceOptions) {
   return {
     ...membershipHandlers(guarded, find),
     ...nodeHandlers(guarded, find),
-    ...inspectionHandlers(options, find),
-    ...diskHandlers(options, find),
+    ...inspectionHandlers(options, guarded, find),
+    ...diskHandlers(options, guarded, find),
     ...resetHandlers(guarded, { find, peers: peerSet, restart: options.restart }),
     getLeader: withOrigin(
       options,
@@ -178,8 +178,7 @@ function nodeHandlers(guarded: Guarded, find: Find) {
   };
 }
 
-function inspectionHandlers(options: CliServiceOptions, find: Find) {
-  const guarded = guardedBy(options);
+function inspectionHandlers(options: CliServiceOptions, guarded: Guarded, find: Find) {
   return {
     listPeers: withOrigin(
       options,
@@ -206,8 +205,7 @@ function inspectionHandlers(options: CliServiceOptions, find: Find) {
 }
 
 /** Creates the handlers for a server that is not yet, or no longer, a member. */
-function diskHandlers(options: CliServiceOptions, find: Find) {
-  const guarded = guardedBy(options);
+function diskHandlers(options: CliServiceOptions, guarded: Guarded, find: Find) {
   return {
     bootstrap: guarded(async ({ groupId, peerId, clusterId }: wire.BootstrapRequest) => {
       const node = find(groupId, peerId);

@@ -12,7 +12,7 @@ import { LeaderProbes } from './leader-probes.ts';
 import { OutgoingLink } from './outgoing-link.ts';
 import { PairMap, type Pair } from './pair-map.ts';
 import { Registry } from './registry.ts';
-import { type SharedSecret } from '../shared-secret.ts';
+import type { SharedSecret } from '../shared-secret.ts';
 import { GrpcSnapshotCopyClient } from '../snapshot/copy-client.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
@@ -88,10 +88,6 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   /** For gRPC channels to other servers. */
   get credentials(): ChannelCredentials {
     return this.#context.credentials;
-  }
-
-  get secret(): SharedSecret | undefined {
-    return this.#context.secret;
   }
 
   /** Returns the traffic counters since startup. */
