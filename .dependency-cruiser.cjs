@@ -27,7 +27,9 @@ const COMPOSITION = [
 ];
 
 /** The parts of the client that the operator and the plugin use. */
-const CLIENT = '^client/(index|cli/process-output)\\.ts$';
+const CLIENT = '^client/index\\.ts$';
+/** What the ports share: budgets of memory and descriptors, and TLS. */
+const PORT_PARTS = '^server/ports/(resources|tls)/';
 const GRPC_PACKAGES = ['@grpc/grpc-js', '@bufbuild/protobuf'];
 
 /** Allows `from` to import only its own folder, `allowed`, `packages` and Node's modules. */
@@ -174,8 +176,16 @@ module.exports = {
     layer({
       name: 'grpc-listener',
       comment: 'The listener serves any gRPC service and does not depend on the counters.',
-      from: '^server/grpc/',
-      allowed: [CORE, MODEL, SECURITY, GENERATED, NODE_INTERFACES, '^server/raft/transport/'],
+      from: '^server/ports/grpc/listener/',
+      allowed: [
+        CORE,
+        MODEL,
+        SECURITY,
+        GENERATED,
+        NODE_INTERFACES,
+        PORT_PARTS,
+        '^server/raft/transport/',
+      ],
       packages: GRPC_PACKAGES,
     }),
     forbid(
@@ -188,33 +198,37 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, COUNTERS, GENERATED, GRPC_CALLS, MODEL],
+      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL, '^server/ports/grpc/counters/'],
       packages: GRPC_PACKAGES,
     }),
     layer({
       name: 'resp',
       comment: 'The Redis protocol is an adapter over the counter service.',
-      from: '^server/resp/',
+      from: '^server/ports/resp/',
       allowed: [
         RAFT_API,
         COUNTERS,
         MODEL,
         SECURITY,
         '^server/atomic/(?!state/|snapshot/)',
-        '^server/grpc/',
+        '^server/ports/grpc/counters/',
+        PORT_PARTS,
       ],
     }),
     forbid(
       'server-uses-the-public-raft-api',
       'Export what the server needs from server/raft/index.ts.',
-      { path: '^server/(?!raft/|grpc/)', pathNot: [MAIN, ...COMPOSITION] },
+      {
+        path: '^server/(?!raft/|ports/(grpc/listener|resources|tls)/)',
+        pathNot: [MAIN, ...COMPOSITION],
+      },
       { path: RAFT, pathNot: RAFT_API },
     ),
     layer({
       name: 'client',
       comment: 'The client shares only proto/ with the server.',
       from: '^client/',
-      allowed: [BACKUP, COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, 'node_modules/'],
+      allowed: [COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, 'node_modules/'],
     }),
     forbid(
       'client-package-is-small',
@@ -237,7 +251,7 @@ module.exports = {
         BACKUP,
         GENERATED,
         '^proto/model/(commit-position|lineage-path|printable|problem|shortened)\\.ts$',
-        '^server/(version|log-output|log-transport)\\.ts$',
+        '^server/(version|log-output|log-transport|process-output)\\.ts$',
         CLIENT,
         'node_modules/',
       ],
@@ -256,7 +270,7 @@ module.exports = {
         GENERATED,
         CLIENT,
         '^proto/model/printable\\.ts$',
-        '^server/version\\.ts$',
+        '^server/(version|process-output)\\.ts$',
         '^operator/(api|resources|observation)/',
         '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
@@ -279,15 +293,14 @@ module.exports = {
     onlyIn('@grpc/grpc-js', [
       GRPC_CALLS,
       SECURITY,
-      '^server/grpc/',
+      '^server/ports/grpc/',
       '^server/raft/(transport|admin)/',
-      '^server/atomic/grpc/',
       '^client/',
       ...COMPOSITION,
     ]),
-    onlyIn('@aws-sdk', ['^client/backup/s3-']),
+    onlyIn('@aws-sdk', ['^server/cli/backup/s3-']),
     onlyIn('winston', COMPOSITION),
-    onlyIn('prom-client', ['^server/http/', '^operator/', ...COMPOSITION]),
+    onlyIn('prom-client', ['^server/ports/http/', '^operator/', ...COMPOSITION]),
     onlyIn('@kubernetes/client-node', ['^operator/']),
   ],
   options: {

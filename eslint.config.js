@@ -98,7 +98,7 @@ export default defineConfig(
     },
   },
   {
-    files: ['server/raft/**/*.ts', 'server/grpc/**/*.ts'],
+    files: ['server/raft/**/*.ts', 'server/ports/{grpc/listener,resources,tls}/**/*.ts'],
     ignores: ['server/raft/node/clock.ts'],
     rules: {
       'no-restricted-globals': [

@@ -16,7 +16,10 @@ const PROGRAMS = {
   'atomic-server': {
     entry: 'server/main.ts',
     format: 'cjs',
-    assets: ['server/http/*.{css,html,js}', 'node_modules/uplot/dist/uPlot.{min.css,iife.min.js}'],
+    assets: [
+      'server/ports/http/*.{css,html,js}',
+      'node_modules/uplot/dist/uPlot.{min.css,iife.min.js}',
+    ],
   },
   atomic: { entry: 'server/cli/main.ts', format: 'esm' },
   'atomic-operator': { entry: 'operator/main.ts', format: 'esm' },

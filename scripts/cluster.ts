@@ -1,7 +1,7 @@
 // The commands `npm run cluster:*`, which manage the Kubernetes cluster on this machine.
 import { spawnSync } from 'node:child_process';
 import { Command } from 'commander';
-import { wholeNumber } from '../client/cli/commands/arguments.ts';
+import { wholeNumber } from '../server/cli/commands/arguments.ts';
 import { NODES_MAX } from './local-kubernetes/addresses.ts';
 import { clientCommand, isolatedEnvironment, type ClientName } from './local-kubernetes/clients.ts';
 import { powerOff, powerOn } from './local-kubernetes/node-power.ts';

@@ -15,7 +15,7 @@ import {
 import { isServiceError } from '../proto/grpc/service-error.ts';
 import { RELAY_METADATA } from '../proto/model/relay.ts';
 import { SECRET_METADATA } from '../proto/security/secret-file.ts';
-import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
+import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
 import { membersOf } from './raft/core/configuration.ts';
 import { RaftError, peerAddress, type NodeApi } from './raft/index.ts';
 import { RAFT_ERROR_TRAILERS, grpcErrorOf } from './raft/transport/grpc-status.ts';

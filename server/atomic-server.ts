@@ -7,8 +7,8 @@ import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
 import { TICK_INTERVAL_MS } from './atomic/forwarding/availability.ts';
-import { grpcErrorOf, notProposed } from './atomic/grpc/failure.ts';
-import { ForwardingService } from './atomic/grpc/forwarding/service.ts';
+import { grpcErrorOf, notProposed } from './ports/grpc/counters/failure.ts';
+import { ForwardingService } from './ports/grpc/counters/forwarding/service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
@@ -17,9 +17,9 @@ import { addCounterServices } from './counter-services.ts';
 import { HealthPort } from './observability/health-port.ts';
 import { addHealthService } from './observability/health-service.ts';
 import { openHttpPort } from './http-port.ts';
-import type { MonitoringHttpServer } from './http/http-server.ts';
-import { monitoringRoutes } from './http/routes.ts';
-import { createServerMetrics, type ServerMetrics } from './http/metrics.ts';
+import type { MonitoringHttpServer } from './ports/http/http-server.ts';
+import { monitoringRoutes } from './ports/http/routes.ts';
+import { createServerMetrics, type ServerMetrics } from './ports/http/metrics.ts';
 import {
   measurements,
   monitoringService,
@@ -33,18 +33,18 @@ import type { LogOutput } from './log-output.ts';
 import { peerAccess } from './peer-access.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
 import { cliService } from './raft/admin/cli-service.ts';
-import { GrpcPort } from './grpc/grpc-port.ts';
+import { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
 import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openRespPassword } from './config/resp-password.ts';
 import { openSecret } from './config/secret.ts';
 import { openRespPort } from './resp-server.ts';
-import type { RespPort } from './resp/resp-port.ts';
-import { newRespStats } from './resp/stats.ts';
-import { MemoryBudget } from './grpc/memory-budget.ts';
-import { METHOD_RULES } from './grpc/method-rules.ts';
-import type { ServerTls } from './grpc/tls-acceptor.ts';
+import type { RespPort } from './ports/resp/resp-port.ts';
+import { newRespStats } from './ports/resp/stats.ts';
+import { MemoryBudget } from './ports/resources/memory-budget.ts';
+import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
+import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;

@@ -1,14 +1,14 @@
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
 import type { AdminRelay } from './admin-relay.ts';
-import { createBraftService } from './atomic/grpc/braft.ts';
-import { ServedGroups } from './atomic/grpc/groups.ts';
-import { createMaintenanceService } from './atomic/grpc/maintenance.ts';
-import { createAtomicCalls, createAtomicStreams } from './atomic/grpc/service.ts';
-import { ATOMIC_SERVICE } from './atomic/grpc/definition.ts';
+import { createBraftService } from './ports/grpc/counters/braft.ts';
+import { ServedGroups } from './ports/grpc/counters/groups.ts';
+import { createMaintenanceService } from './ports/grpc/counters/maintenance.ts';
+import { createAtomicCalls, createAtomicStreams } from './ports/grpc/counters/service.ts';
+import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
 import type { GroupServer } from './group-server.ts';
-import type { GrpcPort } from './grpc/grpc-port.ts';
-import { METHOD_RULES } from './grpc/method-rules.ts';
+import type { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
+import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
 
 /** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(

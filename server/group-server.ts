@@ -5,11 +5,11 @@ import { performance } from 'node:perf_hooks';
 import { ActivityLog } from './observability/activity-log.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
-import { grpcForwardingTransport } from './atomic/grpc/forwarding/transport.ts';
+import { grpcForwardingTransport } from './ports/grpc/counters/forwarding/transport.ts';
 import { LeadershipTransfer } from './atomic/forwarding/leadership-transfer.ts';
 import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
-import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
+import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
 import type { Proposal } from './atomic/proposal.ts';
 import { FORMAT_VERSION_MAX } from './atomic/service/activation.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
@@ -19,9 +19,9 @@ import { SnapshotFormatError } from './atomic/snapshot/format.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
 import { timedFileSystem } from './observability/disk-timing.ts';
 import type { ServerGroup, ServerOptions } from './config/server-options.ts';
-import { HashClient } from './atomic/grpc/hash-client.ts';
+import { HashClient } from './ports/grpc/counters/hash-client.ts';
 import { SelfCheck } from './atomic/self-check.ts';
-import type { Recorder } from './http/recorded-metrics.ts';
+import type { Recorder } from './ports/http/recorded-metrics.ts';
 import {
   Node,
   Problems,

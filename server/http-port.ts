@@ -1,7 +1,7 @@
 import type { ServerOptions } from './config/server-options.ts';
-import { monitoringConnectionsMax } from './grpc/descriptors.ts';
-import type { MemoryBudget } from './grpc/memory-budget.ts';
-import { MonitoringHttpServer, type HttpRoutes } from './http/http-server.ts';
+import { monitoringConnectionsMax } from './ports/resources/descriptors.ts';
+import type { MemoryBudget } from './ports/resources/memory-budget.ts';
+import { MonitoringHttpServer, type HttpRoutes } from './ports/http/http-server.ts';
 import { RaftError, type Logger } from './raft/index.ts';
 import { messageOf } from '../proto/model/error.ts';
 

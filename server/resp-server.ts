@@ -1,17 +1,17 @@
 import { messageOf, systemErrorCode } from '../proto/model/error.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
-import { CONNECTION_BYTES, withinMemory } from './grpc/connection-memory.ts';
-import { DescriptorBudget } from './grpc/descriptors.ts';
-import type { MemoryBudget } from './grpc/memory-budget.ts';
-import { DEFAULT_GRPC_PORT_LIMITS } from './grpc/port-limits.ts';
-import type { ServerTls } from './grpc/tls-acceptor.ts';
+import { CONNECTION_BYTES, withinMemory } from './ports/resources/connection-memory.ts';
+import { DescriptorBudget } from './ports/resources/descriptors.ts';
+import type { MemoryBudget } from './ports/resources/memory-budget.ts';
+import { DEFAULT_GRPC_PORT_LIMITS } from './ports/grpc/listener/port-limits.ts';
+import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { RaftError, systemClock, type Logger } from './raft/index.ts';
 import { TrafficLog } from './raft/transport/peer/traffic-log.ts';
-import type { ServerFacts } from './resp/commands/command.ts';
-import { Dispatcher } from './resp/dispatcher.ts';
-import { RespPort, type RespPortOptions } from './resp/resp-port.ts';
-import type { RespStats } from './resp/stats.ts';
+import type { ServerFacts } from './ports/resp/commands/command.ts';
+import { Dispatcher } from './ports/resp/dispatcher.ts';
+import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
+import type { RespStats } from './ports/resp/stats.ts';
 
 const BUG_LOG_INTERVAL_MS = 10_000;
 

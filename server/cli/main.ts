@@ -8,8 +8,8 @@ if (major < 22 || (major === 22 && minor < 19)) {
   exit(2);
 }
 // Imported after the version check, because older versions of Node cannot load these modules.
-const { runCommandLine } = await import('../../client/cli/command-line.ts');
-const { flushAndExit } = await import('../../client/cli/process-output.ts');
+const { runCommandLine } = await import('./command-line.ts');
+const { flushAndExit } = await import('../process-output.ts');
 const { packageVersion } = await import('../version.ts');
 await runCommandLine(argv.slice(2), packageVersion(), {
   inspect: async (dataPath) =>

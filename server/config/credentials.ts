@@ -1,7 +1,7 @@
 import type { NameRule } from '../../proto/security/name-rule.ts';
 import { SecretFile } from '../../proto/security/secret-file.ts';
 import { tlsFromFolder, validateCertificate } from '../../proto/security/tls-identity.ts';
-import type { ServerTls } from '../grpc/tls-acceptor.ts';
+import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 import { systemClock, type Logger } from '../raft/index.ts';
 
 /**

@@ -5,7 +5,7 @@ import type { RawServerFlags } from './server-flags.ts';
 import { RaftError, type Logger } from '../raft/index.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
-import type { ServerTls } from '../grpc/tls-acceptor.ts';
+import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 
 /** The TLS configuration from the flags. */
 export type TlsOptions = {

@@ -4,9 +4,9 @@ import { NameRule } from '../../proto/security/name-rule.ts';
 import { loadCertificates, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';
 import { dialingTls } from '../config/tls.ts';
-import { GrpcPort } from '../grpc/grpc-port.ts';
-import { METHOD_RULES } from '../grpc/method-rules.ts';
-import type { ServerTls } from '../grpc/tls-acceptor.ts';
+import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
+import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
+import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 import {
   Node,
   parsePeerId,

@@ -1,9 +1,9 @@
 import type { HealthImplementation } from 'grpc-health-check';
 import type { ServerOptions } from '../config/server-options.ts';
 import { RaftError, systemClock } from '../raft/index.ts';
-import { monitoringConnectionsMax } from '../grpc/descriptors.ts';
-import { GrpcPort } from '../grpc/grpc-port.ts';
-import type { MemoryBudget } from '../grpc/memory-budget.ts';
+import { monitoringConnectionsMax } from '../ports/resources/descriptors.ts';
+import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
+import type { MemoryBudget } from '../ports/resources/memory-budget.ts';
 import { addHealthService } from './health-service.ts';
 import { messageOf } from '../../proto/model/error.ts';
 

@@ -1,6 +1,6 @@
 import type { Server, ServerWritableStream } from '@grpc/grpc-js';
 import { HealthImplementation, type ServingStatusMap } from 'grpc-health-check';
-import type { GrpcPort } from '../grpc/grpc-port.ts';
+import type { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
 
 type WatchCall = ServerWritableStream<{ service: string }, unknown>;
 

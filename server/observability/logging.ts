@@ -1,5 +1,5 @@
 import { createLogger, format, type Logger as WinstonLogger } from 'winston';
-import { AUDIT_MESSAGE } from '../grpc/audit-log.ts';
+import { AUDIT_MESSAGE } from '../ports/grpc/listener/audit-log.ts';
 import { transportTo, type LogSink } from '../log-transport.ts';
 import type { LogFields, Logger } from '../raft/index.ts';
 

@@ -1,12 +1,12 @@
 import type { MonitoringServiceServer } from '../../proto/gen/atomic/v1/monitoring.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
-import { clusterView, otherMembers, type MemberResponse } from '../http/cluster-view.ts';
-import type { CounterMeasurements } from '../http/counter-metrics.ts';
-import type { ServerMetrics } from '../http/metrics.ts';
-import type { GroupMeasurements } from '../http/status-metrics.ts';
-import type { MonitoringSource } from '../http/routes.ts';
-import type { ClusterView, MemberActivityView } from '../http/view.ts';
+import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cluster-view.ts';
+import type { CounterMeasurements } from '../ports/http/counter-metrics.ts';
+import type { ServerMetrics } from '../ports/http/metrics.ts';
+import type { GroupMeasurements } from '../ports/http/status-metrics.ts';
+import type { MonitoringSource } from '../ports/http/routes.ts';
+import type { ClusterView, MemberActivityView } from '../ports/http/view.ts';
 import { statusFrom, type PeerObserver } from './peer-observer.ts';
 import { peerFields, raftStat, type PeerId } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';

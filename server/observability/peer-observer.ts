@@ -5,8 +5,8 @@ import {
 } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceClient, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { ChannelPool } from '../../proto/grpc/channel-pool.ts';
-import type { MemberResponse } from '../http/cluster-view.ts';
-import type { MemberActivityView, MemberStatusView } from '../http/view.ts';
+import type { MemberResponse } from '../ports/http/cluster-view.ts';
+import type { MemberActivityView, MemberStatusView } from '../ports/http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
 import { metadataWith, type SharedSecret } from '../raft/transport/shared-secret.ts';
 import { messageOf } from '../../proto/model/error.ts';

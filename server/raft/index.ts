@@ -34,7 +34,7 @@ export { systemClock, type Clock } from './node/clock.ts';
 export { silentLogger, type LogFields, type Logger } from './node/logger.ts';
 export { Node } from './node/node.ts';
 export { faultTolerance, isResponsive } from './node/fault-tolerance.ts';
-export { Problems } from './node/problems.ts';
+export { Problems } from './node/health/problems.ts';
 export type { Problem, ProblemKind } from '../../proto/model/problem.ts';
 export { raftStat } from './node/raft-stat.ts';
 export type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node/node-api.ts';

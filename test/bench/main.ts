@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { writeFile } from 'node:fs/promises';
-import { seconds, wholeNumber } from '../../client/cli/commands/arguments.ts';
+import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
 import { COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
 import { PARTS, type Part } from './comparison/workloads.ts';

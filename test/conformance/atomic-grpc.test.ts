@@ -16,8 +16,8 @@ import {
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { ClockSkews } from '../../server/atomic/clock-skews.ts';
-import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
-import { sessionRequestFrom } from '../../server/atomic/grpc/definition.ts';
+import { HashClient } from '../../server/ports/grpc/counters/hash-client.ts';
+import { sessionRequestFrom } from '../../server/ports/grpc/counters/definition.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { LogIndex, RaftError, systemClock } from '../../server/raft/index.ts';

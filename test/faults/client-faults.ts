@@ -1,6 +1,6 @@
 import { connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
-import { pauseFor } from '../../client/cli/terminal.ts';
+import { pauseFor } from '../../server/cli/terminal.ts';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { chooseTarget, namesOf } from './process-faults.ts';

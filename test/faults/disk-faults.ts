@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { pauseFor } from '../../client/cli/terminal.ts';
+import { pauseFor } from '../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';

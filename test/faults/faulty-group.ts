@@ -6,7 +6,7 @@ import { AtomicError } from '../../client/errors/atomic-error.ts';
 import { historyToJson, type History } from '../../client/testing/history.ts';
 import { runLoad, type LoadOptions, type LoadReport } from '../../client/testing/load.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { pauseFor } from '../../client/cli/terminal.ts';
+import { pauseFor } from '../../server/cli/terminal.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';

@@ -1,7 +1,7 @@
 // Injects faults into real servers. The run happens in a child process with private Linux
 // namespaces, so its networks, mounts and processes are removed however it exits.
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { wholeNumber } from '../../client/cli/commands/arguments.ts';
+import { wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { requireRealDisk } from '../bench/report/machine.ts';
 import { commit } from '../simulation/report/record.ts';
 import { writeJestReport } from './jest-report.ts';

@@ -1,4 +1,4 @@
-import { pauseFor } from '../../client/cli/terminal.ts';
+import { pauseFor } from '../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import type { FaultContext } from './fault-context.ts';

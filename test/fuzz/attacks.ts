@@ -1,6 +1,6 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 import fc from 'fast-check';
-import { ATOMIC_SERVICE } from '../../server/atomic/grpc/definition.ts';
+import { ATOMIC_SERVICE } from '../../server/ports/grpc/counters/definition.ts';
 import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import type { Attack } from './attacker.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { COMMANDS } from '../../server/resp/commands/table.ts';
+import { COMMANDS } from '../../server/ports/resp/commands/table.ts';
 import { encodeRequest } from '../support/resp/raw-client.ts';
 import { increxSequences, valkeySequences } from '../support/resp/random-commands.ts';
 import { awkwardBytes, awkwardInteger, awkwardText } from './awkward-values.ts';

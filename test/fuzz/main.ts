@@ -1,6 +1,6 @@
 import { SingleBar } from 'cli-progress';
 import { Command } from 'commander';
-import { wholeNumber } from '../../client/cli/commands/arguments.ts';
+import { wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { commit } from '../simulation/report/record.ts';
 import { fuzzAdministration } from './administration.ts';
 import { flipBits } from './bit-flips.ts';

@@ -5,7 +5,7 @@ import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.t
 import { AtomicServiceService as BraftServiceService } from '../../proto/gen/example/atomic.ts';
 import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService } from '../../proto/gen/raft/v1/raft.ts';
-import { ATOMIC_SERVICE } from '../../server/atomic/grpc/definition.ts';
+import { ATOMIC_SERVICE } from '../../server/ports/grpc/counters/definition.ts';
 
 const SERVICES: readonly ServiceDefinition[] = [
   ATOMIC_SERVICE,

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { TTL_MS_MAX } from '../../proto/counters/operation.ts';
-import { ProtocolError } from '../../server/resp/protocol/protocol-error.ts';
-import { RequestParser, type Request } from '../../server/resp/protocol/request-parser.ts';
+import { ProtocolError } from '../../server/ports/resp/protocol/protocol-error.ts';
+import { RequestParser, type Request } from '../../server/ports/resp/protocol/request-parser.ts';
 import { budget } from '../support/budget.ts';
 import { MemorySession } from '../support/resp/memory-session.ts';
 import { increxSequences, valkeySequences } from '../support/resp/random-commands.ts';

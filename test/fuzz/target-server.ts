@@ -9,7 +9,7 @@ import { MembershipClient } from '../../client/admin/membership-client.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
-import { bulk } from '../../server/resp/protocol/reply.ts';
+import { bulk } from '../../server/ports/resp/protocol/reply.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 import { peerId } from '../support/transport-host.ts';

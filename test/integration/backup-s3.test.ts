@@ -12,12 +12,12 @@ import {
 import { createServer as createTlsServer } from 'node:https';
 import { join } from 'node:path';
 import { env } from 'node:process';
-import { saveBackup, verifyBackup } from '../../client/backup/backup.ts';
-import { findBackup, listEntries } from '../../client/backup/catalog.ts';
-import { openLocation } from '../../client/backup/location.ts';
-import { applyRetention } from '../../client/backup/retention.ts';
-import type { S3Options } from '../../client/backup/s3-connection.ts';
-import type { BackupFolder, ByteStream } from '../../client/backup/store.ts';
+import { saveBackup, verifyBackup } from '../../server/cli/backup/backup.ts';
+import { findBackup, listEntries } from '../../server/cli/backup/catalog.ts';
+import { openLocation } from '../../server/cli/backup/location.ts';
+import { applyRetention } from '../../server/cli/backup/retention.ts';
+import type { S3Options } from '../../server/cli/backup/s3-connection.ts';
+import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts';
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';

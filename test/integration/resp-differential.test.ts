@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { readFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect } from '../../client/atomic-client.ts';
-import { utf8Bytes } from '../../server/resp/protocol/reply.ts';
+import { utf8Bytes } from '../../server/ports/resp/protocol/reply.ts';
 import { budget } from '../support/budget.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';

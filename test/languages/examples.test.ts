@@ -4,7 +4,7 @@ import {
   WRITE_TIMED_OUT,
   exhausted,
   notLeader,
-} from '../../server/atomic/grpc/failure.ts';
+} from '../../server/ports/grpc/counters/failure.ts';
 import { AtomicGrpc } from '../support/atomic-grpc.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';

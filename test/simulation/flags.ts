@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { wholeNumber } from '../../client/cli/commands/arguments.ts';
+import { wholeNumber } from '../../server/cli/commands/arguments.ts';
 import { RUN_MS } from './simulation.ts';
 
 export type Flags = {

@@ -10,15 +10,15 @@ import {
   AtomicServiceCore,
   type AtomicServiceOptions,
 } from '../../server/atomic/service/service-core.ts';
-import { ServedGroups } from '../../server/atomic/grpc/groups.ts';
+import { ServedGroups } from '../../server/ports/grpc/counters/groups.ts';
 import {
   createMaintenanceService,
   type MaintainedGroup,
-} from '../../server/atomic/grpc/maintenance.ts';
+} from '../../server/ports/grpc/counters/maintenance.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { addServedGroups } from '../../server/counter-services.ts';
 import { systemClock } from '../../server/raft/node/clock.ts';
-import { GrpcPort } from '../../server/grpc/grpc-port.ts';
+import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
 
 /** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
-import { saveBackup, type BackupSource } from '../../client/backup/backup.ts';
-import { newBackupName } from '../../client/backup/catalog.ts';
-import type { BackupFolder, ByteStream } from '../../client/backup/store.ts';
+import { saveBackup, type BackupSource } from '../../server/cli/backup/backup.ts';
+import { newBackupName } from '../../server/cli/backup/catalog.ts';
+import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts';
 import { validateSnapshotStreams } from '../../server/atomic/snapshot/files.ts';
 
 type Description = Partial<BackupSource['description']>;

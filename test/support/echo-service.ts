@@ -7,8 +7,8 @@ import {
   type ServiceError,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import type { GrpcPort } from '../../server/grpc/grpc-port.ts';
-import type { MethodRule } from '../../server/grpc/method-rules.ts';
+import type { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
+import type { MethodRule } from '../../server/ports/grpc/listener/method-rules.ts';
 
 const DEADLINE_MS = 20_000;
 

@@ -27,8 +27,8 @@ import {
   type GetLeaderResponse,
   type GetStatusResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf, invalid } from '../../server/atomic/grpc/failure.ts';
-import { OriginMetadata } from '../../server/atomic/grpc/origin.ts';
+import { grpcErrorOf, invalid } from '../../server/ports/grpc/counters/failure.ts';
+import { OriginMetadata } from '../../server/ports/grpc/counters/origin.ts';
 import { FakeState } from './fake-state.ts';
 
 export { FakeState };

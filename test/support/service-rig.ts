@@ -1,7 +1,7 @@
 import { resultAt, type Result, type ResultColumns } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import type { RowOperation } from '../../proto/counters/rows.ts';
-import type { Failure } from '../../server/atomic/grpc/failure.ts';
+import type { Failure } from '../../server/ports/grpc/counters/failure.ts';
 import type { Call, ReadCall } from '../../server/atomic/service/counter-service.ts';
 import {
   AtomicServiceCore,

@@ -4,12 +4,12 @@ import type { Message } from '../../server/raft/core/message.ts';
 import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { systemClock, type Clock } from '../../server/raft/node/clock.ts';
 import type { Logger } from '../../server/raft/node/logger.ts';
-import { METHOD_RULES } from '../../server/grpc/method-rules.ts';
-import { GrpcPort } from '../../server/grpc/grpc-port.ts';
+import { METHOD_RULES } from '../../server/ports/grpc/listener/method-rules.ts';
+import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
 import { NetworkTransport } from '../../server/raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from '../../server/raft/transport/raft-service.ts';
 import type { SharedSecret } from '../../server/raft/transport/shared-secret.ts';
-import type { ServerTls } from '../../server/grpc/tls-acceptor.ts';
+import type { ServerTls } from '../../server/ports/tls/tls-acceptor.ts';
 import type { TransportLimits } from '../../server/raft/transport/peer/transport-limits.ts';
 import type {
   AddressedMessage,

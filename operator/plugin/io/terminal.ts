@@ -1,6 +1,6 @@
 import process from 'node:process';
 import { createInterface } from 'node:readline/promises';
-import { processOutput } from '../../../client/cli/process-output.ts';
+import { processOutput } from '../../../server/process-output.ts';
 import { printable } from '../../../proto/model/printable.ts';
 
 /** The commands' access to standard input and output, signals and the exit code. */

@@ -1,6 +1,11 @@
 import type { ProblemKind } from '../../../proto/model/problem.ts';
 import type { Logger, NodeApi, NodeStatus, PeerId, Problems } from '../../raft/index.ts';
-import { STOPPING, notProposed, status as grpcStatus, type Failure } from '../grpc/failure.ts';
+import {
+  STOPPING,
+  notProposed,
+  status as grpcStatus,
+  type Failure,
+} from '../../ports/grpc/counters/failure.ts';
 import { LeaderProbe, type Ping } from './leader-probe.ts';
 
 /** Time is counted in ticks, so a pause of this process does not make the leader seem absent. */

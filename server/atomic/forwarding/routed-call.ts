@@ -1,5 +1,5 @@
 import type { Rows } from '../../../proto/counters/rows.ts';
-import { notProposed, status, type Failure } from '../grpc/failure.ts';
+import { notProposed, status, type Failure } from '../../ports/grpc/counters/failure.ts';
 import type { Link } from '../linked-list.ts';
 import type { ActivationPhase } from '../service/activation.ts';
 import type { Call } from '../service/counter-service.ts';

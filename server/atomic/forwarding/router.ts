@@ -8,7 +8,7 @@ import {
   notProposed,
   status,
   type Failure,
-} from '../grpc/failure.ts';
+} from '../../ports/grpc/counters/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS } from '../limits.ts';
 import type { ActivationPhase } from '../service/activation.ts';
 import { LinkedList } from '../linked-list.ts';

@@ -1,5 +1,5 @@
 import { continues, type Origin, type PeerId } from '../../raft/index.ts';
-import { notProposed, status, type Failure } from '../grpc/failure.ts';
+import { notProposed, status, type Failure } from '../../ports/grpc/counters/failure.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 
 /** The calls that a member forwards. The leader's local service implements them. */

@@ -8,7 +8,7 @@ import { readInt64 } from '../../../proto/counters/words.ts';
 import type { Counters } from '../state/counters.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
 import type { WriteId } from '../state/write-id.ts';
-import { exhausted, invalid, type Failure } from '../grpc/failure.ts';
+import { exhausted, invalid, type Failure } from '../../ports/grpc/counters/failure.ts';
 
 /** The most that an entry's header and a batch's header with both write IDs take together. */
 const BATCH_HEADER_BYTES = 68;

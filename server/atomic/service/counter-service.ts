@@ -1,7 +1,7 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CommitPosition, ReadConsistency } from '../../raft/index.ts';
-import type { Failure } from '../grpc/failure.ts';
+import type { Failure } from '../../ports/grpc/counters/failure.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
 
 /** A call in progress. Either `succeeded` or `failed` is called, exactly once. */

@@ -1,6 +1,6 @@
 import { positionText, type CommitPosition } from '../../../proto/model/commit-position.ts';
 import type { Clock, Logger, Problems } from '../../raft/index.ts';
-import { notProposed, status, type Failure } from '../grpc/failure.ts';
+import { notProposed, status, type Failure } from '../../ports/grpc/counters/failure.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** Any client can claim any position, so the log gets at most one line in this time. */

@@ -3,7 +3,12 @@ import type { BatcherDependencies } from './batching.ts';
 import type { Call, ListCall, ReadCall } from './counter-service.ts';
 import type { Link } from '../linked-list.ts';
 import type { Waiting } from './deadlines.ts';
-import { DEADLINE_PASSED, failureOfRead, notLeader, type Failure } from '../grpc/failure.ts';
+import {
+  DEADLINE_PASSED,
+  failureOfRead,
+  notLeader,
+  type Failure,
+} from '../../ports/grpc/counters/failure.ts';
 
 /** The group cannot write, so its time stands still and no key expires. */
 const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOSPC']);

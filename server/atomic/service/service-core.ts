@@ -17,7 +17,7 @@ import type { Settings } from '../state/settings.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { Activation, type ActivationPhase } from './activation.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } from './admission.ts';
-import { Backpressure } from '../grpc/backpressure.ts';
+import { Backpressure } from './backpressure.ts';
 import type { Call, CounterService, ListCall, ReadCall, WriteCall } from './counter-service.ts';
 import { DeadlineSweep } from './deadlines.ts';
 import { DEFAULT_SETTINGS } from './desired-settings.ts';
@@ -31,12 +31,12 @@ import {
   notActivated,
   notLeader,
   type Failure,
-} from '../grpc/failure.ts';
+} from '../../ports/grpc/counters/failure.ts';
 import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
 import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
-import { OriginMetadata } from '../grpc/origin.ts';
+import { OriginMetadata } from '../../ports/grpc/counters/origin.ts';
 import { ReadBatcher } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
 import { WriteBatcher, columnsOf } from './writes.ts';

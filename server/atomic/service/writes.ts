@@ -30,7 +30,7 @@ import {
   failureOfWrite,
   notLeader,
   type Failure,
-} from '../grpc/failure.ts';
+} from '../../ports/grpc/counters/failure.ts';
 
 /** Bytes of batches in one entry. A larger batch is not split; it gets an entry of its own. */
 const ENTRY_BYTES_MAX = 512 * 1024;

@@ -16,23 +16,23 @@ import type { PeerAnnouncement } from '../transport/transport.ts';
 import { closedError, closedReasonOf, conflictMessage } from './closed-disk.ts';
 import { CommitRecorder } from './commit-recorder.ts';
 import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
-import { DiskSpace } from './disk-space.ts';
+import { DiskSpace } from './health/disk-space.ts';
 import { Driver } from './driver.ts';
-import { EarlyCompaction } from './early-compaction.ts';
+import { EarlyCompaction } from './health/early-compaction.ts';
 import { FsmCaller } from './fsm-caller.ts';
 import { shortenPersistedLease } from './follower-lease.ts';
-import { HealthMonitor } from './health-monitor.ts';
+import { HealthMonitor } from './health/health-monitor.ts';
 import type { NodeOptions } from './node-options.ts';
 import { PeerMessages } from './peer-messages.ts';
 import { PendingRequests, PendingTasks } from './pending.ts';
 import { PersistQueue } from './persist-queue.ts';
-import { Problems } from './problems.ts';
+import { Problems } from './health/problems.ts';
 import { ReadRequests } from './read-requests.ts';
-import { Scrubber } from './scrubber.ts';
-import { SnapshotExecutor } from './snapshot-executor.ts';
-import { SnapshotSchedule } from './snapshot-schedule.ts';
+import { Scrubber } from './health/scrubber.ts';
+import { SnapshotExecutor } from './snapshot/executor.ts';
+import { SnapshotSchedule } from './snapshot/schedule.ts';
 import type { NodeError } from './state-machine.ts';
-import { VoterProbes } from './voter-probes.ts';
+import { VoterProbes } from './health/voter-probes.ts';
 
 /** An event that the core responds to, without its time and request ID. */
 type RequestEvent<E = Event> = E extends { requestId: RequestId }

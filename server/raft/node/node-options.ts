@@ -8,8 +8,8 @@ import type { StorageScrub } from '../storage/storage-scrub.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 import type { Logger } from './logger.ts';
-import type { Problems } from './problems.ts';
-import type { CopySnapshot } from './snapshot-executor.ts';
+import type { Problems } from './health/problems.ts';
+import type { CopySnapshot } from './snapshot/executor.ts';
 import type { StateMachine } from './state-machine.ts';
 
 /** A node's storage. The caller opens it, and the node closes it on shutdown. */

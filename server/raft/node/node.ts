@@ -19,10 +19,10 @@ import { recover } from './node-start.ts';
 import type { LeaderLeaseStatus, NodeState, NodeStatus } from './node-status.ts';
 import { leaseStatus, nodeState, nodeStatus, type NodeFacts } from './node-view.ts';
 import { closedReasonOf, readOnlyError } from './closed-disk.ts';
-import { closeReset, reopenReset } from './planned-reset-end.ts';
-import { commitReset, prepareReset, undoReset } from './planned-reset.ts';
-import { ResetPreparation } from './reset-preparation.ts';
-import { resetPeers } from './reset-peers.ts';
+import { closeReset, reopenReset } from './reset/planned-reset-end.ts';
+import { commitReset, prepareReset, undoReset } from './reset/planned-reset.ts';
+import { ResetPreparation } from './reset/reset-preparation.ts';
+import { resetPeers } from './reset/reset-peers.ts';
 import { verifyDisk } from './verify-disk.ts';
 import type { NodeError } from './state-machine.ts';
 

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { wholeNumber } from '../../../client/cli/commands/arguments.ts';
+import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
 import { Latencies } from '../../../client/testing/latencies.ts';
 import { connectReplica } from '../../../operator/observation/replicas.ts';
 import { systemClock } from '../../../operator/controller/clock.ts';

@@ -1,6 +1,6 @@
 import type { Metadata } from '@grpc/grpc-js';
 import type { OutcomeDetail } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { STOPPING, detailOf } from '../../../server/atomic/grpc/failure.ts';
+import { STOPPING, detailOf } from '../../../server/ports/grpc/counters/failure.ts';
 import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';

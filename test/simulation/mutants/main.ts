@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError } from 'commander';
-import { wholeNumber } from '../../../client/cli/commands/arguments.ts';
+import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
 import { MUTANTS } from './all-mutants.ts';
 import { hunt, type Hunt } from './hunt.ts';
 import { updatePage } from './table.ts';

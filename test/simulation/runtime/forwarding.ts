@@ -6,7 +6,7 @@ import {
   type LeaderLink,
   type LeaderService,
 } from '../../../server/atomic/forwarding/transport.ts';
-import { STOPPING, type Failure } from '../../../server/atomic/grpc/failure.ts';
+import { STOPPING, type Failure } from '../../../server/ports/grpc/counters/failure.ts';
 import type { Call } from '../../../server/atomic/service/counter-service.ts';
 import type { Clock, NodeApi, Origin } from '../../../server/raft/index.ts';
 import type { SimulationRandom } from '../random.ts';

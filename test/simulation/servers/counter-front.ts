@@ -6,7 +6,7 @@ import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwardin
 import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
 import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
-import { detailOf, type Failure } from '../../../server/atomic/grpc/failure.ts';
+import { detailOf, type Failure } from '../../../server/ports/grpc/counters/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS, DEFAULT_SESSION_LIMITS } from '../../../server/atomic/limits.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type {

@@ -13,7 +13,7 @@ import { step } from '../../../server/raft/core/step.ts';
 import { silentLogger } from '../../../server/raft/node/logger.ts';
 import { positionText } from '../../../proto/model/commit-position.ts';
 import type { ProblemKind } from '../../../proto/model/problem.ts';
-import { Problems } from '../../../server/raft/node/problems.ts';
+import { Problems } from '../../../server/raft/node/health/problems.ts';
 import { Node } from '../../../server/raft/node/node.ts';
 import type { NodeOptions } from '../../../server/raft/node/node-options.ts';
 import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';

@@ -5,10 +5,10 @@ import { Counters } from '../../../server/atomic/state/counters.ts';
 import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
 import { KeyTable } from '../../../server/atomic/state/key-table.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
-import { Batch } from '../../../server/resp/batch.ts';
-import type { Plan } from '../../../server/resp/commands/command.ts';
-import { Interpreter } from '../../../server/resp/interpreter.ts';
-import { PlanReader } from '../../../server/resp/plan-reader.ts';
+import { Batch } from '../../../server/ports/resp/batch.ts';
+import type { Plan } from '../../../server/ports/resp/commands/command.ts';
+import { Interpreter } from '../../../server/ports/resp/interpreter.ts';
+import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
 

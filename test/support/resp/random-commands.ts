@@ -1,7 +1,7 @@
 // Random Redis commands whose replies do not depend on timing. They avoid the documented limits, such
 // as values that are not integers, after which the data of two servers would differ.
 import fc from 'fast-check';
-import { utf8Bytes } from '../../../server/resp/protocol/reply.ts';
+import { utf8Bytes } from '../../../server/ports/resp/protocol/reply.ts';
 
 /** A command's name and arguments, as byte strings. */
 export type Words = readonly string[];

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { Protocol } from '../../../server/resp/protocol/reply.ts';
+import type { Protocol } from '../../../server/ports/resp/protocol/reply.ts';
 
 type Recorded = Readonly<Record<'command' | `${'valkey' | 'redis'}_resp${Protocol}`, string>>;
 

@@ -1,4 +1,4 @@
-import type { ServerFacts } from '../../../server/resp/commands/command.ts';
+import type { ServerFacts } from '../../../server/ports/resp/commands/command.ts';
 
 /** Returns the facts of an idle member of a group of three that requires no password. */
 export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {

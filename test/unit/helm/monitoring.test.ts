@@ -8,11 +8,11 @@ import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
 import { ClusterMetrics } from '../../../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
-import { STOPPING } from '../../../server/atomic/grpc/failure.ts';
+import { STOPPING } from '../../../server/ports/grpc/counters/failure.ts';
 import { DEFAULT_SETTINGS } from '../../../server/atomic/service/desired-settings.ts';
 import { OperationCounts } from '../../../server/atomic/service/operation-counts.ts';
 import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
-import { createServerMetrics } from '../../../server/http/metrics.ts';
+import { createServerMetrics } from '../../../server/ports/http/metrics.ts';
 import { LEADER_STATUS } from '../../support/leader-status.ts';
 import { requires } from '../../support/requires.ts';
 

@@ -17,7 +17,7 @@ import {
   notLeader,
   upgradePending,
   type Failure,
-} from '../../../../server/atomic/grpc/failure.ts';
+} from '../../../../server/ports/grpc/counters/failure.ts';
 import type { Call } from '../../../../server/atomic/service/counter-service.ts';
 import type { WriteBatch } from '../../../../server/atomic/state/write-batch.ts';
 import { RaftError, type PeerId } from '../../../../server/raft/index.ts';

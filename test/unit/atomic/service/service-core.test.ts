@@ -5,7 +5,7 @@ import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { WriteColumns } from '../../../../server/atomic/state/command.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
-import type { Failure } from '../../../../server/atomic/grpc/failure.ts';
+import type { Failure } from '../../../../server/ports/grpc/counters/failure.ts';
 import type { ServiceLimits } from '../../../../server/atomic/service/admission.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { RaftError } from '../../../../server/raft/index.ts';

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
 import { ClockSkews } from '../../../../server/atomic/clock-skews.ts';
-import { HashClient } from '../../../../server/atomic/grpc/hash-client.ts';
+import { HashClient } from '../../../../server/ports/grpc/counters/hash-client.ts';
 import { PeerObserver } from '../../../../server/observability/peer-observer.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { CliServiceClient, CliServiceService } from '../../../../proto/gen/raft/v1/cli.ts';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
 import { cliService } from '../../../../server/raft/admin/cli-service.ts';
-import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
 
 const PORT = 21_134;
 const server = new GrpcPort({ clock: systemClock });

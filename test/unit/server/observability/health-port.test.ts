@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { MemoryBudget } from '../../../../server/grpc/memory-budget.ts';
+import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
 import { HealthPort } from '../../../../server/observability/health-port.ts';
 import { HealthClient } from '../../../support/health-client.ts';
 

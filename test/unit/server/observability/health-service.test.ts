@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { once } from 'node:events';
-import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
 import { addHealthService } from '../../../../server/observability/health-service.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { grpcFrame, openHttp2 } from '../../../support/greedy-callers.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ResourceProblems } from '../../../../server/observability/resource-problems.ts';
 import { silentLogger } from '../../../../server/raft/node/logger.ts';
-import { Problems } from '../../../../server/raft/node/problems.ts';
+import { Problems } from '../../../../server/raft/node/health/problems.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 it('reports dropped lines and rejected connections until they have stopped', async () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NameRule } from '../../../../../proto/security/name-rule.ts';
-import type { ServerTls } from '../../../../../server/grpc/tls-acceptor.ts';
+import type { ServerTls } from '../../../../../server/ports/tls/tls-acceptor.ts';
 import { tlsFromFolder } from '../../../../../proto/security/tls-identity.ts';
 import { TestAuthority, writeTlsFolder } from '../../../../../scripts/certificate-authority.ts';
 import { heartbeat, TransportHost, until } from '../../../../support/transport-host.ts';

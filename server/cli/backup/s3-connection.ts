@@ -1,0 +1,132 @@
+import { env } from 'node:process';
+import type { S3 } from '@aws-sdk/client-s3';
+import type { FailureReason } from '../../../proto/backup/job-result.ts';
+import { messageOf, systemErrorCode } from '../../../proto/model/error.ts';
+import { BackupError } from './backup-error.ts';
+
+export type S3Options = {
+  /** URL of an S3-compatible service. Default: AWS_ENDPOINT_URL, or Amazon S3. */
+  readonly endpoint?: string | undefined;
+  /** Default: AWS_REGION, or us-east-1. */
+  readonly region?: string | undefined;
+  /** Fails an attempt of a request after this many milliseconds without traffic. */
+  readonly idleTimeoutMs?: number;
+  /** Maximum keys in one page of a listing. Default: 1,000. */
+  readonly pageKeys?: number;
+  /** Interrupts reads and writes, but not the cleanup that follows. */
+  readonly signal?: AbortSignal | undefined;
+};
+
+/** A client for one bucket. */
+export type S3Connection = {
+  readonly s3: S3;
+  readonly bucket: string;
+  /** Identifies the service in messages. */
+  readonly service: string;
+  readonly pageKeys: number | undefined;
+  readonly signal: AbortSignal | undefined;
+};
+
+const DEFAULT_REGION = 'us-east-1';
+const CONNECT_TIMEOUT_MS = 10_000;
+const IDLE_TIMEOUT_MS = 30_000;
+
+const CHECK_CREDENTIALS = 'check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+
+type Diagnosis = readonly [reason: FailureReason, remedy: string];
+
+/** By the error code of S3, or the name of the SDK's error. */
+const DIAGNOSES: Readonly<Record<string, Diagnosis>> = {
+  CredentialsProviderError: [
+    'AccessDenied',
+    'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the service account a role',
+  ],
+  InvalidAccessKeyId: ['AccessDenied', CHECK_CREDENTIALS],
+  SignatureDoesNotMatch: ['AccessDenied', CHECK_CREDENTIALS],
+  InvalidToken: ['AccessDenied', 'check AWS_SESSION_TOKEN'],
+  ExpiredToken: ['AccessDenied', 'renew the credentials'],
+  RequestTimeTooSkewed: ['AccessDenied', 'correct the clock of this machine'],
+  AuthorizationHeaderMalformed: ['AccessDenied', 'check the region and the credentials'],
+  PermanentRedirect: ['NotFound', 'check the region of the bucket'],
+  NoSuchBucket: ['NotFound', 'create the bucket or correct its name'],
+  PreconditionFailed: ['TargetNotEmpty', 'the object exists; choose a new or empty prefix'],
+};
+
+/**
+ * Creates a client with the SDK's credential chain. The caller destroys `s3`.
+ *
+ * @throws Error if the endpoint is not an HTTP URL.
+ */
+export async function connectToS3(bucket: string, options: S3Options): Promise<S3Connection> {
+  const { idleTimeoutMs = IDLE_TIMEOUT_MS, pageKeys, signal } = options;
+  const endpoint = firstSet(options.endpoint, env['AWS_ENDPOINT_URL_S3'], env['AWS_ENDPOINT_URL']);
+  const region = firstSet(options.region, env['AWS_REGION'], env['AWS_DEFAULT_REGION']);
+  if (endpoint !== undefined) checkEndpoint(endpoint);
+  // Loaded on demand, because the SDK would slow down the start of every other command.
+  const { S3 } = await import('@aws-sdk/client-s3');
+  const s3 = new S3({
+    region: region ?? DEFAULT_REGION,
+    followRegionRedirects: true,
+    requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout: idleTimeoutMs },
+    // The manifest has checksums of its own, because not every service returns any.
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    ...(endpoint !== undefined && {
+      endpoint,
+      forcePathStyle: true,
+      requestChecksumCalculation: 'WHEN_REQUIRED',
+    }),
+  });
+  return { s3, bucket, service: endpoint ?? 'Amazon S3', pageKeys, signal };
+}
+
+/** Explains the failure of a request. `action` completes "cannot ...". */
+export function s3Failure({ service }: S3Connection, action: string, cause: unknown): BackupError {
+  const code = s3ErrorCode(cause);
+  const [reason, remedy] = DIAGNOSES[code] ?? diagnosisOf(cause);
+  // The SDK adds lines of advice for programmers to some messages.
+  const [message = ''] = messageOf(cause).split('\n');
+  const detail = (code === 'Error' ? message : `${code}: ${message}`).replace(/\.$/, '');
+  return new BackupError(reason, `cannot ${action} at ${service} (${detail}); ${remedy}`, {
+    cause,
+  });
+}
+
+/** Returns the error code of S3, such as NoSuchKey, or the name of any other error. */
+export function s3ErrorCode(error: unknown): string {
+  return typeof error === 'object' && error !== null && 'name' in error ? String(error.name) : '';
+}
+
+function diagnosisOf(error: unknown): Diagnosis {
+  const status = httpStatusOf(error);
+  if (status === 401 || status === 403) {
+    return ['AccessDenied', 'check the credentials and their permissions for this bucket'];
+  }
+  if (systemErrorCode(error) === 'ERR_INVALID_CHAR') {
+    return ['AccessDenied', 'remove the line break from the credentials'];
+  }
+  if (/CERT|UNABLE_TO_VERIFY/.test(systemErrorCode(error))) {
+    const remedy = 'check its certificate; name a private CA in NODE_EXTRA_CA_CERTS';
+    return ['StorageUnavailable', `${remedy}, or on Kubernetes in ca.crt of the Secret`];
+  }
+  return ['StorageUnavailable', 'check the endpoint, the network and the health of the service'];
+}
+
+function httpStatusOf(error: unknown): unknown {
+  if (typeof error !== 'object' || error === null || !('$metadata' in error)) return undefined;
+  const { $metadata: metadata } = error;
+  const hasStatus =
+    typeof metadata === 'object' && metadata !== null && 'httpStatusCode' in metadata;
+  return hasStatus ? metadata.httpStatusCode : undefined;
+}
+
+function checkEndpoint(endpoint: string): void {
+  // The message omits the value, which might hold a password.
+  if (/^https?:\/\/[^@]+$/.test(endpoint) && URL.canParse(endpoint)) return;
+  throw new Error(
+    'the S3 endpoint is invalid; give a URL such as https://HOST:PORT, without a user',
+  );
+}
+
+function firstSet(...values: readonly (string | undefined)[]): string | undefined {
+  return values.find((value) => value !== undefined && value !== '');
+}

@@ -1,0 +1,244 @@
+import { randomUUID } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { MANIFEST_FILE } from '../../../proto/backup/manifest.ts';
+import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
+import {
+  connectToS3,
+  s3ErrorCode,
+  s3Failure,
+  type S3Connection,
+  type S3Options,
+} from './s3-connection.ts';
+import type { BackupFolder, BackupWriter, ByteStream, FolderListing } from './store.ts';
+
+/** S3 allows 10,000 parts, so a file may have 78 GiB. */
+const PART_BYTES = 8 << 20;
+/** With the part size, this limits the memory of an upload. */
+const PARTS_IN_FLIGHT_MAX = 2;
+/** The object metadata that tells which writer created an object. */
+const WRITER_METADATA = 'atomicraft-writer';
+
+/**
+ * Connects to `s3://BUCKET/PREFIX`.
+ *
+ * @throws BackupError unless the bucket exists and can be listed.
+ */
+export async function openS3Folder(
+  url: string,
+  options: S3Options,
+): Promise<Disposable & { readonly folder: BackupFolder }> {
+  const [bucket = '', ...names] = url.slice('s3://'.length).replace(/\/$/, '').split('/');
+  if (!/^[\w.-]{3,255}$/.test(bucket) || names.some((name) => ['', '.', '..'].includes(name))) {
+    throw new Error(`${url} is invalid; give s3://BUCKET/PREFIX, without "//", "." or ".."`);
+  }
+  const connection = await connectToS3(bucket, options);
+  const close = (): void => {
+    connection.s3.destroy();
+  };
+  const folder = new S3Folder(connection, names.map((name) => `${name}/`).join(''));
+  try {
+    await folder.checkBucket();
+  } catch (error) {
+    close();
+    throw error;
+  }
+  return { folder, [Symbol.dispose]: close };
+}
+
+class S3Folder implements BackupFolder {
+  readonly location: string;
+  readonly #connection: S3Connection;
+  /** Empty, or ends with a slash. */
+  readonly #prefix: string;
+
+  constructor(connection: S3Connection, prefix: string) {
+    this.location = `s3://${connection.bucket}/${prefix}`.slice(0, -1);
+    this.#connection = connection;
+    this.#prefix = prefix;
+  }
+
+  /**
+   * Some services create a mistyped bucket on the first upload. Unlike HeadBucket, a listing names
+   * the cause of a failure, and works with a policy that is limited to the prefix.
+   */
+  async checkBucket(): Promise<void> {
+    const { s3, bucket: Bucket } = this.#connection;
+    await this.#request(`list ${this.location}`, (options) =>
+      s3.listObjectsV2({ Bucket, Prefix: this.#prefix, Delimiter: '/', MaxKeys: 1 }, options),
+    );
+  }
+
+  child(name: string): BackupFolder {
+    return new S3Folder(this.#connection, `${this.#prefix}${name}/`);
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    const { s3, bucket: Bucket, signal } = this.#connection;
+    const url = `${this.location}/${name}`;
+    try {
+      const { Body } = await s3.getObject({ Bucket, Key: this.#prefix + name }, abortOn(signal));
+      if (!(Body instanceof Readable)) throw new Error('the response has no body');
+      yield* Body as AsyncIterable<Uint8Array>;
+    } catch (cause) {
+      checkNotInterrupted(signal);
+      if (s3ErrorCode(cause) !== 'NoSuchKey')
+        throw s3Failure(this.#connection, `read ${url}`, cause);
+      throw new BackupError('NotFound', `${url} is missing`, { cause });
+    }
+  }
+
+  /** Pages by continuation token and sorts, because not every service lists keys in order. */
+  async list(): Promise<FolderListing> {
+    const { s3, bucket: Bucket, pageKeys: MaxKeys } = this.#connection;
+    const Prefix = this.#prefix;
+    const files = new Set<string>();
+    const folders = new Set<string>();
+    let ContinuationToken: string | undefined;
+    do {
+      const input = { Bucket, Prefix, Delimiter: '/', MaxKeys, ContinuationToken };
+      const page = await this.#request(`list ${this.location}`, (options) =>
+        s3.listObjectsV2(input, options),
+      );
+      for (const { Key = '' } of page.Contents ?? []) files.add(Key.slice(Prefix.length));
+      for (const { Prefix: path = '' } of page.CommonPrefixes ?? []) {
+        folders.add(path.slice(Prefix.length, -1));
+      }
+      ContinuationToken = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+    } while (ContinuationToken !== undefined);
+    // Consoles represent a folder by an object with the name of its prefix.
+    files.delete('');
+    return { files: [...files].sort(), folders: [...folders].sort() };
+  }
+
+  async openWriter(): Promise<BackupWriter> {
+    const { files, folders } = await this.list();
+    checkEmpty(this.location, [...files, ...folders]);
+    return new S3Writer(this.#connection, this.#prefix, this);
+  }
+
+  async deleteFile(name: string): Promise<void> {
+    const { s3, bucket: Bucket } = this.#connection;
+    await this.#request(`delete ${this.location}/${name}`, (options) =>
+      s3.deleteObject({ Bucket, Key: this.#prefix + name }, options),
+    );
+  }
+
+  /** A prefix disappears with its last object. */
+  deleteIfEmpty(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Handles one page of 1,000 uploads; the next call continues. */
+  async abortUploads(isSelected: (child: string) => boolean): Promise<void> {
+    const { s3, bucket: Bucket } = this.#connection;
+    const Prefix = this.#prefix;
+    await this.#request(`abort unfinished uploads in ${this.location}`, async (options) => {
+      const { Uploads = [] } = await s3.listMultipartUploads({ Bucket, Prefix }, options);
+      for (const { Key = '', UploadId } of Uploads) {
+        const [child = ''] = Key.slice(Prefix.length).split('/');
+        if (!Key.startsWith(Prefix) || !isSelected(child)) continue;
+        await s3.abortMultipartUpload({ Bucket, Key, UploadId }, options);
+      }
+    });
+  }
+
+  async #request<T>(action: string, send: (options: RequestOptions) => Promise<T>): Promise<T> {
+    const { signal } = this.#connection;
+    try {
+      return await send(abortOn(signal));
+    } catch (cause) {
+      checkNotInterrupted(signal);
+      throw s3Failure(this.#connection, action, cause);
+    }
+  }
+}
+
+class S3Writer implements BackupWriter {
+  readonly location: string;
+  readonly read: BackupWriter['read'];
+  readonly #connection: S3Connection;
+  readonly #prefix: string;
+  readonly #id = randomUUID();
+  /** The keys that `discard` deletes. */
+  #created: string[] = [];
+
+  constructor(connection: S3Connection, prefix: string, folder: BackupFolder) {
+    this.location = folder.location;
+    this.read = (name) => folder.read(name);
+    this.#connection = connection;
+    this.#prefix = prefix;
+  }
+
+  async write(name: string, bytes: ByteStream): Promise<void> {
+    await this.#upload(name, bytes);
+    this.#created.push(this.#prefix + name);
+  }
+
+  async commit(manifest: Uint8Array): Promise<void> {
+    checkNotInterrupted(this.#connection.signal);
+    // A request that has timed out may still store the manifest, so its files must stay.
+    this.#created = [];
+    await this.#upload(MANIFEST_FILE, [manifest]);
+  }
+
+  async discard(): Promise<void> {
+    const { s3, bucket: Bucket } = this.#connection;
+    for (const Key of this.#created) await s3.deleteObject({ Bucket, Key }).catch(() => undefined);
+  }
+
+  /**
+   * A failure of the body stops the upload. `Upload.abort` is not used, because `done` then rejects
+   * while parts are still being sent, and the process would exit before they are removed.
+   */
+  async #upload(name: string, bytes: ByteStream | readonly Uint8Array[]): Promise<void> {
+    const { s3, bucket: Bucket, signal } = this.#connection;
+    const { Upload } = await import('@aws-sdk/lib-storage');
+    const Key = this.#prefix + name;
+    let bodyError: unknown;
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      try {
+        for await (const chunk of bytes) {
+          checkNotInterrupted(signal);
+          yield chunk;
+        }
+      } catch (error) {
+        bodyError = error;
+        throw error;
+      }
+    }
+    const Body = Readable.from(chunks(), { highWaterMark: 1 });
+    const upload = new Upload({
+      client: s3,
+      params: { Bucket, Key, Body, IfNoneMatch: '*', Metadata: { [WRITER_METADATA]: this.#id } },
+      partSize: PART_BYTES,
+      queueSize: PARTS_IN_FLIGHT_MAX,
+      // The library would report a failure to remove the parts instead of the cause.
+      leavePartsOnError: true,
+    });
+    try {
+      await upload.done();
+    } catch (cause) {
+      const { uploadId: UploadId } = upload;
+      if (UploadId !== undefined) {
+        await s3.abortMultipartUpload({ Bucket, Key, UploadId }).catch(() => undefined);
+      }
+      if (cause === bodyError) throw cause;
+      if (await this.#isRepeatedRequest(Key, cause)) return;
+      throw s3Failure(this.#connection, `write ${this.location}/${name}`, cause);
+    }
+  }
+
+  /** The SDK repeats a request whose response was lost, and S3 then rejects the repetition. */
+  async #isRepeatedRequest(Key: string, error: unknown): Promise<boolean> {
+    if (!['PreconditionFailed', 'NoSuchUpload'].includes(s3ErrorCode(error))) return false;
+    const { s3, bucket: Bucket } = this.#connection;
+    const object = await s3.headObject({ Bucket, Key }).catch(() => undefined);
+    return object?.Metadata?.[WRITER_METADATA] === this.#id;
+  }
+}
+
+type RequestOptions = { readonly abortSignal?: AbortSignal };
+
+function abortOn(signal: AbortSignal | undefined): RequestOptions {
+  return signal === undefined ? {} : { abortSignal: signal };
+}

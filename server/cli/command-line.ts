@@ -1,0 +1,97 @@
+import { performance } from 'node:perf_hooks';
+import process from 'node:process';
+import { Command, CommanderError } from 'commander';
+import { adminCommand, type AdminDependencies } from './commands/admin.ts';
+import { argumentsOf } from './commands/arguments.ts';
+import { benchCommand } from './commands/bench.ts';
+import { countCommand } from './commands/count.ts';
+import { dataCommands } from './commands/data.ts';
+import { statusCommand } from './commands/status.ts';
+import { testCommand } from './commands/test.ts';
+import { EXIT, EXIT_CODES_HELP, describeFailure, usageText } from './exit-code.ts';
+import { processOutput } from '../process-output.ts';
+import type { Terminal } from './terminal.ts';
+
+/** Commands that exit with 255 on invalid arguments, like their braft equivalents. */
+const BRAFT_COMMANDS: ReadonlySet<string> = new Set(['admin', 'test']);
+
+/** Signals within this interval count as one. */
+const REPEATED_SIGNAL_MS = 1_000;
+
+/** Runs `atomic` with these arguments and sets the exit code of the process. */
+export async function runCommandLine(
+  argv: readonly string[],
+  version: string,
+  deps: AdminDependencies,
+): Promise<void> {
+  const terminal = processTerminal();
+  const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
+  try {
+    await programOf(terminal, version, deps).parseAsync(argumentsOf(argv), { from: 'user' });
+  } catch (error) {
+    if (error instanceof CommanderError) {
+      if (error.exitCode !== 0) terminal.warn(usageErrorText(error));
+      terminal.setExitCode(error.exitCode === 0 ? EXIT.done : badInput);
+      return;
+    }
+    const { message, exitCode } = describeFailure(error);
+    terminal.warn(`atomic: ${message}`);
+    terminal.setExitCode(exitCode === EXIT.badInput ? badInput : exitCode);
+  }
+}
+
+function programOf(terminal: Terminal, version: string, deps: AdminDependencies): Command {
+  const program = new Command('atomic')
+    .description('Read, write and benchmark replicated counters, and administer their servers.')
+    .version(version, '-V, --version', 'Print the version and exit.')
+    // Without aliases and "[options]", the descriptions fit into 80 columns.
+    .configureHelp({
+      subcommandTerm: (command) => `${command.name()}${command.usage().replace('[options]', '')}`,
+    })
+    .addHelpText('afterAll', EXIT_CODES_HELP)
+    .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
+  for (const command of dataCommands(terminal)) program.addCommand(command);
+  program.addCommand(countCommand(terminal));
+  program.addCommand(benchCommand(terminal));
+  program.addCommand(statusCommand(terminal));
+  program.addCommand(adminCommand(terminal, deps));
+  program.addCommand(testCommand(terminal));
+  return throwOnError(program);
+}
+
+/** Makes commander throw instead of exiting, so that `runCommandLine` prints each error once. */
+function throwOnError(command: Command): Command {
+  command.exitOverride().configureOutput({ writeErr: () => undefined });
+  for (const child of command.commands) throwOnError(child);
+  return command;
+}
+
+function usageErrorText(error: CommanderError): string {
+  if (error.code === 'commander.help') return 'atomic: missing command; see --help';
+  return `atomic: ${usageText(error)}; see --help`;
+}
+
+function processTerminal(): Terminal {
+  const { print, warn, unread } = processOutput();
+  return {
+    print,
+    warn,
+    stopSignal: () => {
+      const controller = new AbortController();
+      let stoppedAt = Infinity;
+      const stop = (): void => {
+        // One Ctrl-C may arrive twice, from the terminal and from npm. Only a later one forces an
+        // exit.
+        if (performance.now() - stoppedAt > REPEATED_SIGNAL_MS) process.exit(EXIT.interrupted);
+        stoppedAt = Math.min(stoppedAt, performance.now());
+        controller.abort();
+      };
+      process.on('SIGINT', stop);
+      process.on('SIGTERM', stop);
+      return AbortSignal.any([controller.signal, unread]);
+    },
+    setExitCode: (code) => {
+      process.exitCode = code;
+    },
+  };
+}

@@ -1,0 +1,315 @@
+import { Command } from 'commander';
+import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
+import {
+  addAndConfirm,
+  removeAndConfirm,
+  removeLearnerAndConfirm,
+  transferAndConfirm,
+  voteAndConfirm,
+} from '../../../client/admin/confirmations.ts';
+import {
+  MembershipClient,
+  type MembershipChange,
+  type MembershipClientOptions,
+} from '../../../client/admin/membership-client.ts';
+import { jsonOf, type Terminal } from '../terminal.ts';
+import {
+  confOption,
+  groupOption,
+  tlsOf,
+  wholeNumber,
+  withSecretFlag,
+  withTlsFlags,
+  type TlsFlags,
+} from './arguments.ts';
+import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
+import { backupCommand } from './backup.ts';
+import { inspectCommand, type InspectDataPath } from './inspect.ts';
+import { replicaText } from './replica-text.ts';
+import { listBackupsCommand } from './list-backups.ts';
+import { moveAsideCommand, type MoveAside } from './move-aside.ts';
+import { restoreCommand, type RestoreDependencies } from './restore.ts';
+
+type AdminFlags = TlsFlags & {
+  readonly group?: string;
+  readonly conf?: string;
+  readonly peer?: string;
+  readonly newPeers?: string;
+  readonly allowEmpty?: boolean;
+  readonly timeoutMs: number;
+  readonly maxRetry: number;
+  readonly mode?: string;
+  readonly json?: boolean;
+  readonly authSecretFile: string;
+  readonly clusterId?: string;
+  readonly incarnation?: string;
+  readonly discardHistory?: boolean;
+};
+
+type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
+type Required = Readonly<Record<FlagName, string>>;
+
+/** An admin command with its required flags. */
+type AdminCommand = {
+  readonly description: string;
+  readonly needs: readonly FlagName[];
+  /** Optional flags without a value, as usage and description. */
+  readonly switches?: readonly (readonly [string, string])[];
+  /** Runs the command and returns its output as JSON and, optionally, as text. */
+  readonly run: (client: MembershipClient, flags: Required, all: AdminFlags) => Promise<Report>;
+};
+
+type Report = { readonly text?: string; readonly warning?: string; readonly json: object };
+
+const silent = (): Report => ({ json: { done: true } });
+
+const UNCHANGED =
+  'the voters did not change; unless an earlier attempt made this change, compare the spelling ' +
+  'of the peers with list_peers';
+
+const ALREADY_VOTER =
+  'the peer was already a voter, so the voters did not change; the leader replicates to it ' +
+  'without add_peer, and atomic status shows whether it has caught up';
+
+/** The text is braft's, which says "changed" even if the voters are the same. */
+function changed(group: string, change: MembershipChange, warning = UNCHANGED): Report {
+  const { oldPeers, newPeers } = change;
+  const isSame = oldPeers.toSorted().join() === newPeers.toSorted().join();
+  return {
+    text: `Configuration of replication group \`${group}' changed from ${oldPeers.join(',')} to ${newPeers.join(',')}`,
+    ...(isSame && { warning }),
+    json: change,
+  };
+}
+
+/** As in braft, a member accepts a configuration that excludes it. */
+function resetReport(peer: string, newPeers: string): Report {
+  const id = toPeerId(peer);
+  const parsed = parsePeers(newPeers);
+  if (!parsed.ok || [...parsed.peers].includes(id)) return silent();
+  const warning =
+    `--new_peers does not include ${id}, so it cannot be elected and has no leader until one ` +
+    'adds it; to keep it as a voter, run reset_peer again with it in --new_peers';
+  return { ...silent(), warning };
+}
+
+const COMMANDS: Readonly<Record<string, AdminCommand>> = {
+  add_peer: {
+    description: 'Add a voter; waits until it has caught up and the change is committed.',
+    needs: ['group', 'peer', 'conf'],
+    run: async (client, { group, peer }) =>
+      changed(group, await addAndConfirm(client, peer), ALREADY_VOTER),
+  },
+  remove_peer: {
+    description: 'Remove a voter.',
+    needs: ['group', 'peer', 'conf'],
+    run: async (client, { group, peer }) => changed(group, await removeAndConfirm(client, peer)),
+  },
+  change_peers: {
+    description: 'Replace the voters with --new_peers, using joint consensus.',
+    needs: ['group', 'conf', 'newPeers'],
+    run: async (client, { group, newPeers }) => changed(group, await client.changePeers(newPeers)),
+  },
+  reset_peer: {
+    description:
+      'Force a new configuration on one member without consensus, after a loss of quorum. ' +
+      'Acknowledged writes that the member has not received are lost.',
+    needs: ['group', 'peer', 'newPeers'],
+    switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
+    run: async (client, { peer, newPeers }, { allowEmpty = false }) => {
+      await client.resetPeer(peer, newPeers, { allowEmpty });
+      return resetReport(peer, newPeers);
+    },
+  },
+  snapshot: {
+    description: 'Take a snapshot on one member; waits until it is complete.',
+    needs: ['group', 'peer'],
+    run: (client, { peer }) => client.snapshot(peer).then(silent),
+  },
+  transfer_leader: {
+    description:
+      'Transfer leadership to --peer and wait until it leads; 0.0.0.0:0 lets the leader choose.',
+    needs: ['group', 'peer', 'conf'],
+    run: (client, { peer }, all) =>
+      transferAndConfirm(client, peer, clientOptionsOf(all)).then(silent),
+  },
+  get_leader: {
+    description: 'Print the leader.',
+    needs: ['group', 'conf'],
+    run: async (client) => {
+      const leader = await client.getLeader();
+      return { text: leader, json: { leader } };
+    },
+  },
+  list_peers: {
+    description: 'Print the members according to the leader.',
+    needs: ['group', 'conf'],
+    run: async (client) => {
+      const list = await client.listPeers();
+      const learners = list.learners.map((peer) => `${peer} learner`);
+      const leaving = list.outgoingPeers
+        .filter((peer) => !list.peers.includes(peer))
+        .map((peer) => `${peer} leaving`);
+      return { text: [...list.peers, ...leaving, ...learners].join('\n'), json: list };
+    },
+  },
+  get_status: {
+    description: 'Print the status of one member.',
+    needs: ['group', 'peer'],
+    run: async (client, { peer }) => {
+      const status = await client.getStatus(peer);
+      const fields = Object.entries(status).filter(([, value]) => value !== undefined);
+      const lines = fields.map(([name, value]) => `${name}: ${valueText(value)}`);
+      return { text: lines.join('\n'), json: status };
+    },
+  },
+  get_replica: {
+    description: 'Verify the disk of one member and print a summary; works without a leader.',
+    needs: ['group', 'peer'],
+    run: async (client, { peer }) => {
+      const replica = await client.getReplica(peer);
+      return { text: replicaText(replica), json: replica };
+    },
+  },
+  add_learner: {
+    description: 'Add a learner, which receives the log but does not vote.',
+    needs: ['group', 'peer', 'conf'],
+    run: (client, { peer }) => client.addLearner(peer).then(silent),
+  },
+  remove_learner: {
+    description: 'Remove a learner.',
+    needs: ['group', 'peer', 'conf'],
+    run: (client, { peer }) => removeLearnerAndConfirm(client, peer).then(silent),
+  },
+  promote_learner: {
+    description: 'Promote a learner to voter.',
+    needs: ['group', 'peer', 'conf'],
+    run: (client, { peer }) => client.promoteLearner(peer).then(silent),
+  },
+  bootstrap: {
+    description: 'Make a server with an empty disk the only voter of the new cluster --cluster_id.',
+    needs: ['group', 'peer', 'clusterId'],
+    run: async (client, { peer, clusterId }) => {
+      const incarnation = await client.bootstrap(peer, clusterId);
+      return { text: incarnation, json: { incarnation } };
+    },
+  },
+  join_fresh: {
+    description:
+      'Make a removed server move its data to the quarantine directory and exit. After a ' +
+      'restart it has an empty disk and can be added again.',
+    needs: ['group', 'peer', 'incarnation'],
+    switches: [
+      ['--discard-history', 'give up the writes that only this disk holds after a HistoryConflict'],
+    ],
+    run: (client, { peer, incarnation }, { discardHistory = false }) =>
+      client.joinFresh(peer, incarnation, { discardHistory }).then(silent),
+  },
+  vote: {
+    description:
+      'Make one member start an election now, even if the leader is healthy; waits until it leads.',
+    needs: ['group', 'peer'],
+    run: (client, { peer }, all) => voteAndConfirm(client, peer, clientOptionsOf(all)).then(silent),
+  },
+  readonly: {
+    description: 'Make one member reject (--mode on) or accept (--mode off) new log entries.',
+    needs: ['group', 'peer', 'mode'],
+    run: async (client, { peer, mode }) => {
+      if (mode !== 'on' && mode !== 'off') {
+        throw new CommandError('--mode: expected on or off', EXIT.braftFailure);
+      }
+      await client.setReadonly(peer, mode === 'on');
+      return silent();
+    },
+  },
+};
+
+/** Flags that are declared only on the commands that require them. */
+const EXTRA_FLAGS = {
+  mode: ['--mode <on|off>', 'on or off'],
+  clusterId: ['--cluster-id <id>', 'ID of the new cluster, stored on its disks'],
+  incarnation: [
+    '--incarnation <id>',
+    'incarnation of the disk to quarantine, as printed by get_status',
+  ],
+} as const;
+
+/** Server functionality that the admin commands need. */
+export type AdminDependencies = RestoreDependencies & {
+  readonly inspect: InspectDataPath;
+  readonly moveAside: MoveAside;
+};
+
+/** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
+export function adminCommand(terminal: Terminal, deps: AdminDependencies): Command {
+  const admin = new Command('admin').description(
+    'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
+      '--new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
+  );
+  for (const [name, command] of Object.entries(COMMANDS)) {
+    admin.addCommand(commandOf(name, command, terminal));
+  }
+  admin.addCommand(backupCommand(terminal, deps));
+  admin.addCommand(listBackupsCommand(terminal));
+  admin.addCommand(restoreCommand(terminal, deps));
+  admin.addCommand(moveAsideCommand(terminal, deps.moveAside));
+  admin.addCommand(inspectCommand(terminal, deps.inspect));
+  return admin;
+}
+
+function commandOf(
+  name: string,
+  { description, needs, switches = [], run }: AdminCommand,
+  terminal: Terminal,
+) {
+  const command = new Command(name)
+    .description(description)
+    .addOption(groupOption())
+    .addOption(confOption('comma-separated peers of the group'))
+    .option('--peer <peer>', 'the target member')
+    .option('--new-peers <peers>', 'comma-separated peers of the new configuration')
+    .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)
+    .option(
+      '--max-retry <n>',
+      'maximum retries after failures that had no effect',
+      wholeNumber(0, 1_000),
+      3,
+    )
+    .option('--json', 'print JSON');
+  withTlsFlags(withSecretFlag(command));
+  for (const [flag, [usage, text]] of Object.entries(EXTRA_FLAGS)) {
+    if (needs.some((need) => need === flag)) command.option(usage, text);
+  }
+  for (const [usage, text] of switches) command.option(usage, text);
+  if (name.includes('_')) command.alias(name.replaceAll('_', '-'));
+  return command.action(async () => {
+    const flags = command.opts<AdminFlags>();
+    const required = requiredOf(name, needs, flags);
+    await using client = new MembershipClient(clientOptionsOf(flags));
+    const report = await withCommandError(name, () => run(client, required, flags));
+    if (report.warning !== undefined) terminal.warn(`atomic: warning: ${report.warning}`);
+    if (flags.json === true) terminal.print(jsonOf(report.json));
+    else if (report.text !== undefined) terminal.print(report.text);
+  });
+}
+
+function clientOptionsOf(flags: AdminFlags): MembershipClientOptions {
+  const { group = '', conf = '' } = flags;
+  return { ...flags, group, conf, tls: tlsOf(flags) };
+}
+
+function requiredOf(name: string, needs: readonly FlagName[], flags: AdminFlags): Required {
+  for (const flag of needs) {
+    if ((flags[flag] ?? '') !== '') continue;
+    const text = flag.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+    const hint = flag === 'incarnation' ? ', which get_replica prints in its disk line' : '';
+    throw new CommandError(`${name} requires --${text}${hint}`, EXIT.braftFailure);
+  }
+  const { group = '', conf = '', peer = '', newPeers = '', mode = '' } = flags;
+  const { clusterId = '', incarnation = '' } = flags;
+  return { group, conf, peer, newPeers, mode, clusterId, incarnation };
+}
+
+function valueText(value: unknown): string {
+  return typeof value === 'string' || typeof value === 'number' ? String(value) : jsonOf(value);
+}

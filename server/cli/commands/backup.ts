@@ -1,0 +1,226 @@
+import { Command, Option } from 'commander';
+import { isPlainName } from '../../../proto/backup/manifest.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
+import { parsePeerId, peerAddress } from '../../../proto/model/peer-id.ts';
+import { MembershipClient } from '../../../client/admin/membership-client.ts';
+import {
+  saveBackup,
+  sizeOf,
+  warningsOf,
+  type BackupSource,
+  type ValidateContent,
+  type VerifiedManifest,
+} from '../backup/backup.ts';
+import { newBackupName } from '../backup/catalog.ts';
+import { startDownload } from '../backup/download.ts';
+import { paceAt, pacedFiles, pacedValidation } from '../backup/pacing.ts';
+import { applyRetention } from '../backup/retention.ts';
+import type { BackupFolder, BackupWriter } from '../backup/store.ts';
+import { withCommandError } from '../exit-code.ts';
+import { jsonOf, type Terminal } from '../terminal.ts';
+import {
+  tlsOf,
+  wholeNumber,
+  withGroupFlags,
+  withSecretFlag,
+  type GroupFlags,
+} from './arguments.ts';
+import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
+import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
+
+/** The server code that backups need. Supplied by server/cli/main.ts. */
+export type BackupDependencies = {
+  readonly validateContent: ValidateContent;
+  /** Returns the state in the data directory of a stopped server. */
+  readonly replayDataPath: (
+    dataPath: string,
+    options: { readonly group: string | undefined; readonly allowStale: boolean },
+  ) => Promise<BackupSource>;
+};
+
+type BackupFlags = GroupFlags &
+  StorageFlags & {
+    readonly to?: string;
+    readonly into?: string;
+    readonly clusterId?: string;
+    readonly keep?: number;
+    readonly peer?: string;
+    readonly dataPath?: string;
+    readonly allowStale?: boolean;
+    readonly maxRetry: number;
+    readonly mibPerSecond?: number;
+    readonly authSecretFile: string;
+    readonly terminationLog?: string;
+  };
+
+type BackupRun = {
+  readonly flags: BackupFlags;
+  /** Whether --group was given. A data directory may name its own. */
+  readonly hasGroup: boolean;
+  readonly deps: BackupDependencies;
+  readonly signal: AbortSignal;
+};
+
+/** `name` is the address of the member, or its data path. */
+type OpenSource = BackupSource & AsyncDisposable & { readonly name: string };
+
+type SavedBackup = BackupOutcome & { readonly source: string };
+
+/** Limits each attempt to find the leader, because --timeout-ms is sized for the transfer. */
+const DISCOVERY_TIMEOUT_MS = 10_000;
+
+/** Creates `atomic admin backup`, which saves the state of a group or of a stopped member. */
+export function backupCommand(terminal: Terminal, deps: BackupDependencies): Command {
+  const command = withBackupFlags(new Command('backup')).description(
+    'Save and verify a backup that includes every write acknowledged before it began. ' +
+      'With --data-path, save the snapshot and the whole log of one stopped member instead.',
+  );
+  return command.action(async () => {
+    const flags = command.opts<BackupFlags>();
+    const hasGroup = command.getOptionValueSource('group') !== 'default';
+    const run = { flags, hasGroup, deps, signal: terminal.stopSignal() };
+    const { location, source, manifest, warnings, oldestKept } = await withCommandError(
+      'backup',
+      () => withTerminationLog(flags.terminationLog, () => backUp(run)),
+    );
+    for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
+    terminal.print(
+      flags.json === true
+        ? jsonOf({ folder: location, source, ...manifest, oldestKept })
+        : `${location}: ${manifest.counters} counters, ${sizeOf(manifest)} bytes, up to log index ${manifest.lastIncludedIndex}`,
+    );
+  });
+}
+
+function withBackupFlags(command: Command): Command {
+  const into = new Option(
+    '--into <location>',
+    'a destination, in which CLUSTER_ID/NAME is created',
+  );
+  const clusterId = new Option('--cluster-id <id>', 'with --into: fail for any other cluster');
+  const keep = new Option(
+    '--keep <n>',
+    "with --into: then delete all but n of the cluster's backups",
+  );
+  const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
+  return (
+    withStorageFlags(withSecretFlag(withGroupFlags(command, 600_000)))
+      .option('--to <location>', 'a new or empty directory, or s3://BUCKET/PREFIX')
+      .addOption(into.conflicts('to'))
+      .addOption(clusterId.conflicts('to'))
+      // A backup that may lack acknowledged writes must not displace those that have them.
+      .addOption(keep.argParser(wholeNumber(1)).conflicts(['to', 'allowStale', 'dataPath']))
+      .option('--peer <peer>', 'the member to back up; default: the leader')
+      .addOption(offline.conflicts('peer'))
+      .option('--allow-stale', 'accept a backup that may lack acknowledged writes, and mark it')
+      .option('--max-retry <n>', 'maximum retries while unavailable', wholeNumber(0, 1_000), 3)
+      .option('--mib-per-second <n>', 'limit the transfer and the reading back', wholeNumber(1))
+      .addOption(terminationLogOption())
+  );
+}
+
+async function backUp(run: BackupRun): Promise<SavedBackup> {
+  const { flags, signal } = run;
+  const target = flags.to ?? flags.into;
+  if (target === undefined) {
+    throw new Error('give --to with the location of the backup, or --into with a destination');
+  }
+  using location = await locationOf(target, flags, signal);
+  const save = flags.to === undefined ? saveInto : saveTo;
+  return await save(location.folder, run);
+}
+
+async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup> {
+  const startedAt = new Date().toISOString();
+  // An unusable target should not cost a running member a snapshot. A data directory is read first,
+  // so that a mistake there creates no target.
+  const earlyWriter = run.flags.dataPath === undefined ? await folder.openWriter() : undefined;
+  await using source = await openSource(run);
+  const writer = earlyWriter ?? (await folder.openWriter());
+  const dated = { files: source.files, description: { ...source.description, startedAt } };
+  const manifest = await savePaced(dated, writer, run);
+  return {
+    location: folder.location,
+    source: source.name,
+    manifest,
+    warnings: warningsOf(manifest),
+  };
+}
+
+async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
+  const { keep, clusterId: expectedId } = run.flags;
+  const started = new Date();
+  await using source = await openSource(run);
+  const clusterFolder = destination.child(checkedClusterId(source, expectedId));
+  const name = newBackupName(started);
+  const writer = await clusterFolder.child(name).openWriter();
+  const description = { ...source.description, startedAt: started.toISOString() };
+  const dated = { files: source.files, description };
+  const manifest = await savePaced(dated, writer, run);
+  const retention =
+    keep === undefined ? undefined : await applyRetention(clusterFolder, { name, keep });
+  const warnings = [...warningsOf(manifest), ...(retention?.warnings ?? [])];
+  return { ...retention, location: writer.location, source: source.name, manifest, warnings };
+}
+
+function savePaced(
+  source: BackupSource,
+  writer: BackupWriter,
+  { flags: { mibPerSecond }, deps: { validateContent } }: BackupRun,
+): Promise<VerifiedManifest> {
+  if (mibPerSecond === undefined) return saveBackup(source, writer, validateContent);
+  const pace = paceAt(mibPerSecond);
+  const paced = { ...source, files: pacedFiles(source.files, pace) };
+  return saveBackup(paced, writer, pacedValidation(validateContent, pace));
+}
+
+function checkedClusterId({ name, description }: OpenSource, expected: string | undefined): string {
+  const { clusterId = '' } = description;
+  if (expected !== undefined && clusterId !== '' && clusterId !== expected) {
+    const found = `${name} belongs to cluster ${clusterId}`;
+    throw new Error(`${found}, but ${expected} was expected; check --conf and --cluster-id`);
+  }
+  if (isPlainName(clusterId)) return clusterId;
+  const problem = `${name} reports no cluster ID that can name a folder ("${clusterId}")`;
+  throw new Error(`${problem}; update the servers, give them a --cluster_id, or use --to`);
+}
+
+async function openSource(run: BackupRun): Promise<OpenSource> {
+  const { dataPath, group, allowStale = false } = run.flags;
+  if (dataPath === undefined) return openMember(run);
+  const options = { group: run.hasGroup ? group : undefined, allowStale };
+  const source = await run.deps.replayDataPath(dataPath, options);
+  return { ...source, name: dataPath, [Symbol.asyncDispose]: () => Promise.resolve() };
+}
+
+async function openMember({ flags, signal }: BackupRun): Promise<OpenSource> {
+  const { group, conf, authSecretFile, maxRetry, timeoutMs, allowStale = false } = flags;
+  const peer = flags.peer === undefined ? undefined : peerOf(flags.peer);
+  const client = new MembershipClient({
+    group,
+    conf,
+    authSecretFile,
+    timeoutMs: Math.min(timeoutMs, DISCOVERY_TIMEOUT_MS),
+    maxRetry: 0,
+    tls: tlsOf(flags),
+  });
+  const options = { group, peer, allowStale, maxRetry, timeoutMs, signal };
+  const download = await startDownload(client, options).catch(async (error: unknown) => {
+    await client[Symbol.asyncDispose]();
+    throw error;
+  });
+  return {
+    ...download,
+    name: peerAddress(download.peer),
+    [Symbol.asyncDispose]: async () => {
+      await download[Symbol.asyncDispose]();
+      await client[Symbol.asyncDispose]();
+    },
+  };
+}
+
+function peerOf(text: string): PeerId {
+  const parsed = parsePeerId(text);
+  if (parsed.ok) return parsed.peer;
+  throw new Error(`--peer: ${parsed.reason}`);
+}

@@ -1,0 +1,71 @@
+import { writeFile } from 'node:fs/promises';
+import { Option } from 'commander';
+import type { JobResult } from '../../../proto/backup/job-result.ts';
+import { messageOf } from '../../../proto/model/error.ts';
+import { shortened } from '../../../proto/model/shortened.ts';
+import { reasonOf } from '../backup/backup-error.ts';
+import { sizeOf, type VerifiedManifest } from '../backup/backup.ts';
+
+/** Kubernetes truncates a longer termination message, which would no longer be JSON. */
+const RESULT_BYTES_MAX = 4_095;
+const WARNINGS_MAX = 5;
+
+/** A backup that was saved or restored. */
+export type BackupOutcome = {
+  readonly location: string;
+  readonly manifest: VerifiedManifest;
+  readonly warnings: readonly string[];
+  readonly oldestKept?: string;
+};
+
+/** Creates `--termination-log`. */
+export function terminationLogOption(): Option {
+  return new Option('--termination-log <file>', 'write the result or the failure there, as JSON');
+}
+
+/** Runs a backup or a restore and writes its `JobResult` to `path`, if there is one. */
+export async function withTerminationLog<T extends BackupOutcome>(
+  path: string | undefined,
+  run: () => Promise<T>,
+): Promise<T> {
+  if (path === undefined) return run();
+  // An unwritable file fails the command before it has any effect.
+  await writeFile(path, '');
+  let outcome: T;
+  try {
+    outcome = await run();
+  } catch (error) {
+    const reason = reasonOf(error) ?? 'Failed';
+    const text = resultText({ ok: false, reason, message: messageOf(error) });
+    await writeFile(path, text).catch(() => undefined);
+    throw error;
+  }
+  await writeFile(path, resultText(successOf(outcome)));
+  return outcome;
+}
+
+function successOf({ location, manifest, warnings, oldestKept }: BackupOutcome): JobResult {
+  const { lastIncludedIndex: index, counters, startedAt } = manifest;
+  return {
+    ok: true,
+    location,
+    sizeBytes: sizeOf(manifest),
+    index,
+    counters,
+    startedAt,
+    oldestKept,
+    warnings: warnings.slice(0, WARNINGS_MAX),
+  };
+}
+
+/** Shortens the messages until the JSON fits. */
+function resultText(result: JobResult): string {
+  for (let length = RESULT_BYTES_MAX; ; length = Math.floor(0.8 * length)) {
+    const text = JSON.stringify(
+      result.ok
+        ? { ...result, warnings: result.warnings.map((warning) => shortened(warning, length)) }
+        : { ...result, message: shortened(result.message, length) },
+    );
+    if (Buffer.byteLength(text) <= RESULT_BYTES_MAX || length === 0) return text;
+  }
+}

@@ -1,0 +1,82 @@
+import type { CommanderError } from 'commander';
+import { AtomicError } from '../../client/errors/atomic-error.ts';
+import { MembershipError } from '../../client/errors/membership-error.ts';
+import { messageOf } from '../../proto/model/error.ts';
+
+/** Exit codes of the commands, as listed by `--help`. */
+export const EXIT = {
+  done: 0,
+  badInput: 2,
+  failed: 3,
+  unknownOutcome: 4,
+  mismatch: 5,
+  violation: 6,
+  outOfBounds: 7,
+  timedOut: 110,
+  interrupted: 130,
+  braftFailure: 255,
+} as const;
+
+export const EXIT_CODES_HELP = `
+Exit codes:
+  0    success
+  2    invalid arguments; nothing changed
+  3    failed and had no effect
+  4    failed and may have taken effect
+  5    a condition failed and nothing changed: the counter has another value (cas, delete,
+       test), exists (exchange --if-absent) or does not exist (expire, ttl)
+  6    the history is not shown to be linearizable (bench --verify)
+  7    the result would be outside --min or --max, and nothing changed (add)
+  110  timed out (test)
+  130  interrupted (list), or interrupted twice
+  255  failed or invalid arguments (admin, test); unexpected counter value (count)
+`;
+
+/** A command failure that is printed as one line, without a stack trace. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+  readonly exitCode: number;
+
+  constructor(message: string, exitCode: number) {
+    super(message);
+    this.exitCode = exitCode;
+  }
+}
+
+/** Returns the message and exit code for a failed command. Rethrows unexpected errors. */
+export function describeFailure(error: unknown): {
+  readonly message: string;
+  readonly exitCode: number;
+} {
+  if (error instanceof CommandError) return error;
+  if (error instanceof MembershipError) {
+    return { message: `${error.code}: ${error.message}`, exitCode: EXIT.braftFailure };
+  }
+  if (!(error instanceof AtomicError)) throw error;
+  const { message, code, outcome } = error;
+  if (code === 'invalidArgument' || code === 'requestIdReused') {
+    return { message, exitCode: EXIT.badInput };
+  }
+  if (outcome === 'unknown') {
+    const hint = 'it may have taken effect or may do so later, so a retry could apply it twice';
+    return { message: `${message}; ${hint}`, exitCode: EXIT.unknownOutcome };
+  }
+  return { message, exitCode: EXIT.failed };
+}
+
+/** Returns commander's message without its prefix and final period. */
+export function usageText(error: CommanderError): string {
+  return error.message
+    .replace(/^error: (command-)?/, '')
+    .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
+    .replace(/\.$/, '');
+}
+
+/** Runs the admin command `name` and reports a failure as braft_cli does. */
+export async function withCommandError<T>(name: string, run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    throw new CommandError(`Fail to ${name} : ${messageOf(error)}`, EXIT.braftFailure);
+  }
+}

@@ -1,0 +1,92 @@
+// Validation of the atomic.v1 fields that are not part of an `Operation`.
+import {
+  NAME_BYTES_MAX,
+  REQUEST_ID_BYTES_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+} from '../../../../proto/counters/operation.ts';
+import { Consistency, type ListRequest } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import type { ReadConsistency } from '../../../raft/index.ts';
+import type { ListCall } from '../../../atomic/service/counter-service.ts';
+import type { WriteId } from '../../../atomic/state/write-id.ts';
+import { POSITIONS } from '../../../atomic/state/key-table.ts';
+
+const PAGE_SIZE_DEFAULT = 100;
+const PAGE_SIZE_MAX = 1_000;
+const PAGE_TOKEN = /^(?:0|[1-9]\d{0,9})$/;
+
+/** A request is invalid. The message starts with the path of the field and ends with the remedy. */
+export class ArgumentError extends Error {
+  override readonly name = 'ArgumentError';
+}
+
+/** @throws ArgumentError if the decoder marked `text` as invalid UTF-8, or if it is too long. */
+export function checkText(field: string, text: string, bytesMax: number): void {
+  if (!text.isWellFormed()) {
+    throw new ArgumentError(`${field}: is not valid UTF-8; encode binary data as hex or base64`);
+  }
+  const bytes = Buffer.byteLength(text);
+  if (bytes <= bytesMax) return;
+  throw new ArgumentError(
+    `${field}: has ${bytes} bytes, but the limit is ${bytesMax}; shorten or hash it`,
+  );
+}
+
+/** Returns the request ID, or undefined if it is not set. @throws ArgumentError */
+export function requestIdOf(requestId: string | undefined): string | undefined {
+  if (requestId === undefined || requestId === '') return undefined;
+  checkText('request_id', requestId, REQUEST_ID_BYTES_MAX);
+  return requestId;
+}
+
+/** Returns the write ID of the first of `count` operations. @throws ArgumentError */
+export function writeIdOf(writeId: WriteId | undefined, count: number): WriteId | undefined {
+  if (writeId === undefined) return undefined;
+  const { sequence, lowestPending } = writeId;
+  if (sequence < 1 || !Number.isSafeInteger(sequence + count)) {
+    throw new ArgumentError('write_id: sequence numbers must be at least 1 and below 2^53');
+  }
+  if (lowestPending > sequence) {
+    throw new ArgumentError('write_id: lowest_pending is greater than sequence; lower it');
+  }
+  return writeId;
+}
+
+/** @throws ArgumentError unless a transaction may have this many operations. */
+export function checkTransactionSize(count: number): void {
+  if (count === 0) throw new ArgumentError('operations: is empty; send at least one operation');
+  if (count <= TRANSACTION_OPERATIONS_MAX) return;
+  throw new ArgumentError(
+    `operations: a transaction has at most ${TRANSACTION_OPERATIONS_MAX} operations; split it`,
+  );
+}
+
+/** Converts a list request. A page token is a position in decimal form. @throws ArgumentError */
+export function listQueryOf(
+  request: ListRequest,
+): Pick<ListCall, 'prefix' | 'position' | 'pageSize'> {
+  const { prefix, pageToken, pageSize } = request;
+  checkText('prefix', prefix, NAME_BYTES_MAX);
+  const position = Number(pageToken);
+  if (pageToken !== '' && (!PAGE_TOKEN.test(pageToken) || position >= POSITIONS)) {
+    throw new ArgumentError(
+      'page_token: is not valid; pass the next_page_token of the previous page, or omit it',
+    );
+  }
+  return {
+    prefix,
+    position,
+    pageSize: pageSize === 0 ? PAGE_SIZE_DEFAULT : Math.min(pageSize, PAGE_SIZE_MAX),
+  };
+}
+
+/** Converts a request's consistency level. The default is linearizable. */
+export function consistencyOf(consistency: Consistency | undefined): ReadConsistency {
+  switch (consistency) {
+    case Consistency.CONSISTENCY_LEASE:
+      return 'lease';
+    case Consistency.CONSISTENCY_MEMBER:
+      return 'member';
+    default:
+      return 'linearizable';
+  }
+}

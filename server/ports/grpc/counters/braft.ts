@@ -1,0 +1,111 @@
+import { status } from '@grpc/grpc-js';
+import type { Operation } from '../../../../proto/counters/operation.ts';
+import { DONE, resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import type {
+  AtomicResponse,
+  AtomicServiceService,
+  CompareExchangeRequest,
+  ExchangeRequest,
+  GetRequest,
+} from '../../../../proto/gen/example/atomic.ts';
+import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
+import { invalid, type Failure } from './failure.ts';
+import type { ServedGroups } from './groups.ts';
+import { failureOfResult } from './operation-failure.ts';
+
+type BraftOperation = Extract<Operation, { type: 'get' | 'exchange' | 'compareExchange' }> & {
+  readonly key: bigint;
+};
+
+/** Status codes that are reported to braft's clients as a redirect to the leader. */
+const REDIRECTS: ReadonlySet<status> = new Set([status.FAILED_PRECONDITION, status.UNAVAILABLE]);
+
+/**
+ * Creates the handlers of example.AtomicService, which respond as braft's example does: required
+ * fields are always set, and a response without old_value is a redirect. Unlike in braft, a
+ * redirect is sent only if nothing was proposed; an unknown outcome is a gRPC error.
+ */
+export function createBraftService(groups: ServedGroups) {
+  return {
+    get: handlerOf(groups, 'id', ({ id }: GetRequest) => {
+      return id === undefined ? undefined : { type: 'get', key: id };
+    }),
+    exchange: handlerOf(groups, 'id and value', ({ id, value }: ExchangeRequest) => {
+      if (id === undefined || value === undefined) return undefined;
+      return { type: 'exchange', key: id, value };
+    }),
+    compareExchange: handlerOf(
+      groups,
+      'id, expected_value and new_value',
+      ({ id, expectedValue, newValue }: CompareExchangeRequest) => {
+        if (id === undefined || expectedValue === undefined || newValue === undefined)
+          return undefined;
+        return { type: 'compareExchange', key: id, expectedValue, newValue };
+      },
+    ),
+  } satisfies Record<keyof typeof AtomicServiceService, unknown>;
+}
+
+/** @param operationOf - returns undefined if one of `requiredFields` is missing. */
+function handlerOf<Request extends object>(
+  groups: ServedGroups,
+  requiredFields: string,
+  operationOf: (request: Request) => BraftOperation | undefined,
+) {
+  return (call: UnaryCall<Request>, done: Respond<AtomicResponse>): void => {
+    groups.serve(call, done, ({ core }, reply) => {
+      const operation = operationOf(call.request);
+      if (operation === undefined) {
+        reply.failed(invalid(`${requiredFields}: required`));
+        return;
+      }
+      const succeeded = reply.succeededWith((columns: ResultColumns) => {
+        const result = resultAt(columns, 0);
+        return (
+          failureOfResult(result) ?? responseOf(operation, result.status === DONE, result.value)
+        );
+      });
+      const failed = (failure: Failure): void => {
+        if (isRedirect(failure)) reply.succeededWith(redirectTo)(failure.leader);
+        else reply.failed(failure);
+      };
+      const rows = encodeRows([operation]);
+      const { seen } = reply;
+      const deadline = deadlineOf(call, core);
+      if (operation.type === 'get') {
+        core.read({
+          rows,
+          consistency: 'linearizable',
+          leaderOnly: true,
+          deadline,
+          seen,
+          succeeded,
+          failed,
+        });
+      } else {
+        core.write({ batch: { rows }, deadline, seen, succeeded, failed });
+      }
+    });
+  };
+}
+
+function responseOf(operation: BraftOperation, success: boolean, oldValue: bigint): AtomicResponse {
+  const id = operation.key;
+  switch (operation.type) {
+    case 'get':
+      return { success, id, oldValue, newValue: oldValue };
+    case 'exchange':
+      return { success, id, oldValue, newValue: operation.value };
+    case 'compareExchange':
+      return { success, id, oldValue, newValue: success ? operation.newValue : oldValue };
+  }
+}
+
+function isRedirect({ outcome, status: code }: Failure): boolean {
+  return outcome === 'notProposed' && REDIRECTS.has(code);
+}
+
+function redirectTo(leader: string | undefined): AtomicResponse {
+  return leader === undefined ? { success: false } : { success: false, redirect: leader };
+}

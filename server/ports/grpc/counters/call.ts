@@ -1,0 +1,26 @@
+import type { Metadata, StatusObject } from '@grpc/grpc-js';
+import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
+import type { CallMetadata } from './origin.ts';
+
+/** The part of a unary call that the counter services use. */
+export type UnaryCall<Request> = {
+  readonly request: Request;
+  readonly metadata: CallMetadata;
+  /** Undefined if the client set no timeout. */
+  readonly timeoutMs: number | undefined;
+  sendMetadata(metadata: Metadata): void;
+  /** Returns a signal that aborts when the call has ended. */
+  ended(): AbortSignal;
+  /** Runs code of this call in a later callback. An exception then ends only this call. */
+  guard(code: () => void): void;
+};
+
+/** Sends the response of a unary call. Must be called exactly once. */
+export type Respond<Response> = (error: StatusObject | null, response?: Response) => void;
+
+/**
+ * Returns the deadline of a unary call on the core's clock, or the server's default if it has none.
+ */
+export function deadlineOf({ timeoutMs }: UnaryCall<unknown>, core: AtomicServiceCore): number {
+  return timeoutMs === undefined ? core.deadlineAfter(0) : core.clock.now() + timeoutMs;
+}

@@ -1,0 +1,91 @@
+import { isUtf8 } from 'node:buffer';
+import { BinaryReader } from '@bufbuild/protobuf/wire';
+import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
+import {
+  AddRequest,
+  AtomicServiceService,
+  CompareExchangeRequest,
+  DeleteRequest,
+  ExchangeRequest,
+  ExpireRequest,
+  GetRequest,
+  ListRequest,
+  SessionRequest,
+  TransactionRequest,
+} from '../../../../proto/gen/atomic/v1/atomic.ts';
+
+/**
+ * Maximum batches in one message. A decoded batch is much larger than its encoding, so a byte limit
+ * is not enough.
+ */
+export const MESSAGE_BATCHES_MAX = 2_048;
+/** Maximum results in one response. The encoder takes kilobytes for each until it has finished. */
+export const RESPONSE_RESULTS_MAX = 512;
+
+/** The number of both `SessionRequest.batches` and `TransactionRequest.operations`. */
+const REPEATED_FIELD = 1;
+/** Encoded size of an empty element: its tag and its length. */
+const ELEMENT_BYTES_MIN = 2;
+/** An unpaired surrogate, to which no valid UTF-8 decodes. */
+const INVALID_TEXT = '\ud800';
+
+/** Definition of atomic.v1.AtomicService with decoders for untrusted requests. */
+export const ATOMIC_SERVICE = {
+  ...AtomicServiceService,
+  add: decodedBy(AtomicServiceService.add, AddRequest),
+  get: decodedBy(AtomicServiceService.get, GetRequest),
+  exchange: decodedBy(AtomicServiceService.exchange, ExchangeRequest),
+  compareExchange: decodedBy(AtomicServiceService.compareExchange, CompareExchangeRequest),
+  delete: decodedBy(AtomicServiceService.delete, DeleteRequest),
+  expire: decodedBy(AtomicServiceService.expire, ExpireRequest),
+  list: decodedBy(AtomicServiceService.list, ListRequest),
+  transaction: { ...AtomicServiceService.transaction, requestDeserialize: transactionRequestFrom },
+  session: { ...AtomicServiceService.session, requestDeserialize: sessionRequestFrom },
+} as const;
+
+/** Decodes a Session message, stopping after `MESSAGE_BATCHES_MAX + 1` batches. */
+export function sessionRequestFrom(bytes: Uint8Array): SessionRequest {
+  const request = SessionRequest.decode(readerOf(truncated(bytes, MESSAGE_BATCHES_MAX)));
+  // Admission counts only the operations, and a view would keep the whole message in memory.
+  const batches = request.batches.map((batch) => {
+    return { ...batch, operations: new Uint8Array(batch.operations) };
+  });
+  return { ...request, batches };
+}
+
+function transactionRequestFrom(bytes: Uint8Array): TransactionRequest {
+  return TransactionRequest.decode(readerOf(truncated(bytes, TRANSACTION_OPERATIONS_MAX)));
+}
+
+function decodedBy<Method extends object, Request>(
+  method: Method,
+  message: { decode(reader: BinaryReader): Request },
+) {
+  return { ...method, requestDeserialize: (bytes: Uint8Array) => message.decode(readerOf(bytes)) };
+}
+
+/**
+ * The default reader replaces invalid UTF-8 with U+FFFD, which would merge different names or
+ * request IDs. This one returns a string that is not well formed, so validation can name the field.
+ */
+function readerOf(bytes: Uint8Array): BinaryReader {
+  return new BinaryReader(bytes, decodeText);
+}
+
+function decodeText(bytes: Uint8Array): string {
+  if (!isUtf8(bytes)) return INVALID_TEXT;
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+}
+
+/** Cuts a message after `elementsMax + 1` elements of its repeated field. */
+function truncated(bytes: Uint8Array, elementsMax: number): Uint8Array {
+  if (bytes.length < elementsMax * ELEMENT_BYTES_MIN) return bytes;
+  const reader = new BinaryReader(bytes);
+  let elements = 0;
+  while (reader.pos < bytes.length && elements <= elementsMax) {
+    const [field, wireType] = reader.tag();
+    if (field === REPEATED_FIELD) elements++;
+    reader.skip(wireType);
+  }
+  return bytes.subarray(0, reader.pos);
+}

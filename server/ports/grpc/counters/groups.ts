@@ -1,0 +1,149 @@
+import { status, type Metadata, type StatusObject } from '@grpc/grpc-js';
+import {
+  POSITION_METADATA,
+  parsePosition,
+  positionText,
+  type CommitPosition,
+} from '../../../../proto/model/commit-position.ts';
+import type { Respond, UnaryCall } from './call.ts';
+import type { Call, CounterService } from '../../../atomic/service/counter-service.ts';
+import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
+import { INVALID_POSITION, grpcErrorOf, notProposed, type Failure } from './failure.ts';
+import type { CallMetadata } from './origin.ts';
+
+/** Metadata key that selects the group of a call. */
+export const GROUP_METADATA = 'atomic-group';
+
+/** One group. `service` serves calls at any member, and `core` only those that this member can. */
+export type ServedGroup = { readonly core: AtomicServiceCore; readonly service: CounterService };
+
+/** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */
+export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
+  /** Returns the `succeeded` callback of a service call. `convert` can still fail the call. */
+  readonly succeededWith: <Result>(
+    convert: (result: Result) => Response | Failure,
+  ) => Call<Result>['succeeded'];
+};
+
+/** The part of a streaming call needed to select its group, send metadata and reject it. */
+export type ServedStream = {
+  readonly metadata: Metadata;
+  sendMetadata(metadata: Metadata): void;
+  emit(event: 'error', end: StatusObject): unknown;
+};
+
+type PositionMetadata = {
+  readonly origin: Metadata;
+  readonly position: CommitPosition;
+  readonly metadata: Metadata;
+};
+
+/**
+ * Routes calls to the groups served on one port. A call without a group name (braft's clients send
+ * none) goes to the first group.
+ */
+export class ServedGroups {
+  readonly #groups: ReadonlyMap<string, ServedGroup>;
+  #latest: PositionMetadata | undefined;
+
+  constructor(groups: ReadonlyMap<string, ServedGroup>) {
+    this.#groups = groups;
+  }
+
+  /**
+   * Passes a unary call to `handler` with the call's group, or rejects the call. The handler must
+   * respond through its second argument.
+   */
+  serve<Response extends object>(
+    call: UnaryCall<object>,
+    done: Respond<Response>,
+    handler: (group: ServedGroup, reply: Reply<Response>) => void,
+  ): void {
+    const group = this.#find(call.metadata);
+    if (group === undefined) {
+      done(this.#unknownGroup(call.metadata));
+      return;
+    }
+    const { origin } = group.core;
+    // The service completes many calls in one loop, which an exception must not interrupt.
+    const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position) => {
+      call.guard(() => {
+        const response = convert(result);
+        if (isFailure(response)) {
+          failed(response);
+          return;
+        }
+        // Headers that are sent earlier would cost a packet and prevent gRPC clients from retrying.
+        call.sendMetadata(this.#withPosition(origin.current(), position));
+        done(null, response);
+      });
+    };
+    const failed = (failure: Failure): void => {
+      call.guard(() => {
+        done(trailersOnlyError(failure, group));
+      });
+    };
+    const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
+    const closesSession = 'sessionId' in call.request;
+    const [sent = ''] = call.metadata.get(POSITION_METADATA);
+    const seen = parsePosition(String(sent));
+    const rejection =
+      origin.checkCaller(call.metadata, isNumbered || closesSession) ??
+      (sent !== '' && seen === undefined ? INVALID_POSITION : undefined);
+    if (rejection === undefined) handler(group, { seen, succeededWith, failed });
+    else failed(rejection);
+  }
+
+  /** Passes a stream to `handler` with the stream's group, or rejects the stream. */
+  open(call: ServedStream, handler: (group: ServedGroup) => void): void {
+    const group = this.#find(call.metadata);
+    if (group === undefined) {
+      call.emit('error', this.#unknownGroup(call.metadata));
+      return;
+    }
+    const { origin } = group.core;
+    const rejection = origin.checkCaller(call.metadata, true);
+    if (rejection !== undefined) {
+      call.emit('error', trailersOnlyError(rejection, group));
+      return;
+    }
+    call.sendMetadata(origin.current());
+    handler(group);
+  }
+
+  /** The calls of one log entry have the same position, so they share their metadata. */
+  #withPosition(origin: Metadata, position: CommitPosition | undefined): Metadata {
+    if (position === undefined) return origin;
+    if (this.#latest?.origin !== origin || this.#latest.position !== position) {
+      const metadata = origin.clone();
+      metadata.set(POSITION_METADATA, positionText(position));
+      this.#latest = { origin, position, metadata };
+    }
+    return this.#latest.metadata;
+  }
+
+  /** Returns the call's group, or undefined if this server does not serve it. */
+  #find(metadata: CallMetadata): ServedGroup | undefined {
+    const [named] = metadata.get(GROUP_METADATA);
+    const [first] = this.#groups.values();
+    return named === undefined ? first : this.#groups.get(String(named));
+  }
+
+  #unknownGroup(metadata: CallMetadata): StatusObject {
+    const [named = ''] = metadata.get(GROUP_METADATA);
+    const known = [...this.#groups.keys()].join(', ');
+    const message = `there is no group ${String(named)} on this server; it has ${known}`;
+    return grpcErrorOf(notProposed({ status: status.NOT_FOUND, reason: 'ENOENT', message }));
+  }
+}
+
+function isFailure(value: object): value is Failure {
+  return 'outcome' in value;
+}
+
+/** An error has no response headers, so its trailers carry the origin. */
+function trailersOnlyError(failure: Failure, { core }: ServedGroup): StatusObject {
+  const error = grpcErrorOf(failure);
+  error.metadata.merge(core.origin.current());
+  return error;
+}

@@ -1,0 +1,206 @@
+import {
+  Metadata,
+  status,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+  type StatusObject,
+  type sendUnaryData,
+} from '@grpc/grpc-js';
+import { setTimeout } from 'node:timers/promises';
+import type {
+  BackupRequest,
+  BackupResponse,
+  GetStateHashRequest,
+  GetStateHashResponse,
+  MaintenanceServiceServer,
+} from '../../../../proto/gen/atomic/v1/atomic.ts';
+import {
+  RaftError,
+  type LogIndex,
+  type NodeApi,
+  type SnapshotReader,
+} from '../../../raft/index.ts';
+import type { Proposal } from '../../../atomic/proposal.ts';
+import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
+import type { Settings } from '../../../atomic/state/settings.ts';
+import { messageOf } from '../../../../proto/model/error.ts';
+
+/** The part of a group that the maintenance service uses. */
+export type MaintainedGroup = {
+  readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex' | 'status'>;
+  readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
+  readonly desiredSettings: Settings;
+  /** Opens the newest snapshot on disk. The service closes the reader. */
+  readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
+};
+
+type BackupCall = ServerWritableStream<BackupRequest, BackupResponse>;
+
+const CHUNK_BYTES = 256 * 1024;
+const BUSY_RETRY_MS = 20;
+/** Each backup keeps a snapshot on disk until it ends. The port cancels one that is not read. */
+const BACKUPS_MAX = 2;
+
+const TOO_MANY_BACKUPS = new RaftError(
+  'EBUSY',
+  `this server is already sending ${BACKUPS_MAX} backups; try again when one has ended`,
+);
+
+/** Creates the handlers of atomic.v1.MaintenanceService. */
+export function createMaintenanceService(
+  groups: ReadonlyMap<string, MaintainedGroup>,
+): MaintenanceServiceServer {
+  let backups = 0;
+  return {
+    getStateHash: (
+      call: ServerUnaryCall<GetStateHashRequest, GetStateHashResponse>,
+      done: sendUnaryData<GetStateHashResponse>,
+    ) => {
+      const group = groups.get(call.request.group);
+      if (group === undefined) {
+        done(unknownGroup(call.request.group));
+        return;
+      }
+      const { checkpoints, appliedIndex } = group.stateMachine;
+      const hash = checkpoints.hashAt(call.request.index);
+      done(null, { found: hash !== undefined, hash: hash ?? 0n, appliedIndex });
+    },
+    getDesiredSettings: ({ request }, done) => {
+      const group = groups.get(request.group);
+      if (group === undefined) done(unknownGroup(request.group));
+      else done(null, { ...group.desiredSettings, wallTimeMs: Date.now() });
+    },
+    backup: (call: BackupCall) => {
+      const group = groups.get(call.request.group);
+      if (group === undefined) {
+        call.emit('error', unknownGroup(call.request.group));
+        return;
+      }
+      if (backups >= BACKUPS_MAX) {
+        call.emit('error', backupFailed(TOO_MANY_BACKUPS));
+        return;
+      }
+      backups++;
+      void backUp(group, call)
+        .catch((error: unknown) => call.emit('error', backupFailed(error)))
+        .finally(() => backups--);
+    },
+  };
+}
+
+/** Waits until the member is up to date, takes a snapshot and streams its files. */
+async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
+  const readIndex = await confirmedIndex(group, call.request);
+  // A snapshot that is already in progress may lack writes that were acknowledged before this call.
+  while (!(await trySnapshot(group))) {
+    await setTimeout(BUSY_RETRY_MS);
+    if (call.cancelled) return;
+  }
+  const reader = await group.openSnapshot();
+  if (reader === undefined) {
+    const remedy = 'back up another member, or stop this one and back up its data directory';
+    throw new RaftError('ENODATA', `this member has applied no entries; ${remedy}`);
+  }
+  try {
+    if (reader.meta.lastIncluded.index < (readIndex ?? 0)) {
+      throw new RaftError('EAGAIN', 'the newest snapshot is older than the read index');
+    }
+    const { clusterId } = group.node.status().identity;
+    await streamFiles(reader, call, { linearizable: readIndex !== undefined, clusterId });
+  } finally {
+    await reader.close();
+  }
+  call.end();
+}
+
+/**
+ * Returns the read index once this member has applied it, or undefined for a stale backup.
+ *
+ * @throws RaftError EAGAIN if there is no read index and the request does not allow a stale backup.
+ */
+async function confirmedIndex(
+  { node }: MaintainedGroup,
+  { allowStale }: BackupRequest,
+): Promise<LogIndex | undefined> {
+  try {
+    return await node.readIndex({ consistency: 'member' });
+  } catch (cause) {
+    if (allowStale) return undefined;
+    const text = `the member cannot confirm that it has every acknowledged write: ${messageOf(cause)}`;
+    throw new RaftError('EAGAIN', text, { cause });
+  }
+}
+
+/** Returns false if another snapshot is being saved or installed. */
+async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
+  try {
+    await node.snapshot();
+    return true;
+  } catch (error) {
+    if (error instanceof RaftError && error.code === 'EBUSY') return false;
+    throw error;
+  }
+}
+
+async function streamFiles(
+  reader: SnapshotReader,
+  call: BackupCall,
+  origin: Pick<BackupResponse, 'linearizable' | 'clusterId'>,
+): Promise<void> {
+  const { index, term } = reader.meta.lastIncluded;
+  const lastFile = reader.files.at(-1);
+  let first = true;
+  for (const file of reader.files) {
+    let offset = 0;
+    let ended = false;
+    while (!ended) {
+      if (call.cancelled) return;
+      const data = await reader.read(file.name, offset, CHUNK_BYTES);
+      const start = offset;
+      offset += data.length;
+      ended = offset >= file.size;
+      if (data.length === 0 && !ended) {
+        throw new RaftError('EIO', `the snapshot file ${file.name} is truncated`);
+      }
+      await send(call, {
+        file: file.name,
+        offset: start,
+        data,
+        fileSize: start === 0 ? file.size : 0,
+        fileChecksum: start === 0 ? file.checksum : '',
+        lastIncludedIndex: first ? index : 0,
+        lastIncludedTerm: first ? term : 0,
+        ...(first ? origin : { linearizable: false, clusterId: '' }),
+        last: file === lastFile && ended,
+      });
+      first = false;
+    }
+  }
+}
+
+/** Writes a chunk and waits until the stream drains or the client disconnects. */
+function send(call: BackupCall, chunk: BackupResponse): Promise<void> {
+  if (call.cancelled || call.write(chunk)) return Promise.resolve();
+  return new Promise((resolve) => {
+    const events = ['drain', 'cancelled', 'close'] as const;
+    const finish = () => {
+      for (const event of events) call.off(event, finish);
+      resolve();
+    };
+    for (const event of events) call.on(event, finish);
+  });
+}
+
+function unknownGroup(group: string): StatusObject {
+  const details = `there is no group "${group}" on this server`;
+  return { code: status.NOT_FOUND, details, metadata: new Metadata() };
+}
+
+function backupFailed(error: unknown): StatusObject {
+  const metadata = new Metadata();
+  if (error instanceof RaftError) {
+    metadata.set('raft-error', error.code);
+    metadata.set('raft-error-number', String(error.number));
+  }
+  return { code: status.UNAVAILABLE, details: messageOf(error), metadata };
+}

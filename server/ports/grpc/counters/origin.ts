@@ -1,0 +1,108 @@
+import { Metadata, status } from '@grpc/grpc-js';
+import { continues, type NodeApi, type Origin } from '../../../raft/index.ts';
+import { notProposed, type Failure } from './failure.ts';
+import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
+
+/**
+ * Metadata keys for the origin of a response, sent in its headers or, for an error, its trailers.
+ * Clients send the lineage and cluster ID that they last saw under the same keys.
+ * All values are percent-encoded.
+ */
+const KEYS = {
+  lineage: 'atomic-lineage',
+  clusterId: 'atomic-cluster-id',
+  incarnation: 'atomic-incarnation',
+  superseded: 'atomic-superseded',
+} as const;
+
+/** Tells clients that Session accepts rows. Servers of version 1 do not send this key. */
+const API_VERSION = { key: 'atomic-api-version', value: '2' } as const;
+
+/** Read access to a call's metadata. */
+export type CallMetadata = Pick<Metadata, 'get'>;
+
+type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
+
+/** The group's lineage has changed since the stream was opened. */
+export const LINEAGE_CHANGED: Failure = notProposed({
+  status: status.UNAVAILABLE,
+  reason: 'ESTALE',
+  message: 'the group has moved to another lineage since this stream was opened: open a new stream',
+});
+
+/** A session ID is a log index, so after a reset the same ID may belong to another client. */
+const SESSIONS_INVALIDATED: Failure = notProposed({
+  status: status.UNAVAILABLE,
+  reason: 'ESTALE',
+  message:
+    'the group has moved to a newer lineage than the client has seen, so old sessions are ' +
+    'invalid: register a new session',
+});
+
+/** Builds the origin metadata of a group's responses and checks the origin that clients send. */
+export class OriginMetadata {
+  readonly #origin: () => NodeOrigin;
+  #cachedOrigin: NodeOrigin = { clusterId: '', lineage: '', incarnation: '' };
+  #metadata = versionMetadata();
+
+  constructor(origin: () => NodeOrigin) {
+    this.#origin = origin;
+  }
+
+  /**
+   * Returns the metadata for a response. The object is cached: it stays the same while the origin
+   * does.
+   */
+  current(): Metadata {
+    const origin = this.#origin();
+    const { clusterId, lineage, incarnation, superseded } = this.#cachedOrigin;
+    const same =
+      origin.lineage === lineage &&
+      origin.clusterId === clusterId &&
+      origin.incarnation === incarnation &&
+      origin.superseded === superseded;
+    if (same) return this.#metadata;
+    this.#cachedOrigin = origin;
+    this.#metadata = versionMetadata();
+    for (const name of ['lineage', 'clusterId', 'incarnation', 'superseded'] as const) {
+      const value = origin[name] ?? '';
+      if (value !== '') this.#metadata.set(KEYS[name], percentEncoded(value));
+    }
+    return this.#metadata;
+  }
+
+  /**
+   * Returns a failure if the client has seen a later or an unrelated lineage, which keeps a
+   * superseded majority from serving clients that know of the reset. With `mayUseSession`, also
+   * returns a failure if the client has not yet seen the current lineage.
+   */
+  checkCaller(caller: CallMetadata, mayUseSession: boolean): Failure | undefined {
+    const seen = originOf(caller);
+    if (seen.lineage === '' && seen.clusterId === '') return undefined;
+    const own = originOf(this.current());
+    if (continues(own, seen)) {
+      return mayUseSession && seen.lineage !== '' && seen.lineage !== own.lineage
+        ? SESSIONS_INVALIDATED
+        : undefined;
+    }
+    const text = `this server belongs to ${originText(this.#cachedOrigin)}`;
+    const message = `${text}, and the caller has seen ${originText(seen)}`;
+    return notProposed({ status: status.FAILED_PRECONDITION, reason: 'ESTALE', message });
+  }
+}
+
+function versionMetadata(): Metadata {
+  const metadata = new Metadata();
+  metadata.set(API_VERSION.key, API_VERSION.value);
+  return metadata;
+}
+
+function originOf(metadata: CallMetadata): Origin {
+  const [lineage = ''] = metadata.get(KEYS.lineage);
+  const [clusterId = ''] = metadata.get(KEYS.clusterId);
+  return { lineage: String(lineage), clusterId: String(clusterId) };
+}
+
+function originText({ lineage, clusterId }: Origin): string {
+  return `lineage ${lineage || 'none'}${clusterId === '' ? '' : ` of cluster ${clusterId}`}`;
+}

@@ -1,0 +1,105 @@
+import { status } from '@grpc/grpc-js';
+import { RELAY_METADATA } from '../../../../proto/model/relay.ts';
+import { shortened } from '../../../../proto/model/shortened.ts';
+import type { Clock } from '../../../raft/node/clock.ts';
+import type { Logger } from '../../../raft/node/logger.ts';
+import type { CallStatus } from './call-status.ts';
+import type { Caller } from './caller.ts';
+import type { MethodRule } from './method-rules.ts';
+import type { ServedCall } from './served-call.ts';
+
+/** The message of an audit line. Neither the logger's level nor its rate limit may drop it. */
+export const AUDIT_MESSAGE = 'administrative call';
+
+/** Members, the operator and the status page send the same queries every few seconds. */
+const QUERY_INTERVAL_MS = 600_000;
+const QUERIES_MAX = 1_024;
+const TEXT_LENGTH_MAX = 1_024;
+
+/** Logs who has called an administrative method, and with which result. */
+export class AuditLog {
+  readonly #clock: Pick<Clock, 'now'>;
+  readonly #logger: Logger;
+  /** The queries that were logged, oldest first, and how often each was repeated since. */
+  readonly #queries = new Map<string, { readonly loggedAt: number; repeated: number }>();
+
+  constructor(clock: Pick<Clock, 'now'>, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /**
+   * Logs a call when its handler completes or its stream closes. A call that is cancelled and then
+   * completes gets both lines.
+   */
+  watch(caller: Caller, call: ServedCall, rule: MethodRule): void {
+    let hasResult = false;
+    call.onResult = (result) => {
+      hasResult = true;
+      this.#record(caller, call, rule, result);
+    };
+    call.stream.once('close', () => {
+      call.guard(() => {
+        if (!hasResult) this.#record(caller, call, rule, sentStatusOf(call));
+      });
+    });
+  }
+
+  #record(
+    caller: Caller,
+    call: ServedCall,
+    { isQuery = false }: MethodRule,
+    ending: CallStatus,
+  ): void {
+    const result = status[ending.code];
+    const { name } = caller.connection;
+    const repeated = isQuery ? this.#repeats([name, caller.host, call.path, result].join(' ')) : 0;
+    if (repeated === undefined) return;
+    this.#logger.info(AUDIT_MESSAGE, {
+      caller: name,
+      address: caller.address,
+      method: call.path,
+      result,
+      reason: result === 'OK' ? undefined : bounded(ending.details),
+      request: bounded(
+        call.request === undefined ? undefined : JSON.stringify(call.request, plain),
+      ),
+      relayTo: bounded(call.headers[RELAY_METADATA]),
+      repeated: repeated || undefined,
+    });
+  }
+
+  /** Returns how often a query was repeated since its last line, or undefined if it needs none. */
+  #repeats(query: string): number | undefined {
+    const now = this.#clock.now();
+    const known = this.#queries.get(query);
+    if (known !== undefined && now - known.loggedAt < QUERY_INTERVAL_MS) {
+      known.repeated++;
+      return undefined;
+    }
+    const [oldest = query] = this.#queries.keys();
+    this.#queries.delete(known === undefined && this.#queries.size >= QUERIES_MAX ? oldest : query);
+    this.#queries.set(query, { loggedAt: now, repeated: 0 });
+    return known?.repeated ?? 0;
+  }
+}
+
+function sentStatusOf({ stream }: ServedCall): CallStatus {
+  const { 'grpc-status': code = status.CANCELLED, 'grpc-message': details = '' } = {
+    ...stream.sentHeaders,
+    ...stream.sentTrailers,
+  };
+  const known = Object.values(status).find((one) => String(one) === String(code));
+  return {
+    code: typeof known === 'number' ? known : status.UNKNOWN,
+    details: decodeURI(String(details)),
+  };
+}
+
+function plain(_key: string, value: unknown): unknown {
+  return typeof value === 'bigint' ? String(value) : value;
+}
+
+function bounded(text: string | string[] | number | undefined): string | undefined {
+  return text === undefined ? undefined : shortened(String(text), TEXT_LENGTH_MAX);
+}

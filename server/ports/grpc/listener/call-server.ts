@@ -1,0 +1,243 @@
+import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Socket } from 'node:net';
+import {
+  status,
+  type ServiceDefinition,
+  type StatusObject,
+  type UntypedServiceImplementation,
+} from '@grpc/grpc-js';
+import { RaftError, messageOf } from '../../../../proto/model/error.ts';
+import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
+import type { Clock } from '../../../raft/node/clock.ts';
+import type { Logger } from '../../../raft/node/logger.ts';
+import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
+import type { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
+import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
+import { AuditLog } from './audit-log.ts';
+import type { CallStatus } from './call-status.ts';
+import { checkRole } from '../../tls/caller-role.ts';
+import { Caller, type Budgets, type CallerConnection } from './caller.ts';
+import { GrpcJsServer } from './grpc-js-server.ts';
+import type { MethodRule, MethodRules } from './method-rules.ts';
+import type { GrpcPortLimits } from './port-limits.ts';
+import { ServedCall, type ServedCallDependencies } from './served-call.ts';
+import { timeoutMsOf } from './timeout-header.ts';
+import { UnaryCall, type UnaryHandler } from './unary-call.ts';
+
+const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
+/** After this many wrong secrets, a connection is closed and no further secret on it is checked. */
+const WRONG_SECRETS_MAX = 5;
+const MISSING_SECRET =
+  'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
+const WRONG_SECRET =
+  "authentication failed: the caller's secret is wrong; compare its --auth_secret_file with the server's";
+const CLOSING = 'too many wrong secrets were sent on this connection; open a new one';
+const UNSUPPORTED_MEDIA_TYPE = 415;
+const METHOD_NOT_ALLOWED = 405;
+const BUSY = 'the server is short of memory for calls; try again later, with fewer calls at a time';
+
+/** Handlers by method name in the service definition. */
+export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
+
+type CallServerDependencies = {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly traffic: TrafficLog;
+  readonly limits: GrpcPortLimits;
+  readonly budgets: Budgets;
+  readonly secret: SharedSecret | undefined;
+  /** Returns the status of a call that a limit rejects and that may be retried. */
+  readonly limitStatus: (reason: string) => StatusObject;
+};
+
+type ServedMethod = {
+  readonly rule: MethodRule;
+  readonly serve: (call: ServedCall, caller: Caller) => void;
+};
+
+/** Admits the calls of a port from their headers, before it reads a message, and dispatches them. */
+export class CallServer {
+  readonly #deps: CallServerDependencies;
+  readonly #callDeps: ServedCallDependencies;
+  readonly #grpc: GrpcJsServer;
+  readonly #audit: AuditLog;
+  /** By path. */
+  readonly #methods = new Map<string, ServedMethod>();
+  readonly #callers = new Map<Http2Session | undefined, Caller>();
+
+  constructor(deps: CallServerDependencies) {
+    const { clock, logger, limits } = deps;
+    this.#deps = deps;
+    this.#audit = new AuditLog(clock, logger);
+    this.#callDeps = {
+      stallMaxMs: limits.stallMaxMs,
+      onException: (method, error) => {
+        const stack = error instanceof Error ? error.stack : undefined;
+        logger.error('ended a call after an exception', {
+          method,
+          error: stack ?? messageOf(error),
+        });
+      },
+    };
+    this.#grpc = new GrpcJsServer(limits, clock);
+    this.#grpc.http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+      // An unhandled error event would crash the process.
+      stream.on('error', () => undefined);
+      const caller = this.#callers.get(stream.session);
+      if (caller !== undefined && !stream.closed) this.#start(stream, headers, caller);
+    });
+  }
+
+  /** Has grpc-js serve the methods that `handlers` implements. */
+  addService(
+    definition: ServiceDefinition,
+    handlers: UntypedServiceImplementation,
+    rules: MethodRules,
+  ): void {
+    for (const [name, method] of Object.entries(definition)) {
+      const handler = handlers[name] ?? handlers[method.originalName ?? name];
+      if (handler === undefined) continue;
+      const rule = rules(name);
+      const limits = { ...rule, requestStream: method.requestStream };
+      this.#grpc.addMethod(method, handler);
+      const serve = (call: ServedCall, caller: Caller): void => {
+        if (rule.role === 'peer' && method.requestStream) caller.widenWindow();
+        this.#grpc.serve(call, limits);
+      };
+      this.#methods.set(method.path, { rule, serve });
+    }
+  }
+
+  /** Serves the methods that `handlers` implements on the unary fast path. */
+  addUnaryCalls(definition: ServiceDefinition, handlers: UnaryHandlers, rules: MethodRules): void {
+    for (const [name, method] of Object.entries(definition)) {
+      const handler = handlers[name];
+      if (handler === undefined) continue;
+      const rule = rules(name);
+      const unary = { ...method, ...rule, handler };
+      this.#methods.set(method.path, { rule, serve: (call) => new UnaryCall(call, unary) });
+    }
+  }
+
+  /** Serves a new connection. With TLS, `stream` is a layer above `connection.socket`. */
+  accept(stream: Socket, connection: CallerConnection): void {
+    const { clock, budgets, traffic } = this.#deps;
+    const onEvicted = (host: string, reason: string): void => {
+      traffic.warn('denied', 'closed a connection', host, reason);
+    };
+    const onSession = (session: Http2Session): void => {
+      const deps = { now: clock.now(), budgets, onEvicted };
+      this.#callers.set(session, new Caller(connection, session, deps));
+      session.once('close', () => this.#callers.delete(session));
+    };
+    this.#grpc.http2.on('session', onSession);
+    this.#grpc.accept(stream);
+    this.#grpc.http2.off('session', onSession);
+  }
+
+  /** Cancels stalled calls and closes idle connections. Call it periodically. */
+  enforceTimeouts(): void {
+    const { clock, limits } = this.#deps;
+    const now = clock.now();
+    for (const caller of this.#callers.values()) {
+      if (caller.calls.size > 0) caller.activeAt = now;
+      else if (now - caller.activeAt >= limits.idleMaxMs) caller.session.close();
+      caller.checkProgress(now);
+    }
+  }
+
+  /** Sends GOAWAY on the connections that have carried counter calls. Open calls continue. */
+  dismissClients(): void {
+    for (const { hasUsedCounters, session } of this.#callers.values()) {
+      if (hasUsedCounters) session.close();
+    }
+  }
+
+  /** Stops accepting calls and resolves when the running ones have ended. */
+  drained(): Promise<void> {
+    return this.#grpc.drained();
+  }
+
+  #start(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, caller: Caller): void {
+    const path = headers[':path'] ?? '';
+    const method = this.#methods.get(path);
+    const denial = method && this.#authorize(caller, method.rule, headers);
+    const rule = denial === undefined ? method?.rule : undefined;
+    const account = caller.account(
+      rule === undefined || rule.role === 'client' ? 'callers' : 'peers',
+    );
+    const call = new ServedCall(stream, headers, account, this.#callDeps);
+    caller.calls.add(call);
+    caller.activeAt = this.#deps.clock.now();
+    stream.once('close', () => {
+      caller.calls.delete(call);
+      call.closed();
+    });
+    if (rule?.role === 'admin') this.#audit.watch(caller, call, rule);
+    call.guard(() => {
+      if (!call.isOpen) return;
+      const httpStatus = checkProtocol(headers);
+      if (httpStatus !== undefined) {
+        stream.respond({ ':status': httpStatus }, { endStream: true });
+      } else if (method === undefined) {
+        call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${path}` });
+      } else {
+        this.#dispatch(call, caller, method, denial ?? checkTimeout(headers));
+      }
+    });
+  }
+
+  #dispatch(call: ServedCall, caller: Caller, method: ServedMethod, rejection?: CallStatus): void {
+    const overLimit = rejection === undefined ? caller.connection.checkLimit(call.path) : undefined;
+    const ending =
+      rejection ?? overLimit ?? (call.admit() ? undefined : this.#deps.limitStatus(BUSY));
+    if (ending === undefined) {
+      caller.hasUsedCounters ||= call.path.startsWith(COUNTER_SERVICE_PATH);
+      if (call.isOpen) method.serve(call, caller);
+      return;
+    }
+    call.end(ending);
+    if (overLimit !== undefined || caller.wrongSecrets >= WRONG_SECRETS_MAX) caller.session.close();
+  }
+
+  /** Returns the status of a call that the caller may not make, and logs it. */
+  #authorize(
+    caller: Caller,
+    { role }: MethodRule,
+    headers: IncomingHttpHeaders,
+  ): CallStatus | undefined {
+    const { connection, host, wrongSecrets } = caller;
+    // Behind a proxy, a valid caller can share the connection, so it must be able to retry.
+    if (role !== 'client' && wrongSecrets >= WRONG_SECRETS_MAX)
+      return this.#deps.limitStatus(CLOSING);
+    const reason =
+      checkRole(connection.role, role) ??
+      (role === 'client' ? undefined : this.#checkSecret(caller, headers[SECRET_METADATA]));
+    if (reason === undefined) return undefined;
+    const fields = { peer: host, caller: connection.name, method: headers[':path'] };
+    this.#deps.traffic.warn('denied', 'denied a call', fields, reason);
+    return grpcErrorOf(new RaftError('EACCES', reason));
+  }
+
+  #checkSecret(caller: Caller, given: IncomingHttpHeaders[string]): string | undefined {
+    const { secret } = this.#deps;
+    if (secret === undefined) return undefined;
+    if (typeof given !== 'string') return MISSING_SECRET;
+    if (secret.accepts(given)) return undefined;
+    caller.wrongSecrets++;
+    return WRONG_SECRET;
+  }
+}
+
+/** Returns the HTTP status for a request that is not a gRPC call. */
+function checkProtocol(headers: IncomingHttpHeaders): number | undefined {
+  if (headers['content-type']?.startsWith('application/grpc') !== true)
+    return UNSUPPORTED_MEDIA_TYPE;
+  return headers[':method'] === 'POST' ? undefined : METHOD_NOT_ALLOWED;
+}
+
+function checkTimeout(headers: IncomingHttpHeaders): CallStatus | undefined {
+  if (headers['grpc-timeout'] === undefined || timeoutMsOf(headers) !== undefined) return undefined;
+  const details = 'the grpc-timeout header is not valid; send up to 8 digits and a unit';
+  return { code: status.INTERNAL, details };
+}

@@ -1,0 +1,92 @@
+import type { Http2Session } from 'node:http2';
+import type { Socket } from 'node:net';
+import { PEER_WINDOW_BYTES } from '../../../raft/transport/peer/peer-channel-options.ts';
+import type { CallStatus } from './call-status.ts';
+import type { CallerIdentity } from '../../tls/caller-role.ts';
+import { Account, type MemoryBudget } from '../../resources/memory-budget.ts';
+
+/** An accepted connection, before it speaks HTTP/2. */
+export type CallerConnection = CallerIdentity & {
+  /** The TCP connection, which is below the TLS layer if there is one. */
+  readonly socket: Socket;
+  readonly isAuthenticated: boolean;
+  /** Called for each authorized call. Returns a status to reject it and close the connection. */
+  readonly checkLimit: (path: string) => CallStatus | undefined;
+};
+
+/** Peers and administrators have their own budget, so that clients cannot get them disconnected. */
+export type Budgets = { readonly callers: MemoryBudget; readonly peers: MemoryBudget };
+
+/** What a connection needs from each of its open calls. */
+type OpenCall = { checkProgress(now: number): void };
+
+/** One HTTP/2 connection: who has opened it, its open calls and their memory. */
+export class Caller {
+  readonly connection: CallerConnection;
+  readonly session: Http2Session;
+  /** `host:port`. A closed socket no longer reports it. */
+  readonly address: string;
+  readonly host: string;
+  readonly calls = new Set<OpenCall>();
+  /** Without TLS, only its calls distinguish a client from a peer or an administrator. */
+  hasUsedCounters = false;
+  wrongSecrets = 0;
+  /** When the connection last had a call, in milliseconds on the port's clock. */
+  activeAt: number;
+  readonly #accounts: Partial<Record<keyof Budgets, Account>> = {};
+  readonly #newAccount: (budget: keyof Budgets) => Account;
+  #isWidened = false;
+
+  constructor(
+    connection: CallerConnection,
+    session: Http2Session,
+    deps: {
+      readonly now: number;
+      readonly budgets: Budgets;
+      readonly onEvicted: (host: string, reason: string) => void;
+    },
+  ) {
+    const { socket, isAuthenticated } = connection;
+    this.connection = connection;
+    this.session = session;
+    this.activeAt = deps.now;
+    this.host = socket.remoteAddress ?? 'unknown';
+    const host = this.host.includes(':') ? `[${this.host}]` : this.host;
+    this.address = `${host}:${socket.remotePort ?? 0}`;
+    this.#newAccount = (budget) =>
+      new Account(deps.budgets[budget], isAuthenticated, (reason) => {
+        deps.onEvicted(this.host, reason);
+        this.destroy();
+      });
+    session.once('close', () => {
+      for (const account of Object.values(this.#accounts)) account.close();
+    });
+  }
+
+  account(budget: keyof Budgets): Account {
+    return (this.#accounts[budget] ??= this.#newAccount(budget));
+  }
+
+  /** Finds the calls that wait for this caller, and cancels those that have waited too long. */
+  checkProgress(now: number): void {
+    for (const account of Object.values(this.#accounts)) account.isStalled = false;
+    for (const call of this.calls) call.checkProgress(now);
+  }
+
+  /** The session alone would wait to flush its socket, which a caller that does not read prevents. */
+  destroy(): void {
+    this.session.destroy();
+    this.connection.socket.destroy();
+  }
+
+  /**
+   * The default flow-control window would limit replication to 64 KiB per round trip. Other
+   * connections keep it, because it bounds the memory of a paused stream.
+   */
+  widenWindow(): void {
+    if (this.#isWidened || this.session.destroyed) return;
+    this.#isWidened = true;
+    this.session.settings({ initialWindowSize: PEER_WINDOW_BYTES });
+    this.session.setLocalWindowSize(PEER_WINDOW_BYTES);
+  }
+}

@@ -1,0 +1,244 @@
+import type { EventEmitter } from 'node:events';
+import type { Socket } from 'node:net';
+import { Readable, Writable } from 'node:stream';
+import {
+  logVerbosity,
+  Server,
+  ServerCredentials,
+  ServerInterceptingCall,
+  setLogVerbosity,
+  status,
+  type ConnectionInjector,
+  type Metadata,
+  type MethodDefinition,
+  type sendUnaryData,
+  type ServerInterceptingCallInterface,
+  type UntypedHandleCall,
+} from '@grpc/grpc-js';
+import { assert } from '../../../raft/core/assert.ts';
+import type { Clock } from '../../../raft/node/clock.ts';
+import { sendableDetails, type CallStatus } from './call-status.ts';
+import { addHttp2Options, detachHttp2Server, type DetachedHttp2Server } from './grpc-internals.ts';
+import type { MethodRule } from './method-rules.ts';
+import type { GrpcPortLimits } from './port-limits.ts';
+import { RequestReader, heldBytesOf, type RequestLimits } from './request-reader.ts';
+import type { ServedCall } from './served-call.ts';
+import { withLimitedTimeout } from './timeout-header.ts';
+import { TurnQueues } from '../../resources/turn-queue.ts';
+import { undecodable } from './unary-call.ts';
+
+type Method = MethodDefinition<unknown, unknown>;
+/** What all calls that grpc-js passes to a handler have in common. */
+type HandlerCall = EventEmitter & { readonly metadata: Metadata; readonly request?: unknown };
+
+/** How often in a row a caller may cancel all its calls before its connection is closed. */
+const RESETS_PER_STREAM = 10;
+/** Above this, `write` asks the handler to wait for `drain`. grpc-js counts only messages. */
+const UNSENT_BYTES_MAX = 262_144;
+
+const OK: CallStatus = { code: status.OK, details: '' };
+
+const unchanged = (bytes: Buffer): Buffer => bytes;
+
+/**
+ * The grpc-js server of a port. It keeps the connections alive, and serves the calls that are not on
+ * the unary fast path. The messages of a stream stay encoded while they wait in its queues, because
+ * only their encoded size is known.
+ */
+export class GrpcJsServer {
+  /** Emits `session` and `stream`. */
+  readonly http2: EventEmitter;
+  readonly #server: Server;
+  readonly #injector: ConnectionInjector;
+  readonly #serve: DetachedHttp2Server['serve'];
+  /** The metadata object is all that an interceptor and a handler share. */
+  readonly #calls = new WeakMap<Metadata, ServedCall>();
+  /** The call that `serve` is passing to grpc-js. */
+  #starting: { readonly served: ServedCall; readonly takesTurns: boolean } | undefined;
+  readonly #turns: TurnQueues;
+
+  constructor(limits: GrpcPortLimits, clock: Clock) {
+    this.#turns = new TurnQueues(clock);
+    // grpc-js prints to standard error by itself what reaches us as errors anyway.
+    setLogVerbosity(logVerbosity.NONE);
+    this.#server = new Server({
+      interceptors: [(_method, call) => this.#intercept(call)],
+      // RequestReader enforces the limit of each method.
+      'grpc.max_receive_message_length': -1,
+      'grpc.max_send_message_length': limits.sendBytesMax,
+      'grpc.max_concurrent_streams': limits.concurrentStreamsMax,
+      'grpc.keepalive_time_ms': limits.keepaliveTimeMs,
+      'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+      'grpc.enable_channelz': 0,
+    });
+    addHttp2Options(this.#server, {
+      settings: { maxHeaderListSize: limits.headerBytesMax },
+      // During an election a client may cancel all of its calls at once, and again after each retry.
+      streamResetBurst: RESETS_PER_STREAM * limits.concurrentStreamsMax,
+      streamResetRate: limits.concurrentStreamsMax,
+    });
+    this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+    ({ http2: this.http2, serve: this.#serve } = detachHttp2Server(this.#server));
+  }
+
+  addMethod(method: Method, handler: UntypedHandleCall): void {
+    const encoded = {
+      ...method,
+      responseSerialize: unchanged,
+      ...(method.requestStream && { requestDeserialize: unchanged }),
+    };
+    const handle = (call: HandlerCall, done?: sendUnaryData<Buffer>): void => {
+      const served = this.#calls.get(call.metadata);
+      assert(served !== undefined, `grpc-js did not intercept a call to ${method.path}`);
+      served.request = call.request;
+      guardEvents(call, served, method);
+      if (done === undefined && call instanceof Writable) encodeWrites(call, served, method);
+      served.guard(() => {
+        Reflect.apply(handler, undefined, [call, done && encodingCallback(done, served, method)]);
+      });
+    };
+    this.#server.addService({ handle: encoded }, { handle });
+  }
+
+  /** Starts HTTP/2 on a connection. `http2` emits its session synchronously. */
+  accept(socket: Socket): void {
+    this.#injector.injectConnection(socket);
+  }
+
+  /** Passes a call to grpc-js, which receives only whole, uncompressed messages within `limits`. */
+  serve(call: ServedCall, limits: RequestLimits & MethodRule): void {
+    const { stream } = call;
+    const input = new Readable({
+      read: (size) => {
+        if (call.isOpen) stream._read(size);
+      },
+    });
+    const reader = new RequestReader(call, limits, {
+      message: (frame) => input.push(frame),
+      end: () => input.push(null),
+    });
+    // A paused stream would buffer input that nothing counts. This stops only its flow control.
+    const push = stream.push.bind(stream);
+    stream.push = (chunk: Buffer | null): boolean => {
+      if (chunk === null) return push(null);
+      reader.add(chunk);
+      return input.readableLength < input.readableHighWaterMark;
+    };
+    this.#starting = { served: call, takesTurns: limits.requestStream && limits.role !== 'peer' };
+    this.#serve(stream, withLimitedTimeout(call.headers), input);
+    this.#starting = undefined;
+  }
+
+  /** Stops accepting calls and resolves when the running ones have ended. */
+  drained(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#server.tryShutdown(() => {
+        resolve();
+      });
+    });
+  }
+
+  #intercept(next: ServerInterceptingCallInterface): ServerInterceptingCall {
+    assert(this.#starting !== undefined, 'grpc-js did not start a call synchronously');
+    const { served, takesTurns } = this.#starting;
+    const onReceiveMessage = (bytes: Buffer, proceed: (bytes: Buffer) => void): void => {
+      this.#turns.run(bytes.length, () => {
+        proceed(bytes);
+      });
+    };
+    const intercepted = new ServerInterceptingCall(next, {
+      start: (start) => {
+        start({
+          onReceiveMetadata: (metadata, proceed) => {
+            this.#calls.set(metadata, served);
+            proceed(metadata);
+          },
+          ...(takesTurns && { onReceiveMessage }),
+        });
+      },
+      // `served.end` overtakes queued responses, and a write after it would keep the status unsent.
+      sendMessage: (message, send) => {
+        if (!served.stream.writableEnded) send(message);
+      },
+      sendStatus: (ending, send) => {
+        send({ ...ending, details: sendableDetails(ending.details) });
+      },
+    });
+    served.end = ({ code, details, metadata = null }) => {
+      intercepted.sendStatus({ code, details, metadata });
+    };
+    return intercepted;
+  }
+}
+
+/** Decodes each message when the handler reads it, and contains the exceptions of its listeners. */
+function guardEvents(call: HandlerCall, served: ServedCall, method: Method): void {
+  const emit = call.emit.bind(call);
+  const receive = (bytes: Buffer): void => {
+    served.release(heldBytesOf(bytes.length));
+    let request: unknown;
+    try {
+      request = method.requestDeserialize(bytes);
+    } catch {
+      served.end(undecodable(method.path));
+      return;
+    }
+    emit('data', request);
+  };
+  call.emit = (event, ...args: unknown[]): boolean => {
+    served.guard(() => {
+      const [bytes] = args;
+      if (event !== 'data' || !(bytes instanceof Buffer)) emit(event, ...args);
+      // A message that follows the status must not be executed.
+      else if (served.isOpen && !served.stream.writableEnded) receive(bytes);
+    });
+    return true;
+  };
+}
+
+/** Encodes each response at once, and counts it until it has been sent. */
+function encodeWrites(call: Writable, served: ServedCall, method: Method): void {
+  const write = call.write.bind(call);
+  let needsDrain = false;
+  // A separate function, so that the waiting callback does not keep the decoded response alive.
+  const writeEncoded = (bytes: Buffer, onWritten: unknown): boolean => {
+    const heldBytes = heldBytesOf(bytes.length);
+    served.sending(heldBytes);
+    const hasRoom = write(bytes, () => {
+      served.sent(heldBytes);
+      served.guard(() => {
+        if (typeof onWritten === 'function') Reflect.apply(onWritten, undefined, []);
+      });
+      if (!needsDrain || served.unsentBytes > 0) return;
+      needsDrain = false;
+      call.emit('drain');
+    });
+    needsDrain ||= hasRoom && served.unsentBytes > UNSENT_BYTES_MAX;
+    return hasRoom && !needsDrain;
+  };
+  call.write = (response: unknown, onWritten?: unknown): boolean => {
+    let hasRoom = false;
+    served.guard(() => {
+      hasRoom = writeEncoded(method.responseSerialize(response), onWritten);
+    });
+    return hasRoom;
+  };
+}
+
+/** Returns the callback of a unary handler. The response counts until the call ends. */
+function encodingCallback(
+  done: sendUnaryData<Buffer>,
+  served: ServedCall,
+  method: Method,
+): sendUnaryData<unknown> {
+  return (error, response, trailers) => {
+    served.guard(() => {
+      served.onResult?.(
+        error === null ? OK : { code: error.code ?? status.UNKNOWN, details: error.details ?? '' },
+      );
+      const bytes = error === null ? method.responseSerialize(response) : undefined;
+      served.sending(bytes?.length ?? 0);
+      done(error, bytes, trailers);
+    });
+  };
+}

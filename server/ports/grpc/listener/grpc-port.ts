@@ -1,0 +1,237 @@
+import { once } from 'node:events';
+import { createServer, type Server as Listener, type Socket } from 'node:net';
+import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
+import { RaftError, systemErrorCode, messageOf } from '../../../../proto/model/error.ts';
+import type { Clock } from '../../../raft/node/clock.ts';
+import { silentLogger, type Logger } from '../../../raft/node/logger.ts';
+import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/peer/peer-channel-options.ts';
+import { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
+import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
+import { CallServer, type UnaryHandlers } from './call-server.ts';
+import type { CallerIdentity } from '../../tls/caller-role.ts';
+import type { Budgets } from './caller.ts';
+import { CONNECTION_BYTES, withinMemory } from '../../resources/connection-memory.ts';
+import { Connections, kindOfCall } from './connections.ts';
+import { DescriptorBudget } from '../../resources/descriptors.ts';
+import { TLS_HANDSHAKE, peekFirstByte } from '../../tls/first-byte.ts';
+import { MemoryBudget } from '../../resources/memory-budget.ts';
+import { METHOD_RULES, type MethodRules } from './method-rules.ts';
+import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
+import { TlsAcceptor, type ServerTls } from '../../tls/tls-acceptor.ts';
+
+/** How often the port enforces its limits on descriptors, memory and time. */
+const CHECK_INTERVAL_MS = 1_000;
+/** Holds the largest messages of an old and a new leader, and the traffic of the other members. */
+const PEER_BUDGET_BYTES_MIN = 3 * PEER_MESSAGE_BYTES_MAX;
+
+/** Only the shared secret restricts a caller without TLS. */
+const PLAINTEXT_CALLER: CallerIdentity = { role: 'peer', name: 'no certificate' };
+
+export type GrpcPortOptions = {
+  readonly clock: Clock;
+  readonly logger?: Logger;
+  readonly limits?: Partial<GrpcPortLimits>;
+  /** If absent, connections are plaintext and every caller has the role `peer`. */
+  readonly tls?: ServerTls | undefined;
+  /** Required for the methods of administrators and peers, in addition to their role. */
+  readonly secret?: SharedSecret | undefined;
+  /** The budget that the ports of the process share. Default: one for this port alone. */
+  readonly memory?: MemoryBudget;
+  /** The port serves only public information, so its callers count as unauthenticated. */
+  readonly isPublic?: boolean;
+  /** Called for each connection that a connection limit closes or rejects. */
+  readonly onConnectionLimit?: (reason: string) => void;
+  /** Returns the status for the calls of a client above a limit. Default: EAGAIN. */
+  readonly limitStatus?: (reason: string) => StatusObject;
+};
+
+/** One port for all gRPC services. It accepts connections and determines their callers' roles. */
+export class GrpcPort {
+  readonly #clock: Clock;
+  readonly #traffic: TrafficLog;
+  readonly #budgets: Budgets;
+  readonly #calls: CallServer;
+  readonly #limitStatus: (reason: string) => StatusObject;
+  readonly #isPublic: boolean;
+  readonly #listener: Listener;
+  readonly #connections: Connections;
+  #cancelCheck: () => void = () => undefined;
+  #connectionsClosed: Promise<unknown> | undefined;
+
+  constructor(options: GrpcPortOptions) {
+    const { clock, logger = silentLogger, tls, secret, memory = new MemoryBudget() } = options;
+    const limits = { ...DEFAULT_GRPC_PORT_LIMITS, ...options.limits };
+    const traffic = new TrafficLog(clock, logger);
+    const peers = new MemoryBudget(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
+    const budgets = { callers: memory, peers };
+    const { limitStatus = (text: string) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
+    this.#clock = clock;
+    this.#traffic = traffic;
+    this.#budgets = budgets;
+    this.#limitStatus = limitStatus;
+    this.#isPublic = options.isPublic ?? false;
+    this.#calls = new CallServer({ clock, logger, traffic, limits, budgets, secret, limitStatus });
+    const descriptors = new DescriptorBudget(clock);
+    this.#connections = new Connections({
+      ...withinMemory(limits, CONNECTION_BYTES.http2),
+      affordable: (open) => descriptors.connectionsMax(open),
+      onLimit: (socket, reason) => {
+        this.#warn(socket.remoteAddress, reason);
+        options.onConnectionLimit?.(reason);
+      },
+    });
+    const handleConnection = this.#connectionHandler(tls, limits.handshakeTimeoutMs);
+    this.#listener = createServer((socket) => {
+      if (this.#connections.add(socket)) handleConnection(socket);
+    });
+  }
+
+  /**
+   * Adds the methods that `implementation` has. Call it before `listen`. The signature matches
+   * grpc-js, so that health and reflection can register.
+   */
+  addService(
+    definition: ServiceDefinition,
+    implementation: UntypedServiceImplementation,
+    rules: MethodRules = METHOD_RULES.open,
+  ): void {
+    this.#calls.addService(definition, implementation, rules);
+  }
+
+  /** Adds unary methods on the fast path. */
+  addUnaryCalls(
+    definition: ServiceDefinition,
+    handlers: UnaryHandlers,
+    rules: MethodRules = METHOD_RULES.open,
+  ): void {
+    this.#calls.addUnaryCalls(definition, handlers, rules);
+  }
+
+  /**
+   * Starts to listen and resolves with the port number.
+   *
+   * @throws RaftError EBUSY if the port is in use; EINVAL if the address cannot be used.
+   */
+  async listen(host: string, port: number): Promise<number> {
+    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
+    this.#listener.listen(port, host === '::' ? undefined : host);
+    try {
+      // `once` rejects if the listener emits an error first.
+      await once(this.#listener, 'listening');
+    } catch (error) {
+      throw listenError(error, host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
+    }
+    this.#listener.on('error', (error) => {
+      this.#warn(undefined, error.message);
+    });
+    this.#checkPeriodically();
+    const address = this.#listener.address();
+    return typeof address === 'object' ? (address?.port ?? port) : port;
+  }
+
+  /** Tells the clients of the counter service to reconnect (GOAWAY). Their calls continue. */
+  dismissClients(): void {
+    this.#calls.dismissClients();
+  }
+
+  /** Stops accepting connections. Existing ones continue. Idempotent. */
+  stopListening(): void {
+    if (!this.#listener.listening) return;
+    this.#cancelCheck();
+    this.#connectionsClosed = once(this.#listener, 'close');
+    this.#listener.close();
+  }
+
+  /**
+   * Stops accepting calls and waits up to `graceMs` for running calls before closing their
+   * connections. Close the transport first, because peer streams do not end by themselves.
+   */
+  async close(graceMs: number): Promise<void> {
+    this.stopListening();
+    const closed = this.#connectionsClosed;
+    const late = Promise.withResolvers<undefined>();
+    const cancel = this.#clock.after(graceMs, () => {
+      late.resolve(undefined);
+    });
+    // Wait for the connections too: a finished call's response may still be buffered.
+    const ended = Promise.all([this.#calls.drained(), closed]);
+    await Promise.race([ended, late.promise]);
+    cancel();
+    this.#connections.closeAll();
+    await closed;
+  }
+
+  #checkPeriodically(): void {
+    this.#cancelCheck = this.#clock.after(CHECK_INTERVAL_MS, () => {
+      this.#connections.trim();
+      this.#calls.enforceTimeouts();
+      for (const budget of Object.values(this.#budgets)) budget.check();
+      this.#checkPeriodically();
+    });
+  }
+
+  /** Returns the connection handler, which detects TLS or plaintext as the mode requires. */
+  #connectionHandler(tls: ServerTls | undefined, timeoutMs: number): (socket: Socket) => void {
+    const handshake = { timeoutMs, protocol: 'h2' };
+    const acceptor =
+      tls &&
+      new TlsAcceptor(tls, handshake, {
+        admitted: (stream, caller, socket) => {
+          if (caller.role === 'peer') this.#connections.identify(socket, 'peer');
+          this.#admit(stream, caller, socket);
+        },
+        rejected: (socket, reason) => {
+          this.#warn(socket.remoteAddress, reason);
+        },
+      });
+    if (acceptor !== undefined && tls?.mode === 'require') {
+      return (socket) => {
+        acceptor.accept(socket);
+      };
+    }
+    return (socket) => {
+      peekFirstByte(socket, { clock: this.#clock, timeoutMs }, (byte) => {
+        if (acceptor !== undefined && byte === TLS_HANDSHAKE) acceptor.accept(socket);
+        else this.#admitPlain(socket, { isExpected: acceptor === undefined });
+      });
+    };
+  }
+
+  #admitPlain(socket: Socket, { isExpected }: { readonly isExpected: boolean }): void {
+    if (!isExpected) {
+      const caller = socket.remoteAddress ?? 'unknown';
+      const why = 'it would be rejected with --tls_mode=require';
+      this.#traffic.warn('unencrypted', 'accepted a connection without TLS', caller, why);
+    }
+    this.#admit(socket, PLAINTEXT_CALLER, socket);
+  }
+
+  /** Starts to serve calls. With TLS, `stream` is a layer above `socket`. */
+  #admit(stream: Socket, caller: CallerIdentity, socket: Socket): void {
+    let isClient = false;
+    const checkLimit = (path: string): StatusObject | undefined => {
+      if (isClient) return undefined;
+      const kind = kindOfCall(path);
+      const rejection = this.#connections.identify(socket, kind);
+      if (rejection !== undefined) return this.#limitStatus(rejection);
+      isClient = kind === 'client';
+      return undefined;
+    };
+    const isAuthenticated = caller.role !== 'unknown' && !this.#isPublic;
+    this.#calls.accept(stream, { ...caller, socket, isAuthenticated, checkLimit });
+  }
+
+  #warn(address: string | undefined, reason: string): void {
+    this.#traffic.warn('denied', 'rejected a connection', address ?? 'unknown', reason);
+  }
+}
+
+function listenError(error: unknown, address: string): RaftError {
+  if (systemErrorCode(error) === 'EADDRINUSE') {
+    const advice = 'stop the program that uses it or choose another port';
+    return new RaftError('EBUSY', `cannot listen at ${address}: the port is in use; ${advice}`);
+  }
+  const reason = messageOf(error);
+  return new RaftError('EINVAL', `cannot listen at ${address}: ${reason}`, { cause: error });
+}

@@ -1,0 +1,51 @@
+import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/peer/peer-channel-options.ts';
+import type { CallerRole } from '../../tls/caller-role.ts';
+
+/** Who may call a method, and with how much data. */
+export type MethodRule = {
+  /** The least privileged role. `admin` and `peer` also require the shared secret, if there is one. */
+  readonly role: Exclude<CallerRole, 'unknown'>;
+  /** The maximum size of one request message, before and after decompression. */
+  readonly requestBytesMax: number;
+  /** An administrative method that only reports a status. The audit log combines repeated calls. */
+  readonly isQuery?: boolean;
+};
+
+/** Returns the rule of a method by its name in the service definition. */
+export type MethodRules = (method: string) => MethodRule;
+
+/** Far more than a valid request needs, so that a long field gets an error that names it. */
+const SMALL_BYTES = 16_384;
+/** Holds 100 peer IDs. */
+const MEMBERSHIP_BYTES = 65_536;
+/** Holds 128 operations with the longest names. */
+const TRANSACTION_BYTES = 131_072;
+/** A Session message that is slightly too large gets an error that states the limit. */
+const SESSION_HEADROOM_BYTES = 65_536;
+
+const CLIENT: MethodRule = { role: 'client', requestBytesMax: SMALL_BYTES };
+const ADMIN: MethodRule = { role: 'admin', requestBytesMax: MEMBERSHIP_BYTES };
+const ADMIN_QUERY: MethodRule = { role: 'admin', requestBytesMax: SMALL_BYTES, isQuery: true };
+const PEER: MethodRule = { role: 'peer', requestBytesMax: SMALL_BYTES };
+const PEER_STREAM: MethodRule = { role: 'peer', requestBytesMax: PEER_MESSAGE_BYTES_MAX };
+
+function rules(usual: MethodRule, special: Readonly<Record<string, MethodRule>> = {}): MethodRules {
+  return (method) => special[method] ?? usual;
+}
+
+/** The rules of each service. */
+export const METHOD_RULES = {
+  /** Health, reflection and braft's example service. */
+  open: rules(CLIENT),
+  counters: (messageBytesMax: number) =>
+    rules(CLIENT, {
+      transaction: { role: 'client', requestBytesMax: TRANSACTION_BYTES },
+      session: { role: 'client', requestBytesMax: messageBytesMax + SESSION_HEADROOM_BYTES },
+    }),
+  // Clients need GetLeader and ListPeers to find the leader.
+  cli: rules(ADMIN, { getLeader: CLIENT, listPeers: CLIENT, getStatus: ADMIN_QUERY }),
+  monitoring: rules(ADMIN_QUERY),
+  maintenance: rules(ADMIN_QUERY, { backup: ADMIN }),
+  raft: rules(PEER, { streamFrames: PEER_STREAM }),
+  forwarding: rules(PEER_STREAM),
+} as const;

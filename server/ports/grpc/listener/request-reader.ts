@@ -1,0 +1,226 @@
+// The length-prefixed messages of a request, as in "gRPC over HTTP2" and "gRPC Compression".
+// grpc-js has one size limit for all methods, and no limit on concurrent decompression.
+import { promisify } from 'node:util';
+import { gunzip, gunzipSync, inflate, inflateSync } from 'node:zlib';
+import { Metadata, status } from '@grpc/grpc-js';
+import { systemErrorCode } from '../../../../proto/model/error.ts';
+import type { CallStatus } from './call-status.ts';
+import type { ServedCall } from './served-call.ts';
+
+/** The prefix of a gRPC message: a compression flag and a four-byte length. */
+export const PREFIX_BYTES = 5;
+/** The memory of a buffered message in addition to its content. */
+const MESSAGE_OVERHEAD_BYTES = 256;
+/** A message up to this size is decompressed at once, so that it does not wait for large ones. */
+const SMALL_BYTES_MAX = 16_384;
+
+const NO_MEMORY: CallStatus = {
+  code: status.RESOURCE_EXHAUSTED,
+  details: 'the server is short of memory for requests; try again later, or send smaller messages',
+};
+
+const DECOMPRESSORS = new Map([
+  ['gzip', { now: gunzipSync, later: promisify(gunzip) }],
+  ['deflate', { now: inflateSync, later: promisify(inflate) }],
+]);
+
+/** The process decompresses one large message at a time, which bounds the memory not yet counted. */
+let decompressions = Promise.resolve();
+
+export type RequestLimits = { readonly requestBytesMax: number; readonly requestStream: boolean };
+
+export type RequestListener = {
+  /** Receives an uncompressed message with its prefix. The call holds `heldBytesOf` it. */
+  readonly message: (frame: Buffer) => void;
+  /** Called once, after the last message or after the reader has ended the call. */
+  readonly end: (isComplete: boolean) => void;
+};
+
+/** Returns the memory that a message of `length` bytes counts as. */
+export function heldBytesOf(length: number): number {
+  return length + MESSAGE_OVERHEAD_BYTES;
+}
+
+/** Returns a message with its prefix. It is not in Node's pool, where it would pin a whole slab. */
+export function framed(message: Uint8Array): Buffer {
+  const frame = emptyFrame(message.length);
+  frame.set(message, PREFIX_BYTES);
+  return frame;
+}
+
+function emptyFrame(length: number): Buffer {
+  const frame = Buffer.alloc(PREFIX_BYTES + length);
+  frame.writeUInt32BE(length, 1);
+  return frame;
+}
+
+/** Reads a call's messages, decompresses them, and counts their memory. */
+export class RequestReader {
+  readonly #call: ServedCall;
+  readonly #limits: RequestLimits;
+  readonly #listener: RequestListener;
+  /** The bytes of the current message that have arrived, including its prefix. */
+  #filled = 0;
+  #flag = 0;
+  #length = 0;
+  #frame: Buffer | undefined;
+  #messages = 0;
+  /** The steps that wait in `decompressions`. Later ones must follow them. */
+  #queued = 0;
+  #hasEnded = false;
+
+  constructor(call: ServedCall, limits: RequestLimits, listener: RequestListener) {
+    this.#call = call;
+    this.#limits = limits;
+    this.#listener = listener;
+    call.isReceiving = !limits.requestStream;
+    call.stream.on('data', this.add).on('end', () => {
+      call.guard(() => {
+        this.#end();
+      });
+    });
+  }
+
+  /** Consumes a chunk of input. */
+  readonly add = (chunk: Buffer): void => {
+    this.#call.guard(() => {
+      this.#copy(chunk);
+    });
+  };
+
+  /** A chunk is a view that would keep the whole read buffer of the socket alive. */
+  #copy(chunk: Buffer): void {
+    let at = 0;
+    while (at < chunk.length && !this.#hasEnded && !this.#call.stream.destroyed) {
+      if (this.#frame === undefined) {
+        this.#addToPrefix(chunk.readUInt8(at++));
+      } else {
+        const copied = chunk.copy(this.#frame, this.#filled, at);
+        at += copied;
+        this.#filled += copied;
+      }
+      if (this.#frame?.length === this.#filled) this.#complete(this.#frame);
+    }
+  }
+
+  #end(): void {
+    if (this.#filled > 0 || (this.#messages === 0 && !this.#limits.requestStream)) {
+      this.#reject(status.INTERNAL, 'the request ended before its message was complete');
+      return;
+    }
+    this.#call.isReceiving = false;
+    if (this.#queued === 0) this.#finish(true);
+    else
+      this.#enqueue(() => {
+        this.#finish(true);
+      });
+  }
+
+  #addToPrefix(byte: number): void {
+    if (this.#filled === 0) this.#flag = byte;
+    this.#length = this.#filled === 0 ? 0 : this.#length * 256 + byte;
+    this.#call.isReceiving = true;
+    if (++this.#filled < PREFIX_BYTES) return;
+    if (++this.#messages > 1 && !this.#limits.requestStream) {
+      this.#reject(status.INTERNAL, 'the request has more than one message');
+    } else if (this.#length > this.#limits.requestBytesMax) {
+      this.#fail(this.#tooLarge());
+    } else if (this.#call.admitMessage(heldBytesOf(this.#length))) {
+      this.#frame = emptyFrame(this.#length);
+    } else {
+      this.#fail(NO_MEMORY);
+    }
+  }
+
+  #complete(frame: Buffer): void {
+    this.#frame = undefined;
+    this.#filled = 0;
+    this.#call.isReceiving = !this.#limits.requestStream;
+    this.#call.received();
+    if (this.#flag !== 0) this.#decompress(frame.subarray(PREFIX_BYTES));
+    else if (this.#queued === 0) this.#listener.message(frame);
+    else
+      this.#enqueue(() => {
+        this.#listener.message(frame);
+      });
+  }
+
+  #decompress(compressed: Buffer): void {
+    const encoding = String(this.#call.headers['grpc-encoding'] ?? 'identity');
+    const decompressor = DECOMPRESSORS.get(encoding);
+    if (decompressor === undefined) {
+      const code = encoding === 'identity' ? status.INTERNAL : status.UNIMPLEMENTED;
+      this.#reject(code, `cannot decompress a message as "${encoding}"; use gzip or deflate`);
+      return;
+    }
+    const { requestBytesMax } = this.#limits;
+    const deliver = (message: Buffer): void => {
+      this.#call.release(compressed.length);
+      if (this.#call.admitMessage(message.length)) this.#listener.message(framed(message));
+      else this.#fail(NO_MEMORY);
+    };
+    const smallBytesMax = Math.min(SMALL_BYTES_MAX, requestBytesMax);
+    let small: Buffer | undefined;
+    try {
+      if (this.#queued === 0)
+        small = decompressor.now(compressed, { maxOutputLength: smallBytesMax });
+    } catch {
+      // The second attempt reports the error, unless the message was only too large for this one.
+    }
+    if (small !== undefined) {
+      deliver(small);
+      return;
+    }
+    this.#enqueue(() =>
+      decompressor.later(compressed, { maxOutputLength: requestBytesMax }).then(
+        (message) => {
+          this.#call.guard(() => {
+            deliver(message);
+          });
+        },
+        (error: unknown) => {
+          if (systemErrorCode(error) === 'ERR_BUFFER_TOO_LARGE') this.#fail(this.#tooLarge());
+          else this.#reject(status.INTERNAL, `the message is not valid ${encoding} data`);
+        },
+      ),
+    );
+  }
+
+  #enqueue(step: () => Promise<void> | void): void {
+    this.#queued++;
+    decompressions = decompressions.then(async () => {
+      let running = Promise.resolve();
+      this.#call.guard(() => {
+        if (!this.#call.isOpen) this.#finish(false);
+        if (!this.#hasEnded) running = Promise.resolve(step());
+      });
+      await running;
+      this.#queued--;
+    });
+  }
+
+  #tooLarge(): CallStatus {
+    const metadata = new Metadata();
+    // A negative delay stops a retry policy (gRFC A6).
+    metadata.set('grpc-retry-pushback-ms', '-1');
+    const { requestBytesMax } = this.#limits;
+    const details = `the message is larger than the ${requestBytesMax} bytes that ${this.#call.path} accepts; shorten or split it`;
+    return { code: status.RESOURCE_EXHAUSTED, details, metadata };
+  }
+
+  #reject(code: status, details: string): void {
+    this.#fail({ code, details });
+  }
+
+  #fail(failure: CallStatus): void {
+    if (this.#hasEnded) return;
+    this.#call.end(failure);
+    this.#finish(false);
+  }
+
+  #finish(isComplete: boolean): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#listener.end(isComplete);
+  }
+}

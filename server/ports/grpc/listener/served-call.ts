@@ -1,0 +1,185 @@
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { status } from '@grpc/grpc-js';
+import { trailersOf, type CallStatus } from './call-status.ts';
+import { STALLED_AFTER_MS, type Account } from '../../resources/memory-budget.ts';
+
+/** The memory of an open call without its headers and messages: the stream and its handler. */
+const CALL_BYTES = 4_096;
+/** A rejected call ends at once. Counted in full, a burst of them would close honest connections. */
+const REJECTED_CALL_BYTES = 256;
+/** A connection that holds less is served even if others have nearly filled the budget. */
+const MODEST_BYTES = 16_384;
+
+/** UNKNOWN, because the handler may already have proposed a write. */
+const INTERNAL_ERROR: CallStatus = {
+  code: status.UNKNOWN,
+  details: 'internal error; see the log of the server',
+};
+
+export type ServedCallDependencies = {
+  /** A call that has waited this long for its caller to send or to read is cancelled. */
+  readonly stallMaxMs: number;
+  readonly onException: (path: string, error: unknown) => void;
+};
+
+/**
+ * One call on an HTTP/2 stream. It counts the call's memory, and ends the call if its caller stalls
+ * or its handler throws.
+ */
+export class ServedCall {
+  readonly stream: ServerHttp2Stream;
+  readonly headers: IncomingHttpHeaders;
+  /** The decoded request of a call that grpc-js serves and that has exactly one. */
+  request: unknown;
+  /** Whether the server waits for the rest of a request. */
+  isReceiving = false;
+  /** Receives the result of the handler, which a caller that does not read may never get. */
+  onResult: ((result: CallStatus) => void) | undefined;
+  /** Sends a status. Replaced once grpc-js serves the call, because it then owns the response. */
+  end = (ending: CallStatus): void => {
+    if (this.canRespond) this.stream.respond(trailersOf(ending), { endStream: true });
+  };
+  readonly #account: Account;
+  readonly #deps: ServedCallDependencies;
+  #heldBytes = 0;
+  #unsentBytes = 0;
+  #isClosed = false;
+  #isExecuting = false;
+  #waitingSince: number | undefined;
+
+  constructor(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    account: Account,
+    deps: ServedCallDependencies,
+  ) {
+    this.stream = stream;
+    this.headers = headers;
+    this.#account = account;
+    this.#deps = deps;
+    this.hold(REJECTED_CALL_BYTES + bytesOf(headers));
+  }
+
+  /** Counts the memory of a call that will be served, or returns false if the budget is too full. */
+  admit(): boolean {
+    const { budget, heldBytes, isAuthenticated } = this.#account;
+    // A rejected liveness probe would let clients get the server restarted.
+    const isExhausted = budget.isExhausted && isAuthenticated;
+    if (isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) {
+      budget.rejectedCalls++;
+      return false;
+    }
+    this.hold(CALL_BYTES);
+    return true;
+  }
+
+  /** Counts the memory of a message that is about to arrive, or returns false if it does not fit. */
+  admitMessage(bytes: number): boolean {
+    const { budget } = this.#account;
+    if (bytes > MODEST_BYTES && !budget.makeRoom(bytes)) {
+      budget.rejectedCalls++;
+      return false;
+    }
+    this.hold(bytes);
+    return true;
+  }
+
+  get path(): string {
+    return this.headers[':path'] ?? '';
+  }
+
+  get isOpen(): boolean {
+    return !this.stream.destroyed && !this.stream.closed;
+  }
+
+  get canRespond(): boolean {
+    return this.isOpen && !this.stream.headersSent;
+  }
+
+  get unsentBytes(): number {
+    return this.#unsentBytes;
+  }
+
+  /** Counts memory until `release` or the end of the call. This can close the connection. */
+  hold(bytes: number): void {
+    if (this.#isClosed) return;
+    this.#heldBytes += bytes;
+    this.#account.change(bytes);
+  }
+
+  release(bytes: number): void {
+    this.hold(-bytes);
+  }
+
+  /** Counts a response until `sent` or the end of the call. This can close the connection. */
+  sending(bytes: number): void {
+    this.#unsentBytes += bytes;
+    this.hold(bytes);
+  }
+
+  sent(bytes: number): void {
+    this.#unsentBytes -= bytes;
+    this.#waitingSince = undefined;
+    this.release(bytes);
+  }
+
+  /** Records that a whole request has arrived. Responses that remain unread still stall the call. */
+  received(): void {
+    if (this.#unsentBytes === 0) this.#waitingSince = undefined;
+  }
+
+  /** Call it when the stream has closed. */
+  closed(): void {
+    this.#isClosed = true;
+    if (this.#isExecuting) this.#account.budget.abandonedBytes += this.#heldBytes;
+    this.#account.change(-this.#heldBytes);
+  }
+
+  /** Keeps counting the call's memory until `executed`, even if the caller cancels or disconnects. */
+  executing(): void {
+    this.#isExecuting = !this.#isClosed;
+  }
+
+  executed(): void {
+    if (this.#isExecuting && this.#isClosed) this.#account.budget.abandonedBytes -= this.#heldBytes;
+    this.#isExecuting = false;
+  }
+
+  /** Call it periodically. */
+  checkProgress(now: number): void {
+    const isWaiting = this.isReceiving || this.#unsentBytes > 0 || this.stream.writableEnded;
+    this.#waitingSince = isWaiting ? (this.#waitingSince ?? now) : undefined;
+    const waitedMs = now - (this.#waitingSince ?? now);
+    if (waitedMs >= STALLED_AFTER_MS) this.#account.isStalled = true;
+    if (waitedMs >= this.#deps.stallMaxMs) this.#cancel();
+  }
+
+  /** Runs code of this call. An exception is logged and ends only this call. */
+  guard(code: () => void): void {
+    try {
+      code();
+    } catch (error) {
+      this.executed();
+      this.#deps.onException(this.path, error);
+      try {
+        this.end(INTERNAL_ERROR);
+      } catch {
+        this.#cancel();
+      }
+    }
+  }
+
+  #cancel(): void {
+    this.stream.close(constants.NGHTTP2_CANCEL);
+    this.stream.destroy();
+  }
+}
+
+/** Header compression makes large headers cheap to send, so their decoded size counts. */
+function bytesOf(headers: IncomingHttpHeaders): number {
+  let bytes = 0;
+  for (const name in headers) {
+    bytes += name.length + String(headers[name]).length;
+  }
+  return bytes;
+}

@@ -1,0 +1,60 @@
+import type { Socket } from 'node:net';
+import { TLS_HANDSHAKE, peekFirstByte } from '../tls/first-byte.ts';
+import { TlsAcceptor, type ServerTls } from '../tls/tls-acceptor.ts';
+import type { Clock } from '../../raft/index.ts';
+import { error, type Reply } from './protocol/reply.ts';
+
+const TLS_REQUIRED = error(
+  'ERR this port requires TLS and a client certificate; use a rediss:// URL, or --tls, --cert ' +
+    'and --key',
+);
+const NOT_A_CLIENT = 'the certificate does not match --tls_client_names of the server';
+
+export type AcceptorOptions = {
+  readonly tls: ServerTls | undefined;
+  readonly clock: Clock;
+  /** The timeout for a connection's first byte and for its TLS handshake. */
+  readonly timeoutMs: number;
+  /** `socket` is the one that was passed to `accept`. With TLS, `stream` is a layer above it. */
+  readonly admitted: (stream: Socket, socket: Socket) => void;
+  /** If there is a reply, the callee must send it and close `stream`. */
+  readonly denied: (stream: Socket, reason: string, reply?: Reply) => void;
+  /** Called before `admitted` for a plaintext connection in the mode `prefer`. */
+  readonly unencrypted: (socket: Socket) => void;
+};
+
+/** Returns a function that applies the TLS rules of the gRPC counter service to a new connection. */
+export function createAcceptor(options: AcceptorOptions): (socket: Socket) => void {
+  const { tls, timeoutMs, admitted, denied, unencrypted } = options;
+  if (tls === undefined) {
+    return (socket) => {
+      admitted(socket, socket);
+    };
+  }
+  const handshakes = new TlsAcceptor(
+    tls,
+    { timeoutMs },
+    {
+      admitted: (stream, { role }, socket) => {
+        stream.allowHalfOpen = true;
+        if (role === 'unknown') denied(stream, NOT_A_CLIENT, error(`NOPERM ${NOT_A_CLIENT}`));
+        else admitted(stream, socket);
+      },
+      rejected: denied,
+    },
+  );
+  return (socket) => {
+    peekFirstByte(socket, options, (byte) => {
+      if (byte === TLS_HANDSHAKE) {
+        // Otherwise a caller that leaves during the handshake keeps its slot until the timeout.
+        socket.allowHalfOpen = false;
+        handshakes.accept(socket);
+      } else if (tls.mode === 'require') {
+        denied(socket, 'it does not use TLS', TLS_REQUIRED);
+      } else {
+        unencrypted(socket);
+        admitted(socket, socket);
+      }
+    });
+  };
+}

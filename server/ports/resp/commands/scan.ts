@@ -1,0 +1,73 @@
+import { NAME_BYTES_MAX } from '../../../../proto/counters/operation.ts';
+import { array, bulk, utf8Bytes, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request-parser.ts';
+import { argument, integerOf, syntaxError } from './arguments.ts';
+import { CommandError, LimitError, type Commands, type ScanPlan } from './command.ts';
+import { globMatcher } from './glob.ts';
+
+export const SCAN_COMMANDS: Commands = { scan: { arity: -2, plan: planScan } };
+
+const DEFAULT_COUNT = 10n;
+const PAGE_SIZE_MAX = 1_000;
+/** Bounds the time of matching one page, as the product of its size and the pattern's length. */
+const MATCH_WORK_MAX = 16_000;
+const PATTERN_BYTES_MAX = 2 * NAME_BYTES_MAX;
+const CURSOR_MAX = 2n ** 64n - 1n;
+const POSITION_MAX = 2n ** 32n - 1n;
+const OTHER_TYPES: ReadonlySet<string> = new Set(['list', 'set', 'zset', 'hash', 'stream']);
+/** The start of a pattern that is literal ASCII text. */
+const LITERAL_PREFIX = /^[^*?[\\\x80-\xff]*/;
+
+type Options = { pattern: string; count: bigint; type: string };
+
+/** A cursor is a position in the hash order of the keys, so it is valid at every member. */
+function planScan(request: Request): Reply | ScanPlan {
+  const cursor = cursorOf(argument(request, 1));
+  const { pattern, count, type } = parseOptions(request);
+  if (type !== 'string' || cursor > POSITION_MAX) return pageReply(0, []);
+  const prefix = (LITERAL_PREFIX.exec(pattern)?.[0] ?? '').slice(0, NAME_BYTES_MAX);
+  const affordable = Math.ceil(MATCH_WORK_MAX / (pattern.length - prefix.length));
+  const pageSize = Math.min(Number(count), PAGE_SIZE_MAX, affordable);
+  return {
+    query: { prefix, position: Number(cursor), pageSize },
+    reply: ({ counters, nextPosition = 0 }) =>
+      pageReply(
+        nextPosition,
+        counters.map(({ name }) => utf8Bytes(name)).filter(globMatcher(pattern)),
+      ),
+  };
+}
+
+function pageReply(cursor: number, keys: readonly string[]): Reply {
+  return array([bulk(String(cursor)), array(keys.map(bulk))]);
+}
+
+function cursorOf(text: string): bigint {
+  if (/^\d{1,20}$/.test(text) && BigInt(text) <= CURSOR_MAX) return BigInt(text);
+  throw new CommandError('ERR invalid cursor');
+}
+
+function parseOptions(request: Request): Options {
+  const options: Options = { pattern: '*', count: DEFAULT_COUNT, type: 'string' };
+  for (let at = 2; at < request.length; at += 2) {
+    const option = argument(request, at).toLowerCase();
+    const text = argument(request, at + 1);
+    if (option === 'match') options.pattern = patternOf(text);
+    else if (option === 'count') options.count = integerOf(text);
+    else if (option === 'type') options.type = typeOf(text);
+    else throw syntaxError();
+    if (options.count < 1n) throw syntaxError();
+  }
+  return options;
+}
+
+function patternOf(text: string): string {
+  if (text.length <= PATTERN_BYTES_MAX) return text;
+  throw new LimitError(`ERR the pattern is too long; use at most ${PATTERN_BYTES_MAX} bytes`);
+}
+
+function typeOf(text: string): string {
+  const type = text.toLowerCase();
+  if (type === 'string' || OTHER_TYPES.has(type)) return type;
+  throw new CommandError(`ERR unknown type name '${text}'`);
+}

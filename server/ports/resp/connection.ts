@@ -1,0 +1,411 @@
+import type { Buffer } from 'node:buffer';
+import type { Duplex } from 'node:stream';
+import type { Failure } from '../grpc/counters/failure.ts';
+import {
+  STALLED_AFTER_MS,
+  type MemoryBudget,
+  type MemoryHolder,
+} from '../resources/memory-budget.ts';
+import type { TurnQueues } from '../resources/turn-queue.ts';
+import type { Clock } from '../../raft/index.ts';
+import { Batch, failureReply } from './batch.ts';
+import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
+import type { Dispatcher } from './dispatcher.ts';
+import { Interpreter } from './interpreter.ts';
+import { DEADLINE_SPREAD_MS_MAX } from './lane.ts';
+import type { PasswordThrottle } from './password-throttle.ts';
+import { CHUNK_OVERHEAD_BYTES, PlanReader } from './plan-reader.ts';
+import type { Reply } from './protocol/reply.ts';
+import { ReplyWriter } from './reply-writer.ts';
+import type { OperationOutcome, RespStats } from './stats.ts';
+
+/** What the connections of one port share. */
+export type ConnectionContext = {
+  readonly dispatcher: Dispatcher;
+  readonly clock: Clock;
+  readonly server: ServerFacts;
+  readonly memory: MemoryBudget;
+  readonly passwords: PasswordThrottle;
+  readonly turns: TurnQueues;
+  readonly owner?: ConnectionOwner;
+};
+
+/** The monitoring of the port. */
+type ConnectionOwner = {
+  readonly operations: RespStats['operations'];
+  /** Called just before a connection is closed because of an unexpected exception. */
+  readonly crashed: (connection: Connection, thrown: unknown) => void;
+  readonly evicted: (connection: Connection, reason: string) => void;
+  readonly wrongPassword: (host: string) => void;
+};
+
+/** go-redis up to 9.21 resends a command after 3 s, and later versions and redis-py after 5 s. */
+const COMMAND_TIMEOUT_MS = 2_800;
+/** The size of a batch while other connections wait, which bounds their delay and the memory. */
+const CONTENDED_BATCH_SIZE = 16;
+/** The socket is not read while more input than this waits. */
+const QUEUED_BYTES_MAX = 1 << 20;
+/**
+ * Many clients send a whole pipeline before they read any reply, and would deadlock if the server
+ * stopped as soon as the socket is full. This limit allows for some millions of replies.
+ */
+const UNSENT_BYTES_MAX = 32 * (1 << 20);
+/** Behind unsent replies, the kernel's buffers are full too, and no budget counts those. */
+const UNREAD_MS_MAX = 60_000;
+/** How long a closing connection waits for room in the socket for its last replies. */
+const FLUSH_TIMEOUT_MS = 30_000;
+/** How long it then waits for the client to read them. */
+const LINGER_MS = 2_000;
+
+/**
+ * Serves one client. At most one batch is in flight, so commands take effect and get their replies
+ * in the order in which they arrived, also across a failover. See docs/design/resp.md.
+ */
+export class Connection implements MemoryHolder {
+  readonly #socket: Duplex;
+  readonly #host: string;
+  readonly #context: ConnectionContext;
+  readonly #replies: ReplyWriter;
+  #plans: PlanReader;
+  #hasAuthenticated = false;
+  #isBusy = false;
+  /** A write has failed with an unknown outcome, and could still apply after a later command. */
+  #needsFence = false;
+  /** The pipeline is longer than the server reads ahead, so its commands have no true arrival time. */
+  #isStreaming = false;
+  /** Timeouts start again when a blocked client has read, and when a streaming one gets a result. */
+  #restartedAt = 0;
+  /** When the connection last received input, added unsent replies or sent all of them. */
+  #progressAt = 0;
+  /** When the client last had read all its replies, if some are unsent now. */
+  #unsentSince = 0;
+  #state: 'open' | 'inputEnded' | 'draining' | 'finishing' | 'closed' = 'open';
+
+  /** @param socket - must allow half-open use, because a client may end its input and then read. */
+  constructor(
+    socket: Duplex & { readonly remoteAddress?: string | undefined },
+    id: number,
+    context: ConnectionContext,
+  ) {
+    this.#socket = socket;
+    this.#host = socket.remoteAddress ?? 'unknown';
+    this.#context = context;
+    const onWrongPassword = (): boolean => {
+      context.owner?.wrongPassword(this.#host);
+      return context.passwords.recordWrongPassword(this.#host);
+    };
+    this.#plans = new PlanReader(new Interpreter(id, context.server, onWrongPassword));
+    this.#replies = new ReplyWriter(socket, () => {
+      this.#restartedAt = this.#progressAt = context.clock.now();
+      this.#advance();
+    });
+    socket.on('data', (chunk: Buffer) => {
+      this.#receive(chunk);
+    });
+    socket.on('end', () => {
+      // An abandoned guess must not delay the logins behind it.
+      if (context.passwords.cancel(this.#host, this.#step)) this.#destroy();
+      if (this.#state === 'open' || this.#state === 'draining') this.#state = 'inputEnded';
+      this.#advance();
+    });
+    socket.on('error', () => socket.destroy());
+    socket.on('close', () => {
+      this.#state = 'closed';
+      context.memory.delete(this);
+      context.passwords.cancel(this.#host, this.#step);
+    });
+    context.memory.add(this);
+  }
+
+  /** Whether the client has sent the password, or needs none. */
+  get isAuthenticated(): boolean {
+    return this.#hasAuthenticated || this.#plans.isAuthenticated;
+  }
+
+  /** Whether the connection has written its last reply. */
+  get isClosing(): boolean {
+    return this.#state === 'closed';
+  }
+
+  /** An estimate of the memory of the input that waits and of the unsent replies. */
+  get heldBytes(): number {
+    return this.#socket.destroyed ? 0 : this.#plans.heldBytes + this.#replies.unsentBytes;
+  }
+
+  get isStalled(): boolean {
+    const now = this.#context.clock.now();
+    if (this.#replies.unsentBytes > 0) return now - this.#unsentSince >= STALLED_AFTER_MS;
+    return !this.#isBusy && now - this.#progressAt >= STALLED_AFTER_MS;
+  }
+
+  /** Closes the connection if its replies have been unread for long. Call it periodically. */
+  checkProgress(): void {
+    if (this.#replies.unsentBytes === 0 || this.#socket.destroyed) return;
+    if (this.#context.clock.now() - this.#progressAt < UNREAD_MS_MAX) return;
+    this.evict(`it has not read its replies for ${UNREAD_MS_MAX} ms`);
+  }
+
+  /**
+   * Closes the connection as soon as every command that has arrived has its reply. A client that
+   * resends a whole pipeline or transaction then finds none of them half done.
+   */
+  drain(): void {
+    if (this.#state === 'open') this.#state = 'draining';
+    this.#advance();
+  }
+
+  /** Closes the connection after the replies of the batch in flight, and starts no other. */
+  finish(): void {
+    if (this.#state !== 'closed') this.#state = 'finishing';
+    this.#discardInput();
+    this.#advance();
+  }
+
+  /** Releases `heldBytes` at once. Replies are lost only if the client is not reading them. */
+  evict(reason: string): void {
+    this.#context.owner?.evicted(this, reason);
+    if (this.#replies.unsentBytes > 0) this.#destroy();
+    else this.finish();
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#state === 'closed' || this.#state === 'finishing') return;
+    this.#progressAt = this.#context.clock.now();
+    this.#plans.push(chunk.toString('latin1'), this.#progressAt);
+    this.#advance();
+    if (!this.#hasRoom()) {
+      this.#socket.pause();
+      this.#isStreaming = true;
+    }
+    this.#context.memory.changed(chunk.length + CHUNK_OVERHEAD_BYTES);
+  }
+
+  #hasRoom(): boolean {
+    return this.#plans.queuedBytes <= (this.#context.memory.isTight ? 0 : QUEUED_BYTES_MAX);
+  }
+
+  /** Whether the connection must not execute more commands until the client has read. */
+  #isBlocked(): boolean {
+    const { unsentBytes } = this.#replies;
+    if (unsentBytes === 0) return false;
+    return unsentBytes > UNSENT_BYTES_MAX || this.#context.memory.isNearlyFull;
+  }
+
+  /** Starts the next commands, unless the connection is waiting for something. */
+  #advance(): void {
+    if (this.#isBusy || this.#state === 'closed') return;
+    this.#isBusy = true;
+    this.#context.turns.run(this.#plans.heldBytes, this.#takeTurn);
+  }
+
+  readonly #takeTurn = (): void => {
+    if (this.isAuthenticated || this.#state === 'closed') this.#step();
+    else this.#context.passwords.run(this.#host, this.#step);
+  };
+
+  readonly #step = (): void => {
+    this.#isBusy = false;
+    if (this.#state === 'closed') return;
+    try {
+      if (this.#state === 'finishing') this.#close();
+      else if (!this.#isBlocked()) this.#startNext();
+    } catch (thrown) {
+      this.#crash(thrown);
+    }
+  };
+
+  /** A batch ends once it has this many commands or operations. */
+  #batchSize(): number {
+    const { dispatcher, turns } = this.#context;
+    const isContended = dispatcher.isOverloaded || turns.isOverloaded;
+    return isContended ? CONTENDED_BATCH_SIZE : dispatcher.batchSizeMax;
+  }
+
+  #startNext(): void {
+    this.#write(this.#takeReadyReplies());
+    const plan = this.#plans.peek();
+    if (plan === undefined) {
+      this.#isStreaming &&= this.#plans.expectsMore;
+      if (this.#isDone()) this.#close();
+    } else {
+      this.#isBusy = true;
+      if (typeof plan === 'string') this.#context.clock.afterPendingInput(this.#continue);
+      else if ('query' in plan) this.#scan(plan);
+      else this.#execute(plan);
+    }
+    if (this.#socket.isPaused() && this.#hasRoom()) this.#socket.resume();
+  }
+
+  readonly #continue = (): void => {
+    this.#isBusy = false;
+    this.#advance();
+  };
+
+  /** The caller also completes the batches of other connections, so this must not throw. */
+  #complete(replies: () => Reply): void {
+    try {
+      this.#write(replies());
+    } catch (thrown) {
+      this.#crash(thrown);
+    }
+    this.#continue();
+  }
+
+  #write(replies: Reply): void {
+    const wasDrained = this.#replies.unsentBytes === 0;
+    const unsentBytes = this.#replies.write(replies);
+    if (unsentBytes === 0) return;
+    this.#progressAt = this.#context.clock.now();
+    if (wasDrained) this.#unsentSince = this.#progressAt;
+    this.#context.memory.changed(unsentBytes);
+  }
+
+  #count({ operations }: Batch, outcome: OperationOutcome): void {
+    const { owner } = this.#context;
+    if (owner !== undefined) owner.operations[outcome] += operations.length;
+  }
+
+  /**
+   * Takes the leading commands that do not need the counters. Their replies are sent at once, because
+   * some clients resend a transaction only if they have not received the reply to MULTI.
+   */
+  #takeReadyReplies(): Reply {
+    let replies = '';
+    for (let left = this.#batchSize(); left > 0; left--) {
+      const plan = this.#plans.peek();
+      if (typeof plan !== 'string') break;
+      replies += plan;
+      this.#plans.advance();
+    }
+    return replies;
+  }
+
+  #execute(first: OperationsPlan): void {
+    const { dispatcher } = this.#context;
+    const deadline = this.#deadline();
+    const isIsolated = dispatcher.mayBeUnsupported(first.operations);
+    const batch = new Batch();
+    batch.add(first);
+    this.#plans.advance();
+    if (!isIsolated) this.#fill(batch, deadline);
+    const failed = (failure: Failure): void => {
+      this.#needsFence ||= failure.outcome === 'unknown';
+      this.#count(batch, failure.outcome === 'unknown' ? 'unknown' : 'not_applied');
+      this.#complete(() => batch.failureReplies(failure));
+    };
+    this.#afterFence(deadline, failed, () => {
+      dispatcher.submit(batch.hasWrites ? 'write' : 'read', {
+        operations: batch.operations,
+        deadline,
+        isIsolated,
+        succeeded: (results, at) => {
+          this.#count(batch, 'succeeded');
+          if (this.#isStreaming) this.#restartedAt = this.#context.clock.now();
+          this.#complete(() => batch.replies(results, at));
+        },
+        failed,
+      });
+    });
+  }
+
+  /** Adds the following commands that can share the batch. */
+  #fill(batch: Batch, deadline: number): void {
+    const size = this.#batchSize();
+    while (batch.isOpen && Math.max(batch.commands, batch.operations.length) < size) {
+      const plan = this.#plans.peek();
+      if (plan === undefined || this.#deadline() > deadline + DEADLINE_SPREAD_MS_MAX) return;
+      if (typeof plan !== 'string') {
+        if ('query' in plan || this.#context.dispatcher.mayBeUnsupported(plan.operations)) return;
+      }
+      batch.add(plan);
+      this.#plans.advance();
+    }
+  }
+
+  #scan({ query, reply }: ScanPlan): void {
+    const deadline = this.#deadline();
+    this.#plans.advance();
+    const failed = (failure: Failure): void => {
+      this.#complete(() => failureReply(failure));
+    };
+    this.#afterFence(deadline, failed, () => {
+      this.#context.dispatcher.list({
+        ...query,
+        deadline,
+        succeeded: (page) => {
+          this.#complete(() => reply(page));
+        },
+        failed,
+      });
+    });
+  }
+
+  /** Calls `proceed` once no earlier write of this connection can still be applied. */
+  #afterFence(deadline: number, failed: (failure: Failure) => void, proceed: () => void): void {
+    if (!this.#needsFence) {
+      proceed();
+      return;
+    }
+    this.#context.dispatcher.submit('fence', {
+      operations: [],
+      deadline,
+      isIsolated: false,
+      succeeded: () => {
+        this.#needsFence = false;
+        proceed();
+      },
+      failed: ({ status, reason }) => {
+        const message =
+          'the outcome of an earlier write on this connection is still unknown, because the ' +
+          `group does not accept writes (${reason}); try again later, or read on a new connection`;
+        failed({ outcome: 'notProposed', status, reason, message });
+      },
+    });
+  }
+
+  /** Returns the deadline of the first queued command. */
+  #deadline(): number {
+    return Math.max(this.#plans.arrivedAt, this.#restartedAt) + COMMAND_TIMEOUT_MS;
+  }
+
+  /** Whether an idle connection should be closed. */
+  #isDone(): boolean {
+    if (this.#plans.hasEnded || this.#state === 'inputEnded') return true;
+    return this.#state === 'draining' && !this.#plans.expectsMore;
+  }
+
+  /** Keeps reading, because closing with unread input would reset the connection and lose replies. */
+  #close(): void {
+    this.#state = 'closed';
+    this.#discardInput();
+    this.#socket.resume();
+    this.#destroyAfter(FLUSH_TIMEOUT_MS);
+    this.#socket.end(() => {
+      this.#destroyAfter(LINGER_MS);
+    });
+  }
+
+  #discardInput(): void {
+    this.#hasAuthenticated = this.isAuthenticated;
+    this.#plans = new PlanReader(new Interpreter(0, this.#context.server));
+  }
+
+  #destroyAfter(delayMs: number): void {
+    if (this.#socket.destroyed) return;
+    const cancel = this.#context.clock.after(delayMs, () => this.#socket.destroy());
+    this.#socket.once('close', cancel);
+  }
+
+  #destroy(): void {
+    this.#state = 'closed';
+    this.#socket.destroy();
+  }
+
+  /** A connection's code shares no state with the group, so the server can continue without it. */
+  #crash(thrown: unknown): void {
+    const { owner } = this.#context;
+    if (owner === undefined) throw thrown;
+    owner.crashed(this, thrown);
+    this.#destroy();
+  }
+}

@@ -1,0 +1,219 @@
+import { once } from 'node:events';
+import { createServer, type Server, type Socket } from 'node:net';
+import { messageOf } from '../../../proto/model/error.ts';
+import { SOCKET_BUFFER_BYTES, type ConnectionLimit } from '../resources/connection-memory.ts';
+import type { ServerTls } from '../tls/tls-acceptor.ts';
+import { TurnQueues } from '../resources/turn-queue.ts';
+import type { Clock } from '../../raft/index.ts';
+import { createAcceptor } from './acceptor.ts';
+import { ClientSlots, type Slot } from './client-slots.ts';
+import { Connection, type ConnectionContext } from './connection.ts';
+import { PasswordThrottle } from './password-throttle.ts';
+import { error, type Reply } from './protocol/reply.ts';
+import { Rejections } from './rejections.ts';
+import type { RejectionReason, RespStats } from './stats.ts';
+
+/** How long a draining connection may continue to start commands. */
+const DRAIN_GRACE_MS = 500;
+/** A peer that has disappeared is noticed after this time and the system's keepalive probes. */
+const KEEPALIVE_DELAY_MS = 20_000;
+const BACKLOG = 4_096;
+/** Clients recognize this text. */
+const TOO_MANY_CLIENTS = error('ERR max number of clients reached');
+
+export type RespPortLimits = ConnectionLimit & {
+  /** Returns the limit that the file descriptors permit, given the number of open connections. */
+  readonly affordable: (open: number) => number;
+  /** The time for the TLS handshake and the password together. */
+  readonly authenticationTimeoutMs: number;
+};
+
+export type RespPortOptions = Pick<
+  ConnectionContext,
+  'clock' | 'dispatcher' | 'server' | 'memory'
+> & {
+  readonly tls: ServerTls | undefined;
+  readonly limits: RespPortLimits;
+  readonly stats: RespStats;
+  /** Called for each connection that the port rejects or closes, and for errors of the listener. */
+  readonly onRejected: (reason: RejectionReason, address: string, detail: string) => void;
+  readonly onWrongPassword: (address: string) => void;
+  /** Called for each plaintext connection in the TLS mode `prefer`. */
+  readonly onUnencrypted: (address: string) => void;
+};
+
+/** The listener for Redis clients. The owner calls `enforceLimits` several times a second. */
+export class RespPort {
+  readonly #options: RespPortOptions;
+  readonly #clock: Clock;
+  readonly #listener: Server;
+  readonly #slots: ClientSlots;
+  readonly #connections = new Map<Connection, Socket>();
+  readonly #rejections: Rejections;
+  readonly #context: ConnectionContext;
+  #lastId = 0;
+  #admitsClients = true;
+  #closed: Promise<unknown> | undefined;
+
+  constructor(options: RespPortOptions) {
+    const { clock, dispatcher, server, memory, tls, limits, stats } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#rejections = new Rejections(clock);
+    this.#slots = this.#newSlots();
+    const crashed = (connection: Connection, thrown: unknown): void => {
+      const stack = thrown instanceof Error ? thrown.stack : undefined;
+      this.#report('bug', this.#connections.get(connection), stack ?? messageOf(thrown));
+    };
+    const evicted = (connection: Connection, reason: string): void => {
+      this.#report('memory', this.#connections.get(connection), reason);
+    };
+    const wrongPassword = (address: string): void => {
+      stats.wrongPasswords++;
+      options.onWrongPassword(address);
+    };
+    const owner = { operations: stats.operations, crashed, evicted, wrongPassword };
+    const turns = new TurnQueues(clock);
+    const passwords = new PasswordThrottle(clock);
+    this.#context = { clock, dispatcher, server, memory, passwords, turns, owner };
+    const accept = createAcceptor({
+      tls,
+      clock,
+      timeoutMs: limits.authenticationTimeoutMs,
+      admitted: (stream, socket) => {
+        this.#serve(stream, socket);
+      },
+      denied: (stream, reason, reply) => {
+        this.#report('tls', stream, reason);
+        if (reply !== undefined) this.#rejections.send(stream, reply);
+      },
+      unencrypted: (socket) => {
+        options.onUnencrypted(addressOf(socket));
+      },
+    });
+    const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEPALIVE_DELAY_MS };
+    this.#listener = createServer(
+      { allowHalfOpen: true, noDelay: true, highWaterMark: SOCKET_BUFFER_BYTES, ...keepAlive },
+      (socket) => {
+        socket.on('error', () => socket.destroy());
+        if (this.#slots.add(socket)) accept(socket);
+      },
+    );
+  }
+
+  /** Whether a connection may still execute a command or wait for a result. */
+  get isExecuting(): boolean {
+    return [...this.#connections.keys()].some(({ isClosing }) => !isClosing);
+  }
+
+  /** Resolves with the port number. Rejects with the system's error. */
+  async listen(host: string, port: number): Promise<number> {
+    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
+    this.#listener.listen({ port, backlog: BACKLOG, ...(host !== '::' && { host }) });
+    await once(this.#listener, 'listening');
+    this.#listener.on('error', ({ message }) => {
+      this.#report('limit', undefined, `cannot accept a RESP connection: ${message}`);
+    });
+    const address = this.#listener.address();
+    return typeof address === 'object' ? (address?.port ?? port) : port;
+  }
+
+  enforceLimits(): void {
+    this.#options.memory.check();
+    for (const connection of this.#connections.keys()) connection.checkProgress();
+    const excess = this.#slots.excess();
+    if (excess === undefined) return;
+    for (const { socket, served } of excess.slots) {
+      if (served?.connection.isClosing === true) continue;
+      this.#report('limit', socket, excess.reason);
+      if (served === undefined) socket.destroy();
+      else served.connection.finish();
+    }
+  }
+
+  /** Closes the open connections. Every command that one of them executes gets its reply. */
+  dismissClients(): void {
+    const connections = [...this.#connections.keys()];
+    for (const connection of connections) connection.drain();
+    this.#clock.after(DRAIN_GRACE_MS, () => {
+      for (const connection of connections) connection.finish();
+    });
+  }
+
+  /** Stops listening and dismisses the clients. Idempotent. */
+  drain(): void {
+    if (this.#admitsClients) this.dismissClients();
+    this.#admitsClients = false;
+    if (!this.#listener.listening) return;
+    this.#closed = new Promise((resolve) => this.#listener.close(resolve));
+  }
+
+  /** Waits up to `graceMs` for the clients to read their last replies, and closes all sockets. */
+  async close(graceMs: number): Promise<void> {
+    this.drain();
+    this.#rejections.close();
+    for (const { socket, served } of this.#slots.all()) {
+      if (served === undefined) socket.destroy();
+      else served.connection.finish();
+    }
+    const cancel = this.#clock.after(graceMs, () => {
+      for (const { socket } of this.#slots.all()) socket.destroy();
+    });
+    await this.#closed;
+    cancel();
+  }
+
+  #newSlots(): ClientSlots {
+    return new ClientSlots({
+      ...this.#options.limits,
+      clock: this.#clock,
+      timedOut: ({ socket, served }) => {
+        this.#report('timeout', socket, 'it did not authenticate in time');
+        (served?.stream ?? socket).destroy();
+      },
+      overLimit: (slot, reason) => {
+        this.#report('limit', slot.socket, reason);
+        this.#reject(slot, TOO_MANY_CLIENTS);
+      },
+    });
+  }
+
+  #serve(stream: Socket, socket: Socket): void {
+    const slot = this.#slots.get(socket);
+    if (slot === undefined || stream.destroyed) {
+      stream.destroy();
+      return;
+    }
+    const { stats } = this.#options;
+    const connection = new Connection(stream, ++this.#lastId, this.#context);
+    slot.served = { stream, connection };
+    this.#connections.set(connection, socket);
+    stats.connections++;
+    stream.once('close', () => {
+      this.#connections.delete(connection);
+      stats.connections--;
+    });
+    if (!this.#admitsClients) connection.finish();
+  }
+
+  /** Closes a connection that has not authenticated, and so has executed nothing. */
+  #reject({ socket, served }: Slot, reply: Reply): void {
+    if (served !== undefined) {
+      served.stream.destroy();
+    } else if (this.#options.tls === undefined) {
+      this.#rejections.send(socket, reply);
+    } else {
+      // The error would have to wait for a handshake, which needs a descriptor and processor time.
+      socket.destroy();
+    }
+  }
+
+  #report(reason: RejectionReason, socket: Socket | undefined, detail: string): void {
+    this.#options.stats.rejected[reason]++;
+    this.#options.onRejected(reason, addressOf(socket), detail);
+  }
+}
+
+function addressOf(socket: Socket | undefined): string {
+  return socket?.remoteAddress ?? 'unknown';
+}

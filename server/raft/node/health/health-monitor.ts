@@ -1,0 +1,111 @@
+import type { PeerId } from '../../../../proto/model/ids.ts';
+import type { LogRegressed } from '../../core/effect.ts';
+import type { Event } from '../../core/event.ts';
+import { isRegressed } from '../../core/progress.ts';
+import { stallTimeoutMs, type RaftState } from '../../core/state.ts';
+import { followersCanTakeOver } from '../../core/transfer.ts';
+import type { Logger } from '../logger.ts';
+import type { PersistQueue } from '../persist-queue.ts';
+import type { Problems } from './problems.ts';
+import { StallTimer } from './stall-timer.ts';
+
+export type HealthDependencies = {
+  readonly group: string;
+  readonly state: RaftState;
+  readonly persist: Pick<PersistQueue, 'progress'>;
+  readonly problems: Problems;
+  readonly logger: Logger;
+  readonly submit: (event: Event) => void;
+  /** Starts a transfer to the best follower. A rejection is ignored. */
+  readonly transferLeadership: () => void;
+};
+
+/**
+ * Watches whether this member can acknowledge and apply entries, and reports SyncStalled and
+ * LogRegressed. A leader whose sync is stalled transfers leadership.
+ */
+export class HealthMonitor {
+  readonly #deps: HealthDependencies;
+  readonly #sync = new StallTimer();
+  readonly #apply = new StallTimer();
+  /** The members, possibly including this one, whose regressed logs are being repaired. */
+  readonly #regressed = new Set<PeerId>();
+  #isSyncStalled = false;
+  #checkedAt: number;
+  #nextTransferAt = 0;
+
+  constructor(deps: HealthDependencies) {
+    this.#deps = deps;
+    this.#checkedAt = deps.state.now;
+  }
+
+  /** Call it after every tick. The time for which the process was paused does not count. */
+  check(lateByMs: number): void {
+    const { state, persist, submit } = this.#deps;
+    const elapsedMs = Math.max(0, state.now - this.#checkedAt - lateByMs);
+    this.#checkedAt = state.now;
+    const timeoutMs = stallTimeoutMs(state);
+    const { queued, finished } = persist.progress();
+    const syncing = { isWaiting: queued > finished, progress: finished, elapsedMs };
+    this.#setSyncStalled(this.#sync.observe(syncing, timeoutMs));
+    const { commitIndex, appliedIndex } = state;
+    const applying = { isWaiting: commitIndex > appliedIndex, progress: appliedIndex, elapsedMs };
+    const isApplyStalled = this.#apply.observe(applying, timeoutMs);
+    const impaired = this.#isSyncStalled || isApplyStalled || !state.hasSpace;
+    if (impaired !== state.impaired) submit({ type: 'setImpaired', impaired });
+    if (this.#isSyncStalled) this.#handOver();
+    for (const peer of this.#regressed) if (!this.#isRegressed(peer)) this.#repaired(peer);
+  }
+
+  regressed({ peer, acknowledged }: LogRegressed): void {
+    const { group, problems, logger } = this.#deps;
+    const message =
+      `the log of ${peer} lacks entries that it had acknowledged, up to ${acknowledged}; ` +
+      'the leader sends them again. Find out whether an older copy of its data directory was ' +
+      'put back or its disk loses synced writes';
+    this.#regressed.add(peer);
+    problems.raise('LogRegressed', message, this.#subject(peer));
+    logger.error(message, { group });
+  }
+
+  #isRegressed(peer: PeerId): boolean {
+    const { options, lostEntry, role } = this.#deps.state;
+    if (peer === options.id) return lostEntry !== undefined;
+    const progress = role.type === 'leader' ? role.progress.get(peer) : undefined;
+    return progress !== undefined && isRegressed(progress);
+  }
+
+  #repaired(peer: PeerId): void {
+    this.#regressed.delete(peer);
+    this.#deps.problems.resolve('LogRegressed', this.#subject(peer));
+  }
+
+  /** Returns the `peer` of a problem, which is empty for this member itself. */
+  #subject(peer: PeerId): string {
+    return peer === this.#deps.state.options.id ? '' : peer;
+  }
+
+  #setSyncStalled(isStalled: boolean): void {
+    if (isStalled === this.#isSyncStalled) return;
+    this.#isSyncStalled = isStalled;
+    const { group, state, problems, logger } = this.#deps;
+    if (!isStalled) {
+      problems.resolve('SyncStalled');
+      logger.info('the disk completes syncs again', { group });
+      return;
+    }
+    const message =
+      `a disk sync has not returned for more than ${stallTimeoutMs(state)} ms, so this member ` +
+      'cannot acknowledge writes; check its volume. The member recovers when the sync returns';
+    problems.raise('SyncStalled', message);
+    logger.warn(message, { group });
+  }
+
+  #handOver(): void {
+    const { state, transferLeadership } = this.#deps;
+    if (state.now < this.#nextTransferAt || !followersCanTakeOver(state)) return;
+    // A transfer blocks writes for up to an election timeout, so pause after one that fails.
+    this.#nextTransferAt = state.now + 2 * stallTimeoutMs(state);
+    transferLeadership();
+  }
+}

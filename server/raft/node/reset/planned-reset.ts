@@ -1,0 +1,234 @@
+import { compareLogIds, type Lineage, type LogId } from '../../../../proto/model/ids.ts';
+import { peersText } from '../../../../proto/model/peer-id.ts';
+import type { RaftState } from '../../core/state.ts';
+import {
+  afterPlan,
+  LINEAGE_LENGTH_MAX,
+  PLAN_HASH_PATTERN,
+} from '../../../../proto/model/lineage-path.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
+import type { Identity, IdentityStorage } from '../../storage/meta/identity-storage.ts';
+import { closedError, closedReasonOf } from '../closed-disk.ts';
+import type { ResetPlan } from '../node-api.ts';
+import type { NodeEngine } from '../node-engine.ts';
+import type { NodeOptions, NodeStorage } from '../node-options.ts';
+import { setPhase } from './planned-reset-end.ts';
+import { switchLineage } from './switch-lineage.ts';
+import { verifyDisk } from '../verify-disk.ts';
+
+type DiskOwner<Context> = Pick<NodeOptions<Context>, 'storage' | 'stateMachine'>;
+
+/**
+ * Phase one of a planned reset, run on each survivor. Checks that the disk is still as the plan
+ * observed it, isolates the node and creates a safety copy. The node stays isolated, also after a
+ * restart, until the plan is committed or undone. Idempotent; a retry completes the copy.
+ *
+ * @throws RaftError, with nothing changed: EINVAL for an invalid plan; ESTALE if the disk has
+ * changed; EPERM if the group still has a quorum; EBUSY during another reset; EIO if the disk is
+ * corrupt.
+ * @throws RaftError ENOSPC or EIO if the copy fails. The reset stays prepared: retry or undo it.
+ */
+export async function prepareReset<Context>(
+  engine: NodeEngine<Context>,
+  options: DiskOwner<Context>,
+  plan: ResetPlan,
+): Promise<void> {
+  const { identity, safetyCopy, dropSafetyCopy } = options.storage;
+  const disk = identity.current();
+  const { planHash, lineage, voters, term, lastLog } = plan;
+  if (isCommitted(disk, planHash)) return;
+  if (disk.prepared?.planHash !== planHash) {
+    checkPreconditions(plan, disk, engine.state);
+    await checkDiskIntact(options, engine.state);
+    // A snapshot from a leader of the old lineage would replace the log.
+    engine.snapshots.abandonDownload();
+    await dropSafetyCopy?.(planHash);
+    // Check again: the state may have changed during the awaits above.
+    checkPreconditions(plan, identity.current(), engine.state);
+    const prepared = { planHash, lineage, voters: [...voters], term, lastLog };
+    await engine.messages.changeIdentity({ prepared });
+  }
+  await engine.persist.drain();
+  await engine.snapshots.settled();
+  await safetyCopy?.(planHash);
+}
+
+/**
+ * Phase two of a planned reset: switches the disk to the new lineage and voters in one atomic
+ * write. Idempotent.
+ *
+ * @throws RaftError ENOENT if the plan is not prepared on this member.
+ */
+export async function commitReset<Context>(
+  engine: NodeEngine<Context>,
+  identity: IdentityStorage,
+  planHash: string,
+): Promise<void> {
+  const disk = identity.current();
+  if (isCommitted(disk, planHash)) return;
+  const { prepared, lineage: from } = disk;
+  if (prepared?.planHash !== planHash || from === undefined) {
+    throw new RaftError(
+      'ENOENT',
+      `no reset of plan ${planHash} is prepared on this member; prepare it first`,
+    );
+  }
+  const { lineage, voters, term, lastLog } = prepared;
+  const planned = { planHash, from, lastLog, phase: 'committed' as const };
+  await switchLineage(engine, identity, { lineage, reset: { voters, term, planned }, lastLog });
+}
+
+/**
+ * Rolls a planned reset back, so that the disk returns to its previous lineage. Returns `undone`
+ * for a prepared reset, or a committed one with no new log entries. Returns `atRestart`, and takes
+ * effect at the next start, for a closed reset or a disk that this plan superseded.
+ *
+ * @throws RaftError ENOENT if the plan is unknown on this member; EPERM if the new lineage has
+ * entries and was not closed, or was reopened.
+ */
+export async function undoReset<Context>(
+  engine: NodeEngine<Context>,
+  { identity, dropSafetyCopy }: NodeStorage,
+  planHash: string,
+): Promise<'undone' | 'atRestart'> {
+  const disk = identity.current();
+  if (disk.prepared?.planHash === planHash) {
+    // Remove the copy even if a crash left it incomplete, because it takes disk space.
+    await dropSafetyCopy?.(planHash);
+    await engine.messages.changeIdentity({ prepared: undefined });
+    return 'undone';
+  }
+  const { supersededBy, lineage } = disk;
+  if (supersededBy !== undefined && lineage !== undefined) {
+    if (supersededBy !== afterPlan(lineage, planHash)) throw otherPlanError(supersededBy, planHash);
+    await engine.messages.changeIdentity({ supersededBy: undefined });
+    return 'atRestart';
+  }
+  if (!isCommitted(disk, planHash)) {
+    throw new RaftError('ENOENT', `there is nothing to undo for plan ${planHash} on this member`);
+  }
+  return undoCommitted(engine, identity, disk.reset?.planned);
+}
+
+async function undoCommitted<Context>(
+  engine: NodeEngine<Context>,
+  identity: IdentityStorage,
+  { phase, from }: Partial<NonNullable<NonNullable<Identity['reset']>['planned']>> = {},
+): Promise<'undone' | 'atRestart'> {
+  // Durably records that the next start must restore the previous lineage (safety-copy.ts).
+  if (phase === 'closed') await setPhase(engine, identity, 'undoing');
+  if (phase === 'closed' || phase === 'undoing') return 'atRestart';
+  engine.messages.checkNoIdentityChange();
+  if (phase === 'reopened' || !engine.state.configurations.isOverridden()) {
+    const last = engine.state.log.lastId();
+    const entry = `${last.term}/${last.index}`;
+    const advice =
+      phase === 'reopened' ? 'the reset was reopened and is final' : 'close the reset first';
+    throw new RaftError(
+      'EPERM',
+      `the new lineage has started and its log ends at ${entry}: ${advice}`,
+    );
+  }
+  // Update the core first, so that it cannot win an election in the abandoned lineage. A crash
+  // before the identity is saved leaves a committed reset, which can be undone again.
+  const undone = engine.request({ type: 'undoReset' });
+  const saved = engine.messages.changeIdentity({ lineage: from, reset: undefined });
+  await Promise.all([undone, saved]);
+  return 'undone';
+}
+
+function otherPlanError(supersededBy: Lineage, planHash: string): RaftError {
+  const text = `this disk is superseded by lineage ${supersededBy}, which plan ${planHash} did not create`;
+  return new RaftError('EPERM', `${text}: it remains superseded`);
+}
+
+function isCommitted({ reset }: Identity, planHash: string): boolean {
+  return reset?.planned?.planHash === planHash;
+}
+
+function checkPreconditions(plan: ResetPlan, disk: Identity, state: RaftState): void {
+  const rejection =
+    invalidPlanError(plan, disk, state) ??
+    stalePlanError(plan, disk, state) ??
+    wrongStateError(disk, state);
+  if (rejection !== undefined) throw rejection;
+}
+
+/** Verifies the disk again, because it may have become corrupt since the plan was created. */
+async function checkDiskIntact<Context>(
+  { storage, stateMachine }: DiskOwner<Context>,
+  { log, durableIndex }: RaftState,
+): Promise<void> {
+  const entries = { first: log.firstIndex(), last: durableIndex };
+  const corruption = await verifyDisk(storage, entries, stateMachine);
+  if (corruption === '') return;
+  throw new RaftError('EIO', `this disk is corrupt: ${corruption}; nothing was changed`);
+}
+
+function invalidPlanError(
+  { planHash, lineage, voters, lastLog }: ResetPlan,
+  disk: Identity,
+  { options, configurations, log }: RaftState,
+): RaftError | undefined {
+  const invalid = (text: string): RaftError => new RaftError('EINVAL', text);
+  if (!PLAN_HASH_PATTERN.test(planHash)) return invalid(`"${planHash}" is not a valid plan hash`);
+  if (!voters.has(options.id)) return invalid(`${options.id} is not among the new voters`);
+  if (compareLogIds(lastLog, log.lastId()) < 0) {
+    return invalid(`the log of ${options.id} is longer than the log that the plan keeps`);
+  }
+  if (disk.lineage !== undefined && lineage !== afterPlan(disk.lineage, planHash)) {
+    return invalid(`lineage ${lineage} does not follow from ${disk.lineage} by plan ${planHash}`);
+  }
+  if (lineage.length > LINEAGE_LENGTH_MAX) {
+    return invalid(
+      'this group has been reset too often: create a new group from a backup of its data',
+    );
+  }
+  const { outgoing, voters: present } = configurations.latest().configuration;
+  if (outgoing !== undefined || peersText(present) !== peersText(voters)) return undefined;
+  return invalid('these are already the voters: no reset is needed');
+}
+
+function stalePlanError(
+  { expected, term }: ResetPlan,
+  { incarnation, lineage }: Identity,
+  { log, hardState }: RaftState,
+): RaftError | undefined {
+  const last = log.lastId();
+  const idText = ({ term: of, index }: LogId): string => `${of}/${index}`;
+  const facts: readonly (readonly [string, string, string])[] = [
+    ['incarnation', incarnation, expected.incarnation],
+    ['lineage', lineage ?? 'none', expected.lineage],
+    ['last log id', idText(last), idText(expected.lastLog)],
+  ];
+  const changed = facts.find(([, found, planned]) => found !== planned);
+  const stale = (text: string): RaftError =>
+    new RaftError('ESTALE', `the plan is stale: ${text}; nothing was changed, create a new plan`);
+  if (changed !== undefined) {
+    const [what, found, planned] = changed;
+    return stale(`the ${what} of this disk is ${found}, not ${planned}`);
+  }
+  if (term > hardState.term) return undefined;
+  return stale(`this disk is in term ${hardState.term}, not below ${term}`);
+}
+
+function wrongStateError(disk: Identity, { leader, options, configurations }: RaftState) {
+  const closedReason = closedReasonOf(disk);
+  if (closedReason !== undefined && closedReason.type !== 'conflict')
+    return closedError(closedReason);
+  if (disk.reset?.planned?.phase === 'committed') {
+    return new RaftError(
+      'EBUSY',
+      'an earlier plan is committed but not finished: reopen or close it first',
+    );
+  }
+  if (configurations.isOverridden()) {
+    return new RaftError('EBUSY', 'an earlier reset has not elected a leader yet: undo it first');
+  }
+  if (leader !== undefined) {
+    return new RaftError('EPERM', `${leader} leads the group: no recovery is needed`);
+  }
+  const { voters } = configurations.latest().configuration;
+  if (voters.size > 1 || !voters.has(options.id)) return undefined;
+  return new RaftError('EPERM', 'this server is a majority by itself: no recovery is needed');
+}

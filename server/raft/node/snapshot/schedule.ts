@@ -1,0 +1,69 @@
+import type { Prng } from '../../core/prng.ts';
+import type { Clock } from '../clock.ts';
+import type { Limits } from '../defaults.ts';
+
+type ScheduleDependencies = {
+  readonly clock: Clock;
+  readonly limits: Pick<Limits, 'snapshotIntervalMs' | 'snapshotLogBytes'>;
+  /** Estimates the size of a snapshot in bytes. */
+  readonly snapshotBytes: () => number;
+  /** False while another snapshot is being saved, downloaded or loaded. */
+  readonly canSave: () => boolean;
+  readonly save: () => void;
+};
+
+/**
+ * Triggers a snapshot when the interval has passed or the log has grown enough since the last
+ * trigger. The first interval is randomly shortened, so that members do not save simultaneously.
+ */
+export class SnapshotSchedule {
+  readonly #deps: ScheduleDependencies;
+  #cancel: () => void = () => undefined;
+  #dueAt: number | undefined;
+  #logBytes = 0;
+
+  constructor(deps: ScheduleDependencies) {
+    this.#deps = deps;
+  }
+
+  start(prng: Prng): void {
+    const { snapshotIntervalMs } = this.#deps.limits;
+    if (snapshotIntervalMs > 0) this.#arm(1 + prng.next() * (snapshotIntervalMs - 1));
+  }
+
+  /** Records that `bytes` of entry data were appended to the log. */
+  logged(bytes: number): void {
+    const { limits, snapshotBytes, canSave } = this.#deps;
+    this.#logBytes += bytes;
+    if (limits.snapshotLogBytes === 0 || this.#logBytes < limits.snapshotLogBytes) return;
+    // Waiting for the snapshot's size keeps the cost per write constant (dissertation §5.1.2).
+    if (this.#logBytes >= snapshotBytes() && canSave()) this.#save();
+  }
+
+  /** Milliseconds until the next periodic snapshot; undefined if none is scheduled. */
+  remainingMs(): number | undefined {
+    if (this.#dueAt === undefined) return undefined;
+    return Math.max(0, this.#dueAt - this.#deps.clock.now());
+  }
+
+  stop(): void {
+    this.#cancel();
+    this.#dueAt = undefined;
+  }
+
+  #save(): void {
+    this.#logBytes = 0;
+    this.#deps.save();
+    if (this.#dueAt !== undefined) this.#arm(this.#deps.limits.snapshotIntervalMs);
+  }
+
+  #arm(delayMs: number): void {
+    const { clock, limits, canSave } = this.#deps;
+    this.#cancel();
+    this.#dueAt = clock.now() + delayMs;
+    this.#cancel = clock.after(delayMs, () => {
+      if (canSave()) this.#save();
+      else this.#arm(limits.snapshotIntervalMs);
+    });
+  }
+}

@@ -1,0 +1,165 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import {
+  saveBackup,
+  stageBackup,
+  verifyBackup,
+  warningsOf,
+  type BackupSource,
+} from '../../../../server/cli/backup/backup.ts';
+import {
+  directoryReader,
+  directoryWriter,
+  stagingWriter,
+} from '../../../../server/cli/backup/directory-store.ts';
+import type { BackupManifest } from '../../../../proto/backup/manifest.ts';
+import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
+import { sealedJson } from '../../../../proto/model/sealed-json.ts';
+import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
+import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
+import { requires } from '../../../support/requires.ts';
+import { SmallDisk } from '../../../support/small-disk.ts';
+
+const POSITION = { group: 'G', lastIncludedIndex: 12, lastIncludedTerm: 3 };
+
+let folder: string;
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'atomicraft-backup-'));
+});
+
+afterEach(() => rm(folder, { recursive: true }));
+
+function sourceOf(text: string): BackupSource {
+  const bytes = Readable.from([Buffer.from(text)]);
+  const description = { ...POSITION, consistency: 'linearizable' } as const;
+  return { description, files: [{ name: 'data', bytes }] };
+}
+
+async function save(to: string, text = '1 2\n'): Promise<BackupManifest> {
+  return saveBackup(sourceOf(text), await directoryWriter(to), validate);
+}
+
+const verify = (from: string) => verifyBackup(directoryReader(from), validate);
+
+async function stage(from: string, dataPath: string): Promise<void> {
+  const request = { ...(await verify(from)), restoreId: 'first' };
+  await using writer = await stagingWriter(dataPath, lockDirectory);
+  await stageBackup(directoryReader(from), writer, request);
+}
+
+/** Writes a backup as earlier builds did, without validating its content. */
+async function writeEarlierBackup(text: string): Promise<void> {
+  const data = Buffer.from(text);
+  const files = [{ name: 'data', size: data.length, crc32c: checksumText(crc32c(data)) }];
+  await writeFile(join(folder, 'data'), data);
+  await writeFile(join(folder, 'manifest.json'), sealedJson({ format: 1, ...POSITION, files }));
+}
+
+describe('saving a backup', () => {
+  it('creates missing parent directories', async () => {
+    const to = join(folder, 'a', 'b');
+    expect(await save(to)).toEqual(await verify(to));
+  });
+
+  it('rejects a file as the target and leaves it unchanged', async () => {
+    await writeFile(join(folder, 'file'), 'kept');
+    await expect(save(join(folder, 'file'))).rejects.toThrow(/is not a directory/);
+    expect(await readFile(join(folder, 'file'), 'utf8')).toBe('kept');
+  });
+
+  it('does not disturb another backup that was saved in the same directory meanwhile', async () => {
+    const late = await directoryWriter(folder);
+    const manifest = await save(folder);
+    await expect(saveBackup(sourceOf('3 4\n'), late, validate)).rejects.toThrow(/exists/);
+    expect(await verify(folder)).toEqual(manifest);
+  });
+
+  it('fails if the stored bytes differ from those that were written', async () => {
+    const writer = await directoryWriter(folder);
+    const faulty = Object.assign(writer, { read: () => Readable.from([Buffer.from('1 3\n')]) });
+    await expect(saveBackup(sourceOf('1 2\n'), faulty, validate)).rejects.toThrow(/checksum/);
+    expect(await readdir(folder)).toEqual([]);
+  });
+});
+
+describe('verifying a backup', () => {
+  it.each([
+    ['data', 'truncated', /it has 2 bytes, not 4/],
+    ['data', 'missing', /data is missing; use another backup/],
+    ['manifest.json', 'truncated', /incomplete or corrupt/],
+    ['manifest.json', 'missing', /incomplete or corrupt/],
+  ])('fails if %s is %s', async (name, fault, message) => {
+    await save(folder);
+    await (fault === 'missing' ? rm(join(folder, name)) : truncate(join(folder, name), 2));
+    await expect(verify(folder)).rejects.toThrow(message);
+  });
+
+  it('fails if only the SHA-256 digest differs', async () => {
+    const manifest = await save(folder);
+    const files = manifest.files.map((file) => ({ ...file, sha256: '0'.repeat(64) }));
+    await writeFile(join(folder, 'manifest.json'), sealedJson({ ...manifest, files }));
+    await expect(verify(folder)).rejects.toThrow(/SHA-256/);
+  });
+
+  it('reports the checksum of an altered file, although its content is invalid too', async () => {
+    await save(folder);
+    await writeFile(join(folder, 'data'), '1 x\n');
+    await expect(verify(folder)).rejects.toThrow(/the checksum does not match/);
+  });
+
+  it('accepts the backup of an earlier build with a warning', async () => {
+    await writeEarlierBackup('1 2\n');
+    expect(warningsOf(await verify(folder))).toEqual([expect.stringContaining('earlier build')]);
+  });
+
+  it('fails if the checksums match but the content is invalid', async () => {
+    await writeEarlierBackup('1 x\n');
+    await expect(verify(folder)).rejects.toThrow(/content of .* is invalid/);
+  });
+});
+
+it('names the entries that were not known to be committed', async () => {
+  const manifest = { ...(await save(folder)), firstUnconfirmedIndex: 9 };
+  expect(warningsOf(manifest)).toEqual([expect.stringContaining('entries 9 to 12')]);
+});
+
+it('does not stage a backup over one that is stored in the data directory', async () => {
+  await save(join(folder, 'restore'));
+  await expect(stage(join(folder, 'restore'), folder)).rejects.toThrow(/is not empty/);
+  await verify(join(folder, 'restore'));
+});
+
+describe('a freshly mounted volume', () => {
+  requires(
+    'linux',
+    'root',
+    'loopDevice',
+  )('takes a backup and a restore, also after it was full', async () => {
+    const text = '1 2\n'.repeat(50_000);
+    const disk = new SmallDisk(8);
+    try {
+      disk.fill(50_000);
+      await mkdir(join(disk.path, 'backup'));
+      await expect(save(join(disk.path, 'backup'), text)).rejects.toThrow(/the volume is full/);
+      expect(await readdir(join(disk.path, 'backup'))).toEqual([]);
+      await save(folder, text);
+      await expect(stage(folder, join(disk.path, 'data'))).rejects.toThrow(/the volume is full/);
+      expect(await readdir(join(disk.path, 'data', 'restore'))).toEqual([]);
+      disk.free();
+      await stage(folder, join(disk.path, 'data'));
+
+      for (const name of ['backup', 'data']) await rm(join(disk.path, name), { recursive: true });
+      expect(await readdir(disk.path)).toEqual(['lost+found']);
+      await save(disk.path);
+      await verify(disk.path);
+      for (const name of ['data', 'manifest.json']) await rm(join(disk.path, name));
+      await stage(folder, disk.path);
+    } finally {
+      disk.remove();
+    }
+  });
+});

@@ -1,0 +1,219 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { BackupError } from '../../../../server/cli/backup/backup-error.ts';
+import { findBackup, listEntries } from '../../../../server/cli/backup/catalog.ts';
+import { directoryFolder } from '../../../../server/cli/backup/directory-store.ts';
+import { openLocation } from '../../../../server/cli/backup/location.ts';
+import { applyRetention } from '../../../../server/cli/backup/retention.ts';
+import type { BackupFolder } from '../../../../server/cli/backup/store.ts';
+import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
+import { saveLeftover, saveSample } from '../../../support/backup-samples.ts';
+
+let destination: BackupFolder;
+let cluster: BackupFolder;
+
+beforeEach(async () => {
+  destination = directoryFolder(await mkdtemp(join(tmpdir(), 'atomicraft-catalog-')));
+  cluster = destination.child('a');
+});
+
+afterEach(() => rm(destination.location, { recursive: true }));
+
+const day = (number: number): string => `2026-03-0${number}T12:00:00Z`;
+const pathOf = (...names: string[]): string => join(cluster.location, ...names);
+const remaining = async (): Promise<string[]> => (await readdir(cluster.location)).sort();
+
+/** Returns the cluster's folder with some methods of its children replaced. */
+function withChildren(replace: (child: BackupFolder) => Partial<BackupFolder>): BackupFolder {
+  return {
+    ...cluster,
+    child: (name) => ({ ...cluster.child(name), ...replace(cluster.child(name)) }),
+  };
+}
+
+describe('finding a backup', () => {
+  it("selects the newest one in a destination or a cluster's folder, or the named one", async () => {
+    const older = await saveSample(cluster, day(1));
+    const newer = await saveSample(cluster, day(2));
+    const found = async (folder: BackupFolder) =>
+      (await findBackup(folder, validate)).folder.location;
+    expect(await found(destination)).toBe(pathOf(newer));
+    expect(await found(cluster)).toBe(pathOf(newer));
+    expect(await found(cluster.child(older))).toBe(pathOf(older));
+  });
+
+  it('orders the backups of one second by their manifests', async () => {
+    const names: string[] = [];
+    for (let tenth = 0; tenth < 8; tenth++)
+      names.push(await saveSample(cluster, `2026-03-01T12:00:00.${tenth}Z`));
+    expect((await listEntries(destination)).map(({ name }) => name)).toEqual(names);
+  });
+
+  it('skips a newer backup without a manifest, with a warning', async () => {
+    const complete = await saveSample(cluster, day(1));
+    const killed = await saveLeftover(cluster, day(2));
+    await mkdir(pathOf('20260303T120000Z-empty'));
+    expect(await findBackup(destination, validate)).toMatchObject({
+      folder: { location: pathOf(complete) },
+      warnings: [expect.stringContaining(killed)],
+    });
+  });
+
+  it('warns if a backup with an earlier time has a later log index', async () => {
+    await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
+    await saveSample(cluster, day(1), { lastIncludedIndex: 20 });
+    const furthest = await saveSample(cluster, day(2), { lastIncludedIndex: 30 });
+    const { warnings } = await findBackup(cluster, validate);
+    expect(warnings).toEqual([expect.stringContaining(furthest)]);
+  });
+
+  it.each(['data', 'manifest.json'])(
+    'fails if the newest %s is corrupt, and names the next older backup',
+    async (file) => {
+      await saveSample(cluster, day(1));
+      const older = await saveSample(cluster, day(2));
+      await writeFile(pathOf(await saveSample(cluster, day(3)), file), '1 3\n');
+      await expect(findBackup(destination, validate)).rejects.toMatchObject({
+        reason: 'Corrupt',
+        message: expect.stringContaining(`the next older one is ${pathOf(older)}`),
+      });
+    },
+  );
+
+  it.each(['data', 'manifest.json'])(
+    'does not mistake a failed read of %s for a corrupt or missing file',
+    async (file) => {
+      await saveSample(cluster, day(1));
+      const failure = new BackupError('StorageUnavailable', 'no response');
+      const failing = withChildren((child) => ({
+        read: (name) => {
+          if (name === file) throw failure;
+          return child.read(name);
+        },
+      }));
+      await expect(findBackup(failing, validate)).rejects.toBe(failure);
+    },
+  );
+
+  it('lists the clusters if a destination has several', async () => {
+    await saveSample(cluster, day(1));
+    await saveSample(destination.child('b'), day(2), { clusterId: 'b' });
+    const folders = `${cluster.location}, ${destination.location}/b`;
+    await expect(findBackup(destination, validate)).rejects.toThrow(folders);
+  });
+
+  it("rejects a cluster's folder into which another cluster's backup was copied", async () => {
+    await saveSample(cluster, day(1));
+    await saveSample(cluster, day(2), { clusterId: 'b' });
+    await expect(findBackup(cluster, validate)).rejects.toThrow(/cluster a and .* cluster b/);
+  });
+
+  it('reports a location without a complete backup as not found', async () => {
+    const killed = await saveLeftover(cluster, day(1));
+    for (const folder of [destination, destination.child('absent'), cluster.child(killed)]) {
+      await expect(findBackup(folder, validate)).rejects.toMatchObject({ reason: 'NotFound' });
+    }
+  });
+});
+
+describe('retention', () => {
+  it('keeps the newest backups', async () => {
+    const names: string[] = [];
+    for (const number of [1, 2, 3]) names.push(await saveSample(cluster, day(number)));
+    const name = await saveSample(cluster, day(4));
+    expect(await applyRetention(cluster, { name, keep: 9 })).toEqual({
+      oldestKept: names[0],
+      warnings: [],
+    });
+    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+      oldestKept: names[2],
+      warnings: [],
+    });
+    expect(await remaining()).toEqual([names[2], name]);
+  });
+
+  it('deletes nothing of another cluster or group, nothing unreadable and nothing unknown', async () => {
+    const unreadable = await saveSample(cluster, day(1));
+    await writeFile(pathOf(unreadable, 'manifest.json'), '{}');
+    await saveSample(cluster, day(2), { clusterId: 'b' });
+    await saveSample(cluster, day(3), { clusterId: undefined });
+    await saveSample(cluster, day(4), { group: 'H' });
+    await mkdir(pathOf('notes'));
+    const linked = await saveSample(destination.child('elsewhere'), day(5));
+    await symlink(join(destination.location, 'elsewhere', linked), pathOf(linked));
+    const name = await saveSample(cluster, day(9));
+    const before = await readdir(destination.location, { recursive: true });
+    expect(await applyRetention(cluster, { name, keep: 1 })).toEqual({
+      oldestKept: name,
+      warnings: [expect.stringContaining(unreadable)],
+    });
+    expect(await readdir(destination.location, { recursive: true })).toEqual(before);
+  });
+
+  it('leaves a backup when two commands run at the same time', async () => {
+    const names = [await saveSample(cluster, day(1)), await saveSample(cluster, day(2))];
+    await Promise.all(names.map((name) => applyRetention(cluster, { name, keep: 1 })));
+    expect(await remaining()).toEqual([names[1]]);
+  });
+
+  it('does not let a backup from a clock that was ahead displace others', async () => {
+    const older = await saveSample(cluster, day(1));
+    const future = await saveSample(cluster, day(9));
+    const name = await saveSample(cluster, day(2));
+    const { warnings } = await applyRetention(cluster, { name, keep: 2 });
+    expect(warnings).toEqual([expect.stringContaining(future)]);
+    expect(await remaining()).toEqual([older, name, future]);
+  });
+
+  it('deletes the leftovers of a killed attempt only after a day', async () => {
+    await saveLeftover(cluster, '2026-03-01T11:59:00Z');
+    const recent = await saveLeftover(cluster, '2026-03-01T12:01:00Z');
+    const name = await saveSample(cluster, day(2));
+    await applyRetention(cluster, { name, keep: 1 });
+    expect(await remaining()).toEqual([recent, name]);
+  });
+
+  it('deletes nothing if the listing lacks the new backup', async () => {
+    const names = [await saveSample(cluster, day(1)), await saveSample(cluster, day(2))];
+    const { warnings } = await applyRetention(cluster, { name: '20260309T120000Z-0', keep: 1 });
+    expect(warnings).toEqual([expect.stringContaining('nothing was deleted')]);
+    expect(await remaining()).toEqual(names);
+  });
+
+  it.each([
+    ['manifest.json', 'complete', 0],
+    ['data', 'incomplete', 1],
+  ])('warns if it cannot delete %s, and leaves the backup %s', async (file, state, oldest) => {
+    const older = await saveSample(cluster, day(1));
+    const name = await saveSample(cluster, day(2));
+    const failing = withChildren((child) => ({
+      deleteFile: (one) =>
+        one === file ? Promise.reject(new Error('denied')) : child.deleteFile(one),
+    }));
+    expect(await applyRetention(failing, { name, keep: 1 })).toEqual({
+      oldestKept: [older, name][oldest],
+      warnings: [expect.stringContaining('denied')],
+    });
+    expect(await listEntries(cluster)).toMatchObject([{ state }, { state: 'complete' }]);
+    expect(await readdir(pathOf(older))).toContain('data');
+  });
+});
+
+it.each([
+  '',
+  's3:/bucket',
+  'S3://bucket',
+  'gs://bucket',
+  's3://',
+  's3://bucket//a',
+  's3://bucket/../a',
+])('rejects the location "%s"', async (text) => {
+  await expect(openLocation(text, {})).rejects.toThrow('s3://BUCKET/PREFIX');
+});
+
+it('rejects an S3 endpoint with a password without printing it', async () => {
+  const opening = openLocation('s3://bucket', { endpoint: 'https://user:hidden@127.0.0.1' });
+  await expect(opening).rejects.toThrow(/^the S3 endpoint is invalid(?!.*hidden)/);
+});

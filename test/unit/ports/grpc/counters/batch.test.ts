@@ -1,0 +1,21 @@
+import { expect, it } from '@jest/globals';
+import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
+import type { RowOperation } from '../../../../../proto/counters/rows.ts';
+import { OperationBatch } from '../../../../../proto/gen/atomic/v1/atomic.ts';
+import { parseBatch } from '../../../../../server/ports/grpc/counters/batch.ts';
+import { VERSION_3_ROWS } from '../../../../support/version-3-rows.ts';
+
+const GET = { type: 'get', key: 'a' } as const;
+
+function parse(operations: readonly RowOperation[]): ReturnType<typeof parseBatch> {
+  const empty = OperationBatch.decode(new Uint8Array(0));
+  return parseBatch({ ...empty, operations: encodeRows(operations).bytes });
+}
+
+it.each(Object.entries(VERSION_3_ROWS))(
+  "rejects a client's row of format version 3: %s",
+  (_, row) => {
+    expect(parse([GET])).toMatchObject({ isRead: true });
+    expect(parse([GET, row])).toMatchObject({ reason: 'EINVAL', outcome: 'notProposed' });
+  },
+);

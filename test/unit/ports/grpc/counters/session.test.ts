@@ -1,0 +1,90 @@
+import { describe, expect, it } from '@jest/globals';
+import { Metadata } from '@grpc/grpc-js';
+import { EventEmitter } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import {
+  Consistency,
+  OutcomeDetail,
+  OutcomeDetail_Outcome,
+  type SessionRequest,
+} from '../../../../../proto/gen/atomic/v1/atomic.ts';
+import type { AtomicServiceCore } from '../../../../../server/atomic/service/service-core.ts';
+import { OUTCOME_TRAILER } from '../../../../../server/ports/grpc/counters/failure.ts';
+import {
+  SessionStream,
+  type SessionCall,
+} from '../../../../../server/ports/grpc/counters/session.ts';
+import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/definition.ts';
+import type { WriteCall } from '../../../../../server/atomic/service/counter-service.ts';
+
+const write = (count: number): SessionRequest => ({
+  batches: Array.from({ length: count }, () => ({
+    number: 1,
+    kinds: Uint8Array.of(2),
+    ids: new Uint8Array(8),
+    timeoutMs: 0,
+    expectedValues: new Uint8Array(8),
+    newValues: new Uint8Array(8),
+    consistency: Consistency.CONSISTENCY_LINEARIZABLE,
+    operations: new Uint8Array(0),
+    transaction: false,
+    requestId: '',
+    firstWriteId: undefined,
+  })),
+});
+const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
+
+/**
+ * Creates a stream on a service that executes writes immediately. Results are sent on the next
+ * tick.
+ */
+function stream() {
+  const origin = new Metadata();
+  const seen = { executed: 0, sent: 0, outcomes: [] as OutcomeDetail_Outcome[] };
+  const core = {
+    origin: { current: () => origin },
+    onClose: () => () => undefined,
+    checkMessage: () => undefined,
+    deadlineAfter: () => 1_000,
+    write: ({ succeeded }: Pick<WriteCall, 'succeeded'>) => {
+      seen.executed++;
+      succeeded({ ttls: new Uint8Array(0), statuses: Uint8Array.of(1), values: new Uint8Array(8) });
+    },
+  };
+  const call = Object.assign(new EventEmitter(), {
+    write: () => (seen.sent++, true),
+    end: () => undefined,
+  });
+  call.on('error', ({ metadata }: { readonly metadata: Metadata }) => {
+    const [bytes] = metadata.get(OUTCOME_TRAILER);
+    seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
+  });
+  const service = core as unknown as AtomicServiceCore;
+  new SessionStream(call as unknown as SessionCall, { core: service, service });
+  return { call, seen };
+}
+
+describe('a session stream that is ended by a message with too many batches', () => {
+  it('reports an unknown outcome if the result of a write is still unsent', async () => {
+    const { call, seen } = stream();
+    call.emit('data', write(1));
+    call.emit('data', TOO_MANY);
+    await setImmediate();
+    expect(seen).toEqual({
+      executed: 1,
+      sent: 0,
+      outcomes: [OutcomeDetail_Outcome.OUTCOME_UNKNOWN],
+    });
+  });
+
+  it('executes no further writes after reporting that nothing was proposed', () => {
+    const { call, seen } = stream();
+    call.emit('data', TOO_MANY);
+    call.emit('data', write(1));
+    expect(seen).toEqual({
+      executed: 0,
+      sent: 0,
+      outcomes: [OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED],
+    });
+  });
+});

@@ -1,0 +1,196 @@
+// The behaviour that test/integration/resp-differential.test.ts cannot compare with Valkey.
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { utf8Bytes } from '../../../../server/ports/resp/protocol/reply.ts';
+import { MemorySession } from '../../../support/resp/memory-session.ts';
+import { elementsOf } from '../../../support/resp/raw-client.ts';
+import { SLEEP, recordedSequences } from '../../../support/resp/recorded-replies.ts';
+
+const MIB = 1 << 20;
+
+let session: MemorySession;
+
+beforeEach(() => {
+  session = new MemorySession();
+});
+
+/** Sends inline commands and returns the last reply. */
+function run(...commands: readonly string[]): string | undefined {
+  return session.send(`${commands.join('\n')}\n`).at(-1);
+}
+
+describe.each([2, 3] as const)('the recorded sequences in RESP%i', (protocol) => {
+  it('get the recorded replies', () => {
+    for (const steps of recordedSequences(protocol)) {
+      session = new MemorySession();
+      run(`HELLO ${protocol}`);
+      const seen = steps.map(({ command, expected }) => {
+        if (command === SLEEP) session.state.timeMs += 1_000;
+        const reply = command === SLEEP ? '' : run(command);
+        return { command, expected: expected === undefined ? undefined : reply };
+      });
+      expect(seen).toEqual(steps);
+    }
+  });
+});
+
+describe('a rejected command', () => {
+  it.each([
+    ['EVAL "return 1" 0', 'use INCREX'],
+    ['EVALSHA 0 0', 'use INCREX'],
+    ['WATCH k', 'use SET with IFEQ'],
+    ['EXPIRETIME k', 'use TTL'],
+    ['INCRBYFLOAT k 1.5', 'INCRBY'],
+    ['INCREX k BYFLOAT 1.5', 'BYINT'],
+    ['SELECT 1', 'DB index is out of range; .* key prefix'],
+    ['SELECT 15', 'key prefix'],
+    ['RESTORE k 0 x', 'SET with PX'],
+    ['MIGRATE host 1 k 0 1', 'SET with PX'],
+    ...['SYNC', 'PSYNC ? -1', 'SAVE'].map((command) => [command, 'atomic admin backup']),
+    ['KEYS *', 'use SCAN'],
+    ['FLUSHDB', 'use SCAN and DEL'],
+    ['MSETNX k 1', 'use SET in MULTI'],
+    ['DELEX k', 'DELIFEQ'],
+    ['APPEND k 1', 'use GET, SET and INCRBY'],
+    ['hincrby k f 1', 'one counter per field'],
+    ['ZADD k 1 a', 'use INCRBY'],
+    ...['SET k x', 'SET k 07', 'SET k 1.5 NX', 'SET k 9223372036854775808', 'SETNX k ""'].map(
+      (command) => [command, 'keep other values in Redis'],
+    ),
+    ...['SETEX k 9 x', 'GETSET k x', 'MSET j 1 k x'].map((command) => [
+      command,
+      'only 64-bit integers',
+    ]),
+    ...['INCR "\\xff"', 'DEL k "\\xc3"', 'MSET j 1 "\\xed\\xa0\\x80" 1'].map((command) => [
+      command,
+      'hex or Base64',
+    ]),
+    ['INCR ""', 'use 1 to 512'],
+    ['SET k 2 EX 4000000000', 'at most 100 years'],
+    ['PEXPIREAT k 9223372036854775807', 'at most 100 years'],
+  ])('%s names an alternative and changes nothing', (command, alternative) => {
+    run('SET k 1');
+    const { changes } = session.counters;
+    expect(run(command)).toMatch(new RegExp(`^-ERR .*${alternative}.*\r\n$`));
+    expect(session.counters.changes).toBe(changes);
+  });
+
+  it('aborts a transaction if it is unsupported', () => {
+    expect(run('MULTI', 'INCR k', 'HSET h f 1', 'EXEC')).toMatch(/^-EXECABORT/);
+    expect(run('EXISTS k')).toBe(':0\r\n');
+  });
+
+  it('cannot inject a reply through the text that the error quotes', () => {
+    expect(session.call('x\r\n+OK', 'y\r\n+OK')).toMatch(/^-ERR[^\r\n]*\r\n$/);
+  });
+});
+
+describe('a key', () => {
+  it('may have 512 bytes, however many characters these are', () => {
+    for (const key of ['k'.repeat(512), utf8Bytes('é'.repeat(256))]) {
+      expect(session.call('INCR', key)).toBe(':1\r\n');
+      expect(session.call('INCR', `${key}k`)).toContain('the key has 513 bytes');
+    }
+  });
+
+  it('keeps a byte order mark', () => {
+    session.call('INCR', utf8Bytes('\ufeffk'));
+    expect(run('EXISTS k')).toBe(':0\r\n');
+  });
+});
+
+describe('an absolute time', () => {
+  it.each([
+    ['EXPIREAT', 4_000_000_000, 1, 490],
+    ['PEXPIREAT', 4_000_000_000_000, 200, 90],
+  ])(
+    'of %s equals itself, although the delay until the stamp varies',
+    (name, time, step, delayMs) => {
+      run('SET k 1', `${name} k ${time}`);
+      session.state.timeMs += delayMs;
+      expect(run(`${name} k ${time} GT`)).toBe(':0\r\n');
+      expect(run(`${name} k ${time - step} LT`)).toBe(':1\r\n');
+      session.wallTimeMs += delayMs;
+      expect(run(`${name} k ${time - step} LT`)).toBe(':0\r\n');
+      expect(run(`${name} k ${time} GT`)).toBe(':1\r\n');
+    },
+  );
+
+  it('in the past is earlier than any TTL', () => {
+    expect(run('SET k 1 PX 5', `PEXPIREAT k ${session.wallTimeMs - 1} LT`)).toBe(':1\r\n');
+    expect(run('EXISTS k')).toBe(':0\r\n');
+  });
+});
+
+describe('a transaction', () => {
+  const repeat = (command: string, count: number): string[] => Array<string>(count).fill(command);
+
+  it.each(['INCR k', 'SET k 1', 'INCREX k SATURATE'])(
+    'executes 1,024 times %s at once',
+    (command) => {
+      const replies = elementsOf(run('MULTI', ...repeat(command, 1_024), 'EXEC') ?? '');
+      expect(replies.filter((reply) => !reply.startsWith('-'))).toHaveLength(1_024);
+      expect(session.executions).toBe(1);
+    },
+  );
+
+  it.each([
+    ['commands', repeat('INCR k', 1_025)],
+    ['keys', ['INCR k', `DEL ${repeat('j', 1_024).join(' ')}`]],
+    ['bytes', ['INCR k', ...repeat(`ECHO ${'x'.repeat(60_000)}`, 18)]],
+  ])('with too many %s is aborted', (_what, commands) => {
+    expect(run('MULTI', ...commands)).toContain('split it');
+    expect(run('INCR k', 'EXEC')).toMatch(/^-EXECABORT/);
+    expect(session.executions).toBe(0);
+    expect(run('MULTI', 'INCR k', 'EXEC')).toBe('*1\r\n:1\r\n');
+  });
+
+  it('does not retain the input around its commands', () => {
+    setFlagsFromString('--expose-gc');
+    const collectGarbage = runInNewContext('gc') as () => void;
+    const heapBytes = (): number => {
+      collectGarbage();
+      return process.memoryUsage().heapUsed;
+    };
+    run('MULTI');
+    const before = heapBytes();
+    for (let at = 0; at < 1_000; at++) run(`INCR a-key-that-is-a-slice-${at}${' '.repeat(60_000)}`);
+    expect(heapBytes() - before).toBeLessThan(20 * MIB);
+    expect(run('EXEC')).toMatch(/^\*1000\r\n/);
+  });
+});
+
+describe('a full memory budget', () => {
+  beforeEach(() => {
+    run('SET k 1 EX 100');
+    session.state.settings.memoryBudgetBytes = session.counters.table.logicalBytes;
+  });
+
+  it.each([
+    ...[
+      'INCR j',
+      'SET j 1',
+      'SET j 1 NX GET',
+      'SETNX j 1',
+      'SETEX j 9 1',
+      'GETSET j 1',
+      'MSET j 1',
+    ],
+    ...['INCREX j', 'INCREX j SATURATE', 'MSET k 2 j 1', 'MSET j 1 k 2', 'MSET k 2 k 3 j 1 k 4'],
+  ])('rejects %s and changes nothing', (command) => {
+    expect(run(command)).toMatch(/^-OOM .*memory budget/);
+    expect(session.send('GET k\nTTL k\nDBSIZE\n')).toEqual(['$1\r\n1\r\n', ':100\r\n', ':1\r\n']);
+  });
+
+  it('removes the first new key of an MSET whose second one does not fit', () => {
+    run('DEL k');
+    expect(run('MSET i 1 j 1')).toMatch(/^-OOM/);
+    expect(run('DBSIZE')).toBe(':0\r\n');
+  });
+
+  it('discards a transaction that needs a new key', () => {
+    expect(run('MULTI', 'INCR k', 'MSET k 9 j 1', 'INCR k', 'EXEC')).toMatch(/^-EXECABORT .*OOM/);
+    expect(run('GET k')).toBe('$1\r\n1\r\n');
+  });
+});

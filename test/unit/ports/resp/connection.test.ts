@@ -1,0 +1,421 @@
+import { describe, expect, it } from '@jest/globals';
+import { Duplex } from 'node:stream';
+import type { ResultColumns } from '../../../../proto/counters/results.ts';
+import { decodeRows } from '../../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import type { Rows } from '../../../../proto/counters/rows.ts';
+import {
+  DEADLINE_PASSED,
+  WRITE_TIMED_OUT,
+} from '../../../../server/ports/grpc/counters/failure.ts';
+import type { Call } from '../../../../server/atomic/service/counter-service.ts';
+import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
+import { Results } from '../../../../server/atomic/state/results.ts';
+import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';
+import { Dispatcher } from '../../../../server/ports/resp/dispatcher.ts';
+import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
+import { PasswordThrottle } from '../../../../server/ports/resp/password-throttle.ts';
+import { TurnQueue, TurnQueues } from '../../../../server/ports/resources/turn-queue.ts';
+import { ManualClock, settled } from '../../../support/manual-clock.ts';
+import { serverFacts } from '../../../support/resp/server-facts.ts';
+
+const SETTINGS = { memoryBudgetBytes: 1 << 30, requestWindowMs: 1, requestBytesMax: 1 };
+
+type RouterCall = Call<ResultColumns> & { readonly kind: string; readonly rows: Rows };
+
+/** Connections to a router whose calls complete only when the test says so. */
+class Server {
+  readonly clock = new ManualClock();
+  readonly calls: RouterCall[] = [];
+  readonly context: ConnectionContext;
+  hasVersion3 = true;
+  readonly #state = new AtomicState();
+
+  constructor(callBytesMax = Infinity) {
+    const { clock } = this;
+    this.#state.configureNow({ low: 1, high: 2 }, SETTINGS);
+    const dispatcher = new Dispatcher({
+      clock,
+      callBytesMax,
+      hasVersion3: () => this.hasVersion3,
+      router: {
+        write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
+        read: (call) => this.calls.push({ ...call, kind: 'read' }),
+        fence: (call) => this.calls.push({ ...call, kind: 'fence', rows: encodeRows([]) }),
+        list: (call) => {
+          call.succeeded(this.#state.list(call));
+        },
+      },
+    });
+    const turns = new TurnQueues(clock);
+    const limits = { memory: new MemoryBudget(), passwords: new PasswordThrottle(clock) };
+    this.context = { dispatcher, clock, server: serverFacts(), turns, ...limits };
+  }
+
+  /** Describes the calls in flight, such as `write add get`. */
+  inFlight(): string[] {
+    return this.calls.map(({ kind, rows }) =>
+      [kind, ...decodeRows(rows).map(({ type }) => type)].join(' '),
+    );
+  }
+
+  /** Executes the oldest call. */
+  async commit(): Promise<void> {
+    const { rows, succeeded } = this.#oldest();
+    const results = new Results(rows.count);
+    this.#state.applyWrites([{ rows }], 1, results);
+    succeeded(results);
+    await settled();
+  }
+
+  async commitAll(): Promise<void> {
+    while (this.calls.length > 0) await this.commit();
+  }
+
+  async fail(failure: typeof WRITE_TIMED_OUT): Promise<void> {
+    this.#oldest().failed(failure);
+    await settled();
+  }
+
+  #oldest(): RouterCall {
+    const call = this.calls.shift();
+    if (call === undefined) throw new Error('no call is in flight');
+    return call;
+  }
+}
+
+/** The client's end of a connection. */
+class Client {
+  readonly socket: Duplex;
+  readonly connection: Connection;
+  #received = '';
+  #isReading = true;
+  #finishWrite: (() => void) | undefined;
+
+  constructor(server: Server) {
+    this.socket = new Duplex({
+      read: () => undefined,
+      write: (chunk: Buffer, _encoding, done) => {
+        this.#received += chunk.toString('latin1');
+        if (this.#isReading) done();
+        else this.#finishWrite = done;
+      },
+    });
+    this.connection = new Connection(this.socket, 1, server.context);
+  }
+
+  write(...commands: string[]): void {
+    this.socket.push(commands.map((command) => `${command}\r\n`).join(''));
+  }
+
+  async send(...commands: string[]): Promise<void> {
+    this.write(...commands);
+    await settled();
+  }
+
+  /** Returns the lines that have arrived since the last call. */
+  lines(): string[] {
+    const lines = this.#received.split('\r\n').slice(0, -1);
+    this.#received = '';
+    return lines;
+  }
+
+  stopReading(): void {
+    this.#isReading = false;
+  }
+
+  async resumeReading(): Promise<void> {
+    this.#isReading = true;
+    this.#finishWrite?.();
+    await settled();
+  }
+}
+
+function connected(): { server: Server; client: Client } {
+  const server = new Server();
+  return { server, client: new Client(server) };
+}
+
+const NOT_APPLIED = expect.stringMatching(/^-ERR not applied: /);
+const UNKNOWN = expect.stringMatching(/^-ERR outcome unknown: /);
+
+describe('order', () => {
+  it('sends the reads of a pipeline with writes through the log', async () => {
+    const { server, client } = connected();
+    await client.send('GET k', 'INCR k', 'PING', 'GET k');
+    expect(server.inFlight()).toEqual(['write get add get']);
+    await server.commit();
+    expect(client.lines()).toEqual(['$-1', ':1', '+PONG', '$1', '1']);
+  });
+
+  it('keeps one batch of a connection in flight', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('PING', 'GET k');
+    expect([server.inFlight(), client.lines()]).toEqual([['write add'], []]);
+    await server.commit();
+    expect([server.inFlight(), client.lines()]).toEqual([['read get'], [':1', '+PONG']]);
+  });
+
+  it('starts a scan only after the earlier writes', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k', 'SCAN 0', 'DEL k');
+    await server.commitAll();
+    expect(client.lines()).toEqual([':1', '*2', '$1', '0', '*1', '$1', 'k', ':1']);
+  });
+
+  it('replies to MULTI and the queued commands before the commit', async () => {
+    const { server, client } = connected();
+    await client.send('MULTI', 'INCR k', 'EXEC');
+    expect(client.lines()).toEqual(['+OK', '+QUEUED']);
+    await server.commit();
+    expect(client.lines()).toEqual(['*1', ':1']);
+  });
+
+  it('encodes each reply in the protocol that applied to its command', async () => {
+    const { server, client } = connected();
+    await client.send('GET k', 'HELLO 3', 'GET k');
+    await server.commit();
+    const lines = client.lines();
+    expect([lines[0], lines.at(-1)]).toEqual(['$-1', '_']);
+  });
+
+  it('replies to the commands before malformed input, and then closes', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k', '*x', 'INCR k');
+    await server.commit();
+    expect(client.lines()).toEqual([':1', '-ERR Protocol error: invalid multibulk length']);
+    expect([server.inFlight(), client.socket.writableEnded]).toEqual([[], true]);
+  });
+});
+
+describe('timeouts', () => {
+  it.each(['SET k 5', 'GET k', 'SCAN 0'])(
+    'commits a fence between an unknown outcome and %s',
+    async (command) => {
+      const { server, client } = connected();
+      await client.send('INCR k');
+      await server.fail(WRITE_TIMED_OUT);
+      await client.send(command);
+      expect([server.inFlight(), client.lines()]).toEqual([['fence'], [UNKNOWN]]);
+      await server.commitAll();
+      expect(client.lines()).not.toEqual([]);
+      await client.send('INCR k');
+      expect(server.inFlight()).toEqual(['write add']);
+    },
+  );
+
+  it('reports commands as not applied until a fence succeeds', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await server.fail(WRITE_TIMED_OUT);
+    await client.send('INCR k');
+    await server.fail(WRITE_TIMED_OUT);
+    await client.send('INCR k');
+    expect([server.inFlight(), client.lines()]).toEqual([['fence'], [UNKNOWN, NOT_APPLIED]]);
+  });
+
+  it('needs no fence after a write that was not proposed', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await server.fail(DEADLINE_PASSED);
+    await client.send('INCR k');
+    expect([server.inFlight(), client.lines()]).toEqual([['write add'], [NOT_APPLIED]]);
+  });
+
+  it('counts the timeout from the arrival of each command', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await server.clock.advance(1_000, 1_000);
+    await client.send('INCR k');
+    await server.clock.advance(2_000, 2_000);
+    await client.send('INCR k');
+    await server.commit();
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([3_800]);
+    await server.commit();
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([5_800]);
+  });
+
+  it('does not send a write whose deadline is about to pass', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('INCR k');
+    await server.clock.advance(2_790, 2_790);
+    await server.commit();
+    expect([server.inFlight(), client.lines()]).toEqual([[], [':1', NOT_APPLIED]]);
+  });
+
+  it('does not time out a very long pipeline while it gets results', async () => {
+    const { server, client } = connected();
+    const commands = Array.from({ length: 100 }, () => `INCR ${'k'.repeat(200)}`);
+    for (let count = 0; count < 60; count++) client.write(...commands);
+    await settled();
+    while (server.calls.length > 0) {
+      await server.clock.advance(1_000, 1_000);
+      await server.commit();
+    }
+    expect(client.lines().at(-1)).toBe(':6000');
+  });
+
+  it('fails a batch that is still waiting for other calls at its deadline', async () => {
+    const { server, client } = connected();
+    for (let count = 0; count < 10; count++) await new Client(server).send('INCR k');
+    await client.send('INCR k');
+    await server.clock.advance(2_900, 100);
+    expect(client.lines()).toEqual([NOT_APPLIED]);
+  });
+});
+
+describe('merging', () => {
+  it('sends the writes of one turn in one call, and the reads in another', async () => {
+    const { server, client: reader } = connected();
+    const writers = [new Client(server), new Client(server)];
+    for (const writer of writers) writer.write('INCR k', 'INCR k');
+    await reader.send('GET k');
+    expect(server.inFlight().toSorted()).toEqual(['read get', 'write add add add add']);
+    await server.commitAll();
+    expect(writers.map((writer) => writer.lines().join())).toEqual([':1,:2', ':3,:4']);
+  });
+
+  it('fails a call that cannot be encoded, and continues', async () => {
+    const { server, client } = connected();
+    server.context.dispatcher.submit('write', {
+      operations: [{ type: 'expire', key: 'k', ttlMs: NaN }],
+      deadline: 2_800,
+      isIsolated: false,
+      succeeded: () => undefined,
+      failed: () => undefined,
+    });
+    await client.send('INCR k');
+    await client.send('INCR k');
+    await server.commit();
+    expect(client.lines()).toEqual([NOT_APPLIED, ':1']);
+  });
+
+  it('isolates a command that the group may not support', async () => {
+    const { server, client } = connected();
+    server.hasVersion3 = false;
+    new Client(server).write('INCR j');
+    await client.send('SET k 1 XX', 'INCR k', 'SET k 1 XX');
+    expect(server.inFlight().toSorted()).toEqual(['write add', 'write exchange']);
+    await server.commit();
+    await server.commit();
+    expect(server.inFlight()).toEqual(['write add']);
+  });
+});
+
+describe('many busy connections', () => {
+  it('never makes a call larger than the leader accepts', async () => {
+    const server = new Server(65_536);
+    const commands = Array.from({ length: 200 }, () => `SET ${'k'.repeat(512)} 1 IFEQ 2 EX 3`);
+    for (let count = 0; count < 3; count++) new Client(server).write(...commands);
+    await settled();
+    for (let [call] = server.calls; call !== undefined; [call] = server.calls) {
+      expect(call.rows.bytes.length).toBeLessThan(65_000);
+      await server.commit();
+    }
+  });
+
+  it('defers connections to a later turn when the time of this one is used up', async () => {
+    const clock = new ManualClock();
+    const turns = new TurnQueue(clock);
+    const steps: number[] = [];
+    for (const step of [1, 2, 3]) {
+      turns.run(() => {
+        steps.push(step);
+        void clock.advance(15, 15);
+      });
+    }
+    expect(steps).toEqual([1, 2]);
+    await settled();
+    expect(steps).toEqual([1, 2, 3]);
+  });
+
+  it('serves a short command while long input waits for its turn', async () => {
+    const { server, client } = connected();
+    const other = new Client(server);
+    await settled();
+    server.context.turns.run(Infinity, () => void server.clock.advance(30, 30));
+    other.socket.emit('data', Buffer.from('PING\r\n'.repeat(500)));
+    client.socket.emit('data', Buffer.from('PING\r\n'));
+    expect([client.lines(), other.lines()]).toEqual([['+PONG'], []]);
+    await settled();
+    expect(other.lines()).toHaveLength(500);
+  });
+
+  it('shortens the batches, so that a single command does not wait for all pipelines', async () => {
+    const { server, client } = connected();
+    for (let count = 0; count < 40; count++) new Client(server).write('INCR k\r\n'.repeat(1_024));
+    await client.send('INCR k');
+    for (let count = 0; count < 8; count++) await server.commit();
+    expect(client.lines()).toEqual([expect.stringMatching(/^:/)]);
+  });
+
+  it('rejects large commands, but not small ones, while very many operations wait', async () => {
+    const { server, client } = connected();
+    const large = `MGET${' k'.repeat(16_000)}`;
+    for (let count = 0; count < 20; count++) await new Client(server).send(large);
+    await client.send(large, 'INCR k');
+    await settled();
+    expect([client.lines(), server.calls.at(-1)?.kind]).toEqual([[NOT_APPLIED], 'write']);
+  });
+});
+
+describe('backpressure', () => {
+  it('stops reading while much input waits, and loses none of it', async () => {
+    const { server, client } = connected();
+    const commands = Array.from({ length: 100 }, () => `INCR ${'k'.repeat(500)}`);
+    for (let count = 0; count < 50; count++) await client.send(...commands);
+    expect(client.socket.isPaused()).toBe(true);
+    await server.commitAll();
+    expect(client.lines()).toEqual(Array.from({ length: 5_000 }, (_, index) => `:${index + 1}`));
+  });
+
+  it('stops executing for a client that does not read, without timing its commands out', async () => {
+    const { server, client } = connected();
+    client.stopReading();
+    const text = 'x'.repeat(1_000_000);
+    for (let count = 0; count < 40; count++) {
+      await client.send('*2', '$4', 'ECHO', `$${text.length}`, text);
+    }
+    await client.send('INCR k');
+    await server.clock.advance(10_000, 10_000);
+    expect(server.inFlight()).toEqual([]);
+    await client.resumeReading();
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([12_800]);
+  });
+});
+
+describe('closing', () => {
+  it('replies to a client that has ended its input', async () => {
+    const { server, client } = connected();
+    client.write('INCR k');
+    client.socket.push(null);
+    await settled();
+    await server.commit();
+    expect([client.lines(), client.socket.writableEnded]).toEqual([[':1'], true]);
+  });
+
+  it('drains only after an open transaction has its reply', async () => {
+    const { server, client } = connected();
+    await client.send('MULTI', 'INCR k');
+    client.connection.drain();
+    await client.send('EXEC');
+    expect(client.socket.writableEnded).toBe(false);
+    await server.commit();
+    expect([client.lines().at(-1), client.socket.writableEnded]).toEqual([':1', true]);
+  });
+
+  it('finishes the batch in flight and executes nothing after it', async () => {
+    const { server, client } = connected();
+    await client.send('INCR k');
+    await client.send('INCR k');
+    client.connection.finish();
+    await server.commit();
+    expect([client.lines(), server.inFlight(), client.socket.writableEnded]).toEqual([
+      [':1'],
+      [],
+      true,
+    ]);
+  });
+});

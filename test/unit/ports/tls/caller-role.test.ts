@@ -1,0 +1,21 @@
+import { describe, expect, it } from '@jest/globals';
+import { NameRule } from '../../../../proto/security/name-rule.ts';
+import { roleOf } from '../../../../server/ports/tls/caller-role.ts';
+
+const peers = new NameRule('peer-*');
+const admins = new NameRule('ada, peer-1');
+
+describe('roleOf', () => {
+  it.each([
+    [['peer-1'], '', 'peer'],
+    [['app', 'peer-2'], 'app', 'peer'],
+    [['ada'], 'app', 'admin'],
+    [['app'], 'app', 'client'],
+    [['other'], '', 'client'],
+    [[], '', 'client'],
+    [['other'], 'app', 'unknown'],
+    [[], 'app', 'unknown'],
+  ])('gives names %j with client rule "%s" the role %s', (names, clients, role) => {
+    expect(roleOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(role);
+  });
+});

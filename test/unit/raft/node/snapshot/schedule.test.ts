@@ -1,0 +1,68 @@
+import { expect, it } from '@jest/globals';
+import { createPrng } from '../../../../../server/raft/core/prng.ts';
+import { SnapshotSchedule } from '../../../../../server/raft/node/snapshot/schedule.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+
+function started({ snapshotIntervalMs = 1_000, snapshotLogBytes = 100, snapshotBytes = 0 } = {}) {
+  const clock = new ManualClock();
+  const savedAt: number[] = [];
+  const node = { isBusy: false };
+  const schedule = new SnapshotSchedule({
+    clock,
+    limits: { snapshotIntervalMs, snapshotLogBytes },
+    snapshotBytes: () => snapshotBytes,
+    canSave: () => !node.isBusy,
+    save: () => savedAt.push(clock.now()),
+  });
+  schedule.start(createPrng(1));
+  return { node, clock, schedule, savedAt };
+}
+
+it.each([
+  { snapshotBytes: 10, due: 100 },
+  { snapshotBytes: 500, due: 500 },
+])('saves a state of $snapshotBytes bytes after $due bytes of log', ({ snapshotBytes, due }) => {
+  const { schedule, savedAt } = started({ snapshotBytes });
+  schedule.logged(due - 1);
+  expect(savedAt).toEqual([]);
+  schedule.logged(1);
+  expect(savedAt).toEqual([0]);
+});
+
+it('restarts both the timer and the byte count after any save', async () => {
+  const { clock, schedule, savedAt } = started();
+  schedule.logged(100);
+  schedule.logged(99);
+  await clock.advance(1_500);
+  schedule.logged(99);
+  expect(savedAt).toEqual([0, 1_000]);
+  schedule.logged(1);
+  await clock.advance(1_000);
+  expect(savedAt).toEqual([0, 1_000, 1_500, 2_500]);
+});
+
+it('keeps the byte count while another snapshot is in progress', async () => {
+  const { node, clock, schedule, savedAt } = started();
+  node.isBusy = true;
+  schedule.logged(100);
+  await clock.advance(1_000);
+  expect(schedule.remainingMs()).toBeGreaterThan(0);
+  node.isBusy = false;
+  schedule.logged(1);
+  expect(savedAt).toEqual([1_000]);
+});
+
+it('never saves by size if the limit is 0', () => {
+  const { schedule, savedAt } = started({ snapshotLogBytes: 0 });
+  schedule.logged(1_000_000);
+  expect(savedAt).toEqual([]);
+});
+
+it('sets no timer after a save by size if the interval is 0 or the schedule is stopped', () => {
+  const stopped = started();
+  stopped.schedule.stop();
+  for (const { schedule } of [stopped, started({ snapshotIntervalMs: 0 })]) {
+    schedule.logged(100);
+    expect(schedule.remainingMs()).toBeUndefined();
+  }
+});
