@@ -1,5 +1,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { NAME_BYTES_MAX, TTL_MS_MAX, canonicalKey, type Key } from './operation.ts';
+import { FIRST_FORMAT } from './format.ts';
+import { OPERATIONS } from './operations/table.ts';
 import {
   ABSOLUTE,
   ADD,
@@ -23,7 +25,7 @@ import {
   VALUE,
   isOperationKind,
   type OperationKind,
-  type RowFormat,
+  type RowSource,
   type RowOperation,
   type Rows,
 } from './rows.ts';
@@ -55,14 +57,13 @@ export class RowReader {
   ttlAt = NO_FIELD;
   /** Offset of the current row. */
   startAt = 0;
-  readonly #format: RowFormat;
+  readonly #source: RowSource;
   #at = 0;
   #index = -1;
 
-  /** @param format - the newest format version whose kinds and flags are accepted. */
-  constructor(bytes: Uint8Array, format: RowFormat = 3) {
+  constructor(bytes: Uint8Array, source: RowSource = 'member') {
     this.bytes = bytes;
-    this.#format = format;
+    this.#source = source;
   }
 
   /** Offset of the first byte after the current row. */
@@ -167,13 +168,13 @@ export class RowReader {
 
   #readHeader(): void {
     const kind = this.bytes[this.#at] ?? 0;
-    const isVersion3 = this.#format === 3;
-    if (!isOperationKind(kind) || (kind === COUNT && !isVersion3)) {
+    const isMember = this.#source === 'member';
+    if (!isOperationKind(kind) || (kind === COUNT && !isMember)) {
       throw this.error(`the kind ${kind} is unknown`);
     }
     const flags = readUint16(this.bytes, this.#at + 1);
-    const { required, optional, version3 } = KIND_FLAGS[kind];
-    if ((flags & ~(isVersion3 ? optional | version3 : optional)) !== required) {
+    const { required, optional, memberOnly } = KIND_FLAGS[kind];
+    if ((flags & ~(isMember ? optional | memberOnly : optional)) !== required) {
       throw this.error(`the flags ${flags} are not valid for the kind ${kind}`);
     }
     this.kind = kind;
@@ -195,31 +196,42 @@ export class RowReader {
 /**
  * Validates rows from a client or from the log by the rules of `checkOperation`, and counts them.
  *
- * @param format - 3 for rows from the log or from another member.
  * @throws RowError for the first invalid row.
  */
 export function parseRows(
   bytes: Uint8Array,
-  format: RowFormat = 2,
+  source: RowSource,
 ): Rows & { readonly hasWrites: boolean } {
-  const row = new RowReader(bytes, format);
+  const row = new RowReader(bytes, source);
   let count = 0;
   let hasWrites = false;
   while (row.next()) {
     count++;
     hasWrites ||= row.kind !== GET && row.kind !== COUNT;
     if (row.hasName) checkName(row);
-    checkFields(row, format);
+    checkFields(row, source);
   }
   return { bytes, count, hasWrites };
 }
 
-/** Returns the oldest format version that can hold valid rows. */
-export function formatOfRows({ bytes }: Rows): RowFormat {
+/** Returns the highest `since` of the operations in valid rows. */
+export function formatOfRows({ bytes }: Rows): number {
+  let format = FIRST_FORMAT;
   for (const row = new RowReader(bytes); row.next();) {
-    if (row.kind === COUNT || row.has(KIND_FLAGS[row.kind].version3) || row.ttlMs === 0) return 3;
+    format = Math.max(format, BY_CODE.get(row.kind)?.since ?? format);
   }
-  return 2;
+  return format;
+}
+
+const BY_CODE = new Map(Object.values(OPERATIONS).map((each) => [each.code, each]));
+
+/** Whether valid rows use anything that only members may send. */
+export function isMemberOnly({ bytes }: Rows): boolean {
+  for (const row = new RowReader(bytes); row.next();) {
+    if (row.kind === COUNT || row.has(KIND_FLAGS[row.kind].memberOnly) || row.ttlMs === 0)
+      return true;
+  }
+  return false;
 }
 
 /** Decodes valid rows into objects. */
@@ -248,9 +260,9 @@ function checkName(row: RowReader): void {
   }
 }
 
-function checkFields(row: RowReader, format: RowFormat): void {
+function checkFields(row: RowReader, source: RowSource): void {
   const { bytes, minAt, maxAt, ttlMs } = row;
-  const ttlMsMin = format === 3 ? 0 : 1;
+  const ttlMsMin = source === 'member' ? 0 : 1;
   if (ttlMs !== undefined && !row.has(ABSOLUTE) && (ttlMs < ttlMsMin || ttlMs > TTL_MS_MAX)) {
     throw row.error('the TTL is not valid; use 1 ms to 100 years');
   }

@@ -8,8 +8,8 @@
 // A member stops at an entry with a kind or a flag that it does not know. The numbers must never
 // change, and a new one requires a new format version. Kinds 1 to 3 are braft's.
 //
-// Format version 3 adds the kind COUNT, the modifiers, and a TTL of 0, which removes the key as soon
-// as the operation has succeeded. Only the Redis protocol port uses them; gRPC clients may not.
+// The kind COUNT, the modifiers, and a TTL of 0, which removes the key as soon as the operation has
+// succeeded, are member-only: the Redis protocol port uses them, and gRPC clients may not.
 import type { Operation } from './operation.ts';
 
 export const GET = 1;
@@ -62,46 +62,46 @@ export const ROW_HEADER_BYTES = 3;
 export const NAME_LENGTH_BYTES = 2;
 export const FIELD_BYTES = 8;
 
-/** The flags that a kind must have, may have, and may also have in format version 3. */
+/** The flags that a kind must have, may have, and may also have if a member sent it. */
 type KindFlags = {
   readonly required: number;
   readonly optional: number;
-  readonly version3: number;
+  readonly memberOnly: number;
 };
 
 export const KIND_FLAGS: Readonly<Record<OperationKind, KindFlags>> = {
-  [GET]: { required: 0, optional: NAME, version3: LINKED },
+  [GET]: { required: 0, optional: NAME, memberOnly: LINKED },
   [EXCHANGE]: {
     required: VALUE,
     optional: NAME | TTL | IF_ABSENT,
-    version3: IF_EXISTS | REPLACE_TTL | LINKED | ABSOLUTE,
+    memberOnly: IF_EXISTS | REPLACE_TTL | LINKED | ABSOLUTE,
   },
   [COMPARE_EXCHANGE]: {
     required: VALUE | EXPECTED,
     optional: NAME,
-    version3: TTL | IF_EXISTS | REPLACE_TTL | LINKED | ABSOLUTE,
+    memberOnly: TTL | IF_EXISTS | REPLACE_TTL | LINKED | ABSOLUTE,
   },
   [ADD]: {
     required: VALUE,
     optional: NAME | MIN | MAX | TTL,
-    version3: REPLACE_TTL | SATURATE | LINKED | ABSOLUTE,
+    memberOnly: REPLACE_TTL | SATURATE | LINKED | ABSOLUTE,
   },
-  [DELETE]: { required: 0, optional: NAME | EXPECTED, version3: LINKED },
+  [DELETE]: { required: 0, optional: NAME | EXPECTED, memberOnly: LINKED },
   [EXPIRE]: {
     required: 0,
     optional: NAME | TTL,
-    version3: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | LINKED | ABSOLUTE,
+    memberOnly: VALUE | IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | LINKED | ABSOLUTE,
   },
-  [COUNT]: { required: 0, optional: 0, version3: LINKED },
+  [COUNT]: { required: 0, optional: 0, memberOnly: LINKED },
 };
 
-/** The format versions that encode operations as rows. */
-export type RowFormat = 2 | 3;
+/** Where rows come from. Rows in the log count as a member's. */
+export type RowSource = 'client' | 'member';
 
 /** Operations encoded as rows. */
 export type Rows = { readonly bytes: Uint8Array; readonly count: number };
 
-/** The content of one row: an `Operation` with the additions of format version 3. */
+/** The content of one row: an `Operation` with the member-only additions. */
 export type RowOperation = (Operation | { readonly type: 'count'; readonly key: bigint }) & {
   readonly modifiers?: number | undefined;
   readonly ttlMs?: number | undefined;

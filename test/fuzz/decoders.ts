@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { RowError, decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { checkOperation } from '../../proto/counters/validation.ts';
-import { format2Operation } from '../support/format-2.ts';
-import { VERSION_3_ROWS } from '../support/version-3-rows.ts';
+import { clientOperation } from '../support/client-operation.ts';
+import { MEMBER_ONLY_ROWS } from '../support/member-only-rows.ts';
 import { OPERATIONS, version2Entries, version2State } from './sample-operations.ts';
 import {
   CommandError,
@@ -44,7 +44,7 @@ export async function allDecoders(): Promise<readonly Decoder[]> {
     logRecords(),
     logCommands(),
     rows(),
-    version3Rows(),
+    memberOnlyRows(),
     configurations(),
     ...(await snapshotDecoders()),
     ...(await dataFolderDecoders()),
@@ -122,14 +122,14 @@ function logCommands(): Decoder {
   };
 }
 
-function version3Rows(): Decoder {
-  const all = Object.values(VERSION_3_ROWS);
+function memberOnlyRows(): Decoder {
+  const all = Object.values(MEMBER_ONLY_ROWS);
   const samples = [all, ...all.map((operation) => [operation])];
   return {
-    name: 'rows of format version 3',
+    name: 'member-only rows',
     inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
     decode: (bytes) => {
-      const parsed = parseRows(bytes, 3);
+      const parsed = parseRows(bytes, 'member');
       assert.deepEqual(asBuffer(encodeRows(decodeRows(parsed)).bytes), asBuffer(bytes));
       version2State().applyWrites([{ rows: parsed }], 5, undefined);
     },
@@ -144,7 +144,7 @@ function rows(): Decoder {
     name: 'rows of operations',
     inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
     decode: (bytes) => {
-      const operations = decodeRows(parseRows(bytes)).map(format2Operation);
+      const operations = decodeRows(parseRows(bytes, 'client')).map(clientOperation);
       assert.deepEqual(operations.map(checkOperation).filter(Boolean), []);
       assert.deepEqual(asBuffer(encodeRows(operations).bytes), asBuffer(bytes));
     },

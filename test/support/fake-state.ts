@@ -12,14 +12,15 @@ import {
 } from '../../proto/counters/results.ts';
 import { decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
 import type { OperationBatch } from '../../proto/gen/atomic/v1/atomic.ts';
-import { format2Operation } from './format-2.ts';
+import { clientOperation } from './client-operation.ts';
 
 type Row = { readonly status: number; readonly value: bigint; readonly ttl: number };
 
 /** Returns the operations of a batch in either encoding. */
 export function operationsOf(batch: OperationBatch): Operation[] {
-  const rows = batch.kinds.length > 0 ? rowsFromColumns(batch) : parseRows(batch.operations);
-  return decodeRows(rows).map(format2Operation);
+  const rows =
+    batch.kinds.length > 0 ? rowsFromColumns(batch) : parseRows(batch.operations, 'client');
+  return decodeRows(rows).map(clientOperation);
 }
 
 /** Replicated state of a fake group. Its time stands still, so no key expires. */

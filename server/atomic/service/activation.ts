@@ -1,4 +1,4 @@
-import { formatOfRows } from '../../../proto/counters/row-reader.ts';
+import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { Clock } from '../../raft/index.ts';
 import {
@@ -66,7 +66,7 @@ export class Activation {
 
   /** Returns a failure if the rows need format version 3 and a member cannot read that yet. */
   checkRows(rows: Rows): Failure | undefined {
-    if (formatOfRows(rows) < 3 || this.hasVersion3()) return undefined;
+    if (!isMemberOnly(rows) || this.hasVersion3()) return undefined;
     return version3Pending(oldMembers(this.#node.formatStatus()));
   }
 

@@ -266,7 +266,7 @@ function readBatch(reader: FieldReader): WriteBatch {
 
 function checkedRows(bytes: Uint8Array): Rows {
   try {
-    return parseRows(bytes, 3);
+    return parseRows(bytes, 'member');
   } catch (error) {
     if (!(error instanceof RowError)) throw error;
     throw new CommandError(`a batch is not valid: ${error.message}`);

@@ -1,6 +1,6 @@
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { formatOfRows } from '../../../proto/counters/row-reader.ts';
+import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { RowOperation, Rows } from '../../../proto/counters/rows.ts';
 import type { ForwardingRouter } from '../../atomic/forwarding/router.ts';
@@ -85,7 +85,7 @@ export class Dispatcher {
    */
   mayBeUnsupported(operations: readonly RowOperation[]): boolean {
     this.#hasVersion3 ||= this.#options.hasVersion3();
-    return !this.#hasVersion3 && formatOfRows(encodeRows(operations)) === 3;
+    return !this.#hasVersion3 && isMemberOnly(encodeRows(operations));
   }
 
   /** Never completes synchronously. A fence has no operations; see `ForwardingRouter.fence`. */

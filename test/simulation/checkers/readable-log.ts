@@ -1,4 +1,4 @@
-import { formatOfRows } from '../../../proto/counters/row-reader.ts';
+import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
@@ -13,7 +13,7 @@ export function checkNoVersion3(peer: PeerId, effects: readonly Effect[]): void 
     const command = entry.kind === 'data' ? decodeCommand(entry.data) : undefined;
     if (command?.type !== 'writes') continue;
     check(
-      command.batches.every(({ rows }) => formatOfRows(rows) < 3),
+      command.batches.every(({ rows }) => !isMemberOnly(rows)),
       'activation',
       () => `${peer} is not upgraded, but got rows of format version 3 at ${entry.id.index}`,
     );

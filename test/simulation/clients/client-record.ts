@@ -7,7 +7,7 @@ import {
 } from '../../../client/testing/history.ts';
 import { canonicalKey } from '../../../proto/counters/operation.ts';
 import { CANCELLED, DONE, MEMORY_FULL, OVERFLOW } from '../../../proto/counters/results.ts';
-import { format2Operation } from '../../support/format-2.ts';
+import { clientOperation } from '../../support/client-operation.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
 import { isMarker } from './write-identity.ts';
 
@@ -33,7 +33,7 @@ export function operationsOf(record: ClientRecord, number: number): HistoryOpera
   const shared = { process: client, invokedAt: calledAtMs, returnedAt: returnedAtMs, transaction };
   return request.operations.flatMap((operation, at) => {
     if (isMarker(operation)) return [];
-    const call = callOf(format2Operation(operation));
+    const call = callOf(clientOperation(operation));
     return {
       ...shared,
       key: canonicalKey(operation.key),

@@ -49,8 +49,11 @@ export class MemorySession {
   #execute(plan: Plan): string {
     if (typeof plan === 'string') return plan;
     if ('query' in plan) return plan.reply({ counters: [], nextPosition: undefined });
-    const forwarded = parseRows(encodeRows(plan.operations).bytes, 3);
-    const { bytes, count } = parseRows(withRelativeTimes(forwarded, this.wallTimeMs).bytes, 3);
+    const forwarded = parseRows(encodeRows(plan.operations).bytes, 'member');
+    const { bytes, count } = parseRows(
+      withRelativeTimes(forwarded, this.wallTimeMs).bytes,
+      'member',
+    );
     const results = new Results(count);
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;

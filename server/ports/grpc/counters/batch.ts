@@ -50,7 +50,7 @@ function parseRowBatch(batch: OperationBatch): ParsedBatch {
     throw new ArgumentError('operations: is set together with columns; use only one encoding');
   }
   const { transaction } = batch;
-  const rows = parseRows(batch.operations);
+  const rows = parseRows(batch.operations, 'client');
   if (transaction) checkTransactionSize(rows.count);
   const requestId = requestIdOf(batch.requestId);
   if (requestId !== undefined && rows.count > TRANSACTION_OPERATIONS_MAX) {

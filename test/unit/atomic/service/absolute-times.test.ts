@@ -16,8 +16,8 @@ it.each([
 ])('converts the time %s to a TTL that is valid in the log, in a copy', (timeMs, ttlMs) => {
   const relative = { ...EXPIRE, ttlMs: 9 };
   const given = [relative, { ...EXPIRE, ttlMs: timeMs, modifiers: IF_LATER | ABSOLUTE }];
-  const rows = parseRows(encodeRows(given).bytes, 3);
-  const converted = parseRows(withRelativeTimes(rows, NOW_MS).bytes, 3);
+  const rows = parseRows(encodeRows(given).bytes, 'member');
+  const converted = parseRows(withRelativeTimes(rows, NOW_MS).bytes, 'member');
   expect(decodeRows(converted)).toEqual([relative, { ...EXPIRE, ttlMs }]);
   expect(decodeRows(rows)).toEqual(given);
 });

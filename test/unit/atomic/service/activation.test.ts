@@ -6,7 +6,7 @@ import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-sett
 import { RaftError } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/atomic-node.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
-import { VERSION_3_ROWS } from '../../../support/version-3-rows.ts';
+import { MEMBER_ONLY_ROWS } from '../../../support/member-only-rows.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 const EXCHANGE = { type: 'exchange', key: 7n, value: 5n } as const;
@@ -50,18 +50,21 @@ describe('while a member supports only format version 2', () => {
     expect(rig.core.checkActive()?.message).not.toContain(OTHER);
   });
 
-  it.each(Object.entries(VERSION_3_ROWS))('a row waits for its upgrade: %s', async (_name, row) => {
-    const rig = await ServiceRig.activated();
-    rig.node.version2Members = [OTHER];
-    expect(await rig.write([ADD, row])).toMatchObject({
-      outcome: 'notProposed',
-      reason: 'UPGRADE_PENDING',
-      message: expect.stringContaining(OTHER),
-    });
-    expect(rig.node.proposed).toHaveLength(1);
-    rig.node.formats = { ...rig.node.formats, version: 3 };
-    expect(await rig.write([ADD, row])).toHaveLength(2);
-  });
+  it.each(Object.entries(MEMBER_ONLY_ROWS))(
+    'a row waits for its upgrade: %s',
+    async (_name, row) => {
+      const rig = await ServiceRig.activated();
+      rig.node.version2Members = [OTHER];
+      expect(await rig.write([ADD, row])).toMatchObject({
+        outcome: 'notProposed',
+        reason: 'UPGRADE_PENDING',
+        message: expect.stringContaining(OTHER),
+      });
+      expect(rig.node.proposed).toHaveLength(1);
+      rig.node.formats = { ...rig.node.formats, version: 3 };
+      expect(await rig.write([ADD, row])).toHaveLength(2);
+    },
+  );
 });
 
 describe('activation', () => {

@@ -11,12 +11,12 @@ import {
 import {
   RowError,
   decodeRows,
-  formatOfRows,
+  isMemberOnly,
   parseRows,
 } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { checkOperation } from '../../../../proto/counters/validation.ts';
-import { VERSION_3_ROWS } from '../../../support/version-3-rows.ts';
+import { MEMBER_ONLY_ROWS } from '../../../support/member-only-rows.ts';
 
 const int64 = fc.bigInt({ min: INT64_MIN, max: INT64_MAX });
 const optional = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined });
@@ -47,7 +47,7 @@ describe('rows', () => {
   it('decode to the operations that were encoded', () => {
     fc.assert(
       fc.property(fc.array(valid), (operations) => {
-        const decoded = decodeRows(parseRows(encodeRows(operations).bytes));
+        const decoded = decodeRows(parseRows(encodeRows(operations).bytes, 'client'));
         expect(decoded).toEqual(
           operations.map((each) => ({ ...each, key: canonicalKey(each.key) })),
         );
@@ -66,7 +66,7 @@ describe('rows', () => {
       fc.property(valid, fc.nat(), (each, cut) => {
         const { bytes } = encodeRows([each]);
         const truncated = bytes.subarray(0, 1 + (cut % (bytes.length - 1)));
-        expect(() => parseRows(truncated)).toThrow(RowError);
+        expect(() => parseRows(truncated, 'client')).toThrow(RowError);
       }),
     );
   });
@@ -80,7 +80,7 @@ describe('rows', () => {
     [{ type: 'expire', key: 'a', ttlMs: TTL_MS_MAX + 1 }, 'ttlMs'],
   ])('follow the same rules as operations: case %#', (invalid, field) => {
     expect(checkOperation(invalid)?.field).toBe(field);
-    expect(() => parseRows(encodeRows([invalid]).bytes)).toThrow(RowError);
+    expect(() => parseRows(encodeRows([invalid]).bytes, 'client')).toThrow(RowError);
   });
 
   it.each([
@@ -89,13 +89,13 @@ describe('rows', () => {
     ['a name that is not UTF-8', [1, 1, 0, 1, 0, 0xff], 'UTF-8'],
     ['an ID that is encoded as a name', [1, 1, 0, 1, 0, 0x37], 'decimal'],
   ])('are rejected with %s', (_, bytes, text) => {
-    expect(() => parseRows(Uint8Array.from(bytes))).toThrow(text);
+    expect(() => parseRows(Uint8Array.from(bytes), 'client')).toThrow(text);
   });
 });
 
-describe('rows of format version 3', () => {
+describe('member-only rows', () => {
   // Members of different builds must agree on these bytes.
-  it.each<[keyof typeof VERSION_3_ROWS, string]>([
+  it.each<[keyof typeof MEMBER_ONLY_ROWS, string]>([
     ['count', '07 0000 0000000000000000'],
     ['exchange if it exists', '02 8300 010061 0200000000000000'],
     ['exchange that replaces the TTL', '02 0310 010061 0200000000000000'],
@@ -112,17 +112,17 @@ describe('rows of format version 3', () => {
     ['expire if later', '06 2104 010061 0900000000000000'],
     ['expire if earlier, with a margin', '06 2308 010061 0500000000000000 0900000000000000'],
     ['TTL of 0', '06 2100 010061 0000000000000000'],
-  ])('have a stable encoding that version 2 rejects: %s', (name, hex) => {
+  ])('have a stable encoding that clients may not send: %s', (name, hex) => {
     const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex');
-    expect(encodeRows([VERSION_3_ROWS[name]]).bytes).toEqual(bytes);
-    expect(decodeRows(parseRows(bytes, 3))).toMatchObject([VERSION_3_ROWS[name]]);
-    expect(() => parseRows(bytes, 2)).toThrow(RowError);
+    expect(encodeRows([MEMBER_ONLY_ROWS[name]]).bytes).toEqual(bytes);
+    expect(decodeRows(parseRows(bytes, 'member'))).toMatchObject([MEMBER_ONLY_ROWS[name]]);
+    expect(() => parseRows(bytes, 'client')).toThrow(RowError);
   });
 
-  it('are exactly the valid rows that version 2 rejects', () => {
-    const accepts = (bytes: Uint8Array, format: 2 | 3): boolean => {
+  it('are exactly the valid rows that clients may not send', () => {
+    const accepts = (bytes: Uint8Array, source: 'client' | 'member'): boolean => {
       try {
-        return parseRows(bytes, format).count === 1;
+        return parseRows(bytes, source).count === 1;
       } catch {
         return false;
       }
@@ -135,9 +135,9 @@ describe('rows of format version 3', () => {
       bytes.writeUInt8(kind);
       bytes.writeUInt16LE(flags, 1);
       for (let at = 3; at < bytes.length; at += 8) bytes.writeUInt8(field, at);
-      const isValid = accepts(bytes, 3);
+      const isValid = accepts(bytes, 'member');
       const rows = { bytes, count: 1 };
-      expect(accepts(bytes, 2)).toBe(isValid && formatOfRows(rows) === 2);
+      expect(accepts(bytes, 'client')).toBe(isValid && !isMemberOnly(rows));
       if (isValid) expect(encodeRows(decodeRows(rows)).bytes).toEqual(bytes);
     });
     fc.assert(property, { numRuns: 2_000 });
@@ -145,7 +145,7 @@ describe('rows of format version 3', () => {
 
   it.each([-1, TTL_MS_MAX + 1])('are rejected with a margin of %d ms', (marginMs) => {
     const { bytes } = encodeRows([{ type: 'expire', key: 'a', marginMs }]);
-    expect(() => parseRows(bytes, 3)).toThrow('margin');
+    expect(() => parseRows(bytes, 'member')).toThrow('margin');
   });
 });
 

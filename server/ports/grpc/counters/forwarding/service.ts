@@ -219,7 +219,7 @@ function unknownGroup(group: string): Failure {
 function parseBatch(call: ForwardedCall): WriteBatch | string {
   const { kind, transaction, writeId, requestId, forwarderId } = call;
   try {
-    const rows = parseRows(call.operations, 3);
+    const rows = parseRows(call.operations, 'member');
     if (kind === ForwardedCall_Kind.KIND_READ && rows.hasWrites) return 'a read may have only gets';
     if (transaction && rows.count > TRANSACTION_OPERATIONS_MAX) {
       return `a transaction may have at most ${TRANSACTION_OPERATIONS_MAX} operations`;

@@ -3,7 +3,7 @@ import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import type { RowOperation } from '../../../../../proto/counters/rows.ts';
 import { OperationBatch } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import { parseBatch } from '../../../../../server/ports/grpc/counters/batch.ts';
-import { VERSION_3_ROWS } from '../../../../support/version-3-rows.ts';
+import { MEMBER_ONLY_ROWS } from '../../../../support/member-only-rows.ts';
 
 const GET = { type: 'get', key: 'a' } as const;
 
@@ -12,7 +12,7 @@ function parse(operations: readonly RowOperation[]): ReturnType<typeof parseBatc
   return parseBatch({ ...empty, operations: encodeRows(operations).bytes });
 }
 
-it.each(Object.entries(VERSION_3_ROWS))(
+it.each(Object.entries(MEMBER_ONLY_ROWS))(
   "rejects a client's row of format version 3: %s",
   (_, row) => {
     expect(parse([GET])).toMatchObject({ isRead: true });

@@ -15,8 +15,8 @@ const COMPARE = { type: 'compareExchange', key: 'a', expectedValue: 2n, newValue
 const ADD = { type: 'add', key: 'a', delta: 2n } as const;
 const EXPIRE = { type: 'expire', key: 'a', ttlMs: 9 } as const;
 
-/** One row for each addition of format version 3, by name. */
-export const VERSION_3_ROWS = {
+/** One row for each member-only addition, by name. */
+export const MEMBER_ONLY_ROWS = {
   count: { type: 'count', key: 0n },
   'exchange if it exists': { ...EXCHANGE, modifiers: IF_EXISTS },
   'exchange that replaces the TTL': { ...EXCHANGE, modifiers: REPLACE_TTL },
