@@ -1,5 +1,5 @@
 // Rejects words that this project once used in place of the field's standard terms, in text,
-// identifiers and file names. docs/glossary.md defines the terms to use.
+// identifiers and file names. docs/reference/glossary.md defines the terms to use.
 import { globSync, readFileSync } from 'node:fs';
 import { findNonstandardTerms } from './vocabulary.ts';
 

@@ -1,4 +1,4 @@
-# Three servers with a backup every six hours, kept for a week; see docs/backup.md. The bucket must
+# Three servers with a backup every six hours, kept for a week; see docs/guides/backup.md. The bucket must
 # exist. Create the Secret first:
 #
 #   kubectl create secret generic s3-credentials \

@@ -1,4 +1,5 @@
-// Copies integers and their TTLs from Redis or Valkey. Stop all writers first; see docs/redis.md.
+// Copies integers and their TTLs from Redis or Valkey. Stop all writers first;
+// see docs/guides/redis.md.
 import { Redis } from 'ioredis';
 
 const { SOURCE_URL, REDIS_URL, MATCH = '*' } = process.env;

@@ -6,13 +6,13 @@
 # storage:
 #   size: 10Gi
 #
-# A port for Redis clients; see docs/redis.md. Create the Secret first, or omit passwordSecret.
+# A port for Redis clients; see docs/guides/redis.md. Create the Secret first, or omit passwordSecret.
 #
 # resp:
 #   enabled: true
 #   passwordSecret: { name: counters-password, key: password }
 #
-# Scheduled backups; see docs/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+# Scheduled backups; see docs/guides/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 #
 # backup:
 #   schedule: '0 */6 * * *'

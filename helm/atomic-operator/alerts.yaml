@@ -1,4 +1,4 @@
-# Alerts for clusters and the operator; docs/operations.md explains each one. The chart wraps this
+# Alerts for clusters and the operator; docs/runbooks/alerts.md explains each one. The chart wraps this
 # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
 # rule_files and label the samples of each member with namespace, atomicraft_dev_cluster and pod.
 groups:
@@ -17,7 +17,7 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no leader and cannot serve reads or writes.
-          runbook_url: docs/operations.md#atomicclusterwithoutleader
+          runbook_url: docs/runbooks/alerts.md#atomicclusterwithoutleader
       - alert: AtomicClusterQuorumLost
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="QuorumLost", status="True"}) == 1
         for: 1m
@@ -25,7 +25,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
-          runbook_url: docs/operations.md#atomicclusterquorumlost
+          runbook_url: docs/runbooks/alerts.md#atomicclusterquorumlost
       - alert: AtomicRecoveryNeedsAction
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
         for: 1m
@@ -33,7 +33,7 @@ groups:
           severity: critical
         annotations:
           summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicrecoveryneedsaction
+          runbook_url: docs/runbooks/alerts.md#atomicrecoveryneedsaction
       - alert: AtomicClusterToleranceZero
         expr: |
           max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
@@ -45,7 +45,7 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} becomes unavailable if one more member fails.
-          runbook_url: docs/operations.md#atomicclustertolerancezero
+          runbook_url: docs/runbooks/alerts.md#atomicclustertolerancezero
       - alert: AtomicStateDiffers
         expr: sum by (namespace, atomicraft_dev_cluster, group) (increase(atomic_state_checks_total{result="differs"}[1h])) > 0
         for: 0m
@@ -53,7 +53,7 @@ groups:
           severity: critical
         annotations:
           summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
-          runbook_url: docs/operations.md#atomicstatediffers
+          runbook_url: docs/runbooks/alerts.md#atomicstatediffers
       # The alerts on detected problems use the members' metrics and the operator's conditions.
       - alert: AtomicHistoryConflict
         expr: |
@@ -66,7 +66,7 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may have lost acknowledged writes. Do not delete any of its volumes.
-          runbook_url: docs/operations.md#atomichistoryconflict
+          runbook_url: docs/runbooks/alerts.md#atomichistoryconflict
       - alert: AtomicDataCorrupt
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -78,7 +78,7 @@ groups:
           severity: critical
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has corrupt data that has not been repaired.
-          runbook_url: docs/operations.md#atomicdatacorrupt
+          runbook_url: docs/runbooks/alerts.md#atomicdatacorrupt
       - alert: AtomicLogRegressed
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -90,7 +90,7 @@ groups:
           severity: critical
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lacks entries that it had acknowledged and has not been repaired.
-          runbook_url: docs/operations.md#atomiclogregressed
+          runbook_url: docs/runbooks/alerts.md#atomiclogregressed
       - alert: AtomicMemberRepaired
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had corrupt or outdated data and was repaired.
-          runbook_url: docs/operations.md#atomicmemberrepaired
+          runbook_url: docs/runbooks/alerts.md#atomicmemberrepaired
       - alert: AtomicClientAhead
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -114,7 +114,7 @@ groups:
           severity: warning
         annotations:
           summary: A client of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} claims to have seen a commit that the group lacks.
-          runbook_url: docs/operations.md#atomicclientahead
+          runbook_url: docs/runbooks/alerts.md#atomicclientahead
       - alert: AtomicSyncStalled
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -126,7 +126,7 @@ groups:
           severity: critical
         annotations:
           summary: A disk sync of a member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not completing.
-          runbook_url: docs/operations.md#atomicsyncstalled
+          runbook_url: docs/runbooks/alerts.md#atomicsyncstalled
       - alert: AtomicDiskFull
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -138,7 +138,7 @@ groups:
           severity: critical
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no disk space for new entries.
-          runbook_url: docs/operations.md#atomicdiskfull
+          runbook_url: docs/runbooks/alerts.md#atomicdiskfull
       - alert: AtomicLeaderUnreachable
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -150,7 +150,7 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} cannot reach the leader and serves no clients.
-          runbook_url: docs/operations.md#atomicleaderunreachable
+          runbook_url: docs/runbooks/alerts.md#atomicleaderunreachable
       - alert: AtomicConnectionLimit
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -162,7 +162,7 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has rejected client connections to keep file descriptors in reserve.
-          runbook_url: docs/operations.md#atomicconnectionlimit
+          runbook_url: docs/runbooks/alerts.md#atomicconnectionlimit
       - alert: AtomicLogLinesDropped
         expr: |
           max by (namespace, atomicraft_dev_cluster) (
@@ -174,7 +174,7 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has dropped log lines.
-          runbook_url: docs/operations.md#atomicloglinesdropped
+          runbook_url: docs/runbooks/alerts.md#atomicloglinesdropped
       - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
         for: 1m
@@ -182,7 +182,7 @@ groups:
           severity: critical
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-          runbook_url: docs/operations.md#atomicdiskfillingup
+          runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
       - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.15
         for: 10m
@@ -190,7 +190,7 @@ groups:
           severity: warning
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-          runbook_url: docs/operations.md#atomicdiskfillingup
+          runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
       - alert: AtomicMemoryBudgetFillingUp
         expr: max by (namespace, atomicraft_dev_cluster, group) (atomic_memory_used_bytes / atomic_memory_budget_bytes) > 0.85
         for: 5m
@@ -198,7 +198,7 @@ groups:
           severity: warning
         annotations:
           summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
-          runbook_url: docs/operations.md#atomicmemorybudgetfillingup
+          runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
       # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
       - alert: AtomicMemberUnresponsive
         expr: |
@@ -210,7 +210,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not responding to the leader.'
-          runbook_url: docs/operations.md#atomicmemberunresponsive
+          runbook_url: docs/runbooks/alerts.md#atomicmemberunresponsive
       - alert: AtomicMemberLags
         expr: |
           max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
@@ -221,7 +221,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is {{ $value | humanize }} entries behind its leader.'
-          runbook_url: docs/operations.md#atomicmemberlags
+          runbook_url: docs/runbooks/alerts.md#atomicmemberlags
       - alert: AtomicClockSkew
         expr: max by (namespace, atomicraft_dev_cluster) (abs(atomic_clock_skew_seconds)) > 1
         for: 5m
@@ -229,7 +229,7 @@ groups:
           severity: warning
         annotations:
           summary: The clocks of the members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} differ by {{ $value | humanizeDuration }}.
-          runbook_url: docs/operations.md#atomicclockskew
+          runbook_url: docs/runbooks/alerts.md#atomicclockskew
       - alert: AtomicClusterFrequentElections
         expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
         for: 5m
@@ -237,7 +237,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has elected a leader {{ $value }} times in 15 minutes.'
-          runbook_url: docs/operations.md#atomicclusterfrequentelections
+          runbook_url: docs/runbooks/alerts.md#atomicclusterfrequentelections
       # During a normal leader change, two leaders overlap for much less than two minutes.
       - alert: AtomicLineageMismatch
         expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
@@ -246,7 +246,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each in a different lineage.'
-          runbook_url: docs/operations.md#atomiclineagemismatch
+          runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
       - alert: AtomicLineageMismatch
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
@@ -257,7 +257,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
-          runbook_url: docs/operations.md#atomiclineagemismatch
+          runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
       - alert: AtomicDiskSyncsSlowly
         expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
         for: 10m
@@ -265,7 +265,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to sync writes (p99).
-          runbook_url: docs/operations.md#atomicdisksyncsslowly
+          runbook_url: docs/runbooks/alerts.md#atomicdisksyncsslowly
       - alert: AtomicEventLoopLags
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds)
@@ -276,7 +276,7 @@ groups:
           severity: warning
         annotations:
           summary: The event loop of {{ $labels.namespace }}/{{ $labels.pod }} lags by {{ $value | humanizeDuration }} (p99), which risks an election timeout.
-          runbook_url: docs/operations.md#atomiceventlooplags
+          runbook_url: docs/runbooks/alerts.md#atomiceventlooplags
       - alert: AtomicClusterRejectsWrites
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Available", status="False", reason=~"DiskFull|ReadOnly"}) == 1
         for: 1m
@@ -284,7 +284,7 @@ groups:
           severity: critical
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} serves reads but rejects writes ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicclusterrejectswrites
+          runbook_url: docs/runbooks/alerts.md#atomicclusterrejectswrites
       # Covers every other cause. It omits the reason, whose changes would restart the timer.
       - alert: AtomicClusterNotReady
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Ready", status!="True", reason!="Hibernated"}) == 1
@@ -293,7 +293,7 @@ groups:
           severity: warning
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has not been ready for an hour.
-          runbook_url: docs/operations.md#atomicclusternotready
+          runbook_url: docs/runbooks/alerts.md#atomicclusternotready
       - alert: AtomicClusterSpreadDegraded
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="SpreadDegraded", status="True"}) == 1
         for: 15m
@@ -301,7 +301,7 @@ groups:
           severity: warning
         annotations:
           summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are not spread over enough nodes ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicclusterspreaddegraded
+          runbook_url: docs/runbooks/alerts.md#atomicclusterspreaddegraded
       - alert: AtomicMemberOutOfResources
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="OutOfResources", status="True"}) == 1
         for: 0m
@@ -309,7 +309,7 @@ groups:
           severity: warning
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} was terminated for lack of resources ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicmemberoutofresources
+          runbook_url: docs/runbooks/alerts.md#atomicmemberoutofresources
       - alert: AtomicStorageNotReady
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="StorageReady", status="False"}) == 1
         for: 15m
@@ -317,7 +317,7 @@ groups:
           severity: warning
         annotations:
           summary: A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicstoragenotready
+          runbook_url: docs/runbooks/alerts.md#atomicstoragenotready
       - alert: AtomicTLSNotReady
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="TLSReady", status="False", reason!="Disabled"}) == 1
         for: 15m
@@ -325,7 +325,7 @@ groups:
           severity: warning
         annotations:
           summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomictlsnotready
+          runbook_url: docs/runbooks/alerts.md#atomictlsnotready
       - alert: AtomicClusterNotMonitored
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False", reason!="Disabled"}) == 1
         for: 15m
@@ -333,7 +333,7 @@ groups:
           severity: warning
         annotations:
           summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicclusternotmonitored
+          runbook_url: docs/runbooks/alerts.md#atomicclusternotmonitored
       # It omits the reason, whose changes would restart the timer.
       - alert: AtomicBackupFailing
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid"}) == 1
@@ -342,7 +342,7 @@ groups:
           severity: warning
         annotations:
           summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
-          runbook_url: docs/operations.md#atomicbackupfailing
+          runbook_url: docs/runbooks/alerts.md#atomicbackupfailing
   - name: atomicraft-operator
     rules:
       - alert: AtomicOperatorDown
@@ -352,7 +352,7 @@ groups:
           severity: warning
         annotations:
           summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
-          runbook_url: docs/operations.md#atomicoperatordown
+          runbook_url: docs/runbooks/alerts.md#atomicoperatordown
       - alert: AtomicOperatorReconcileErrors
         expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller=~"atomiccluster|atomicbackup"}[10m])) > 10
         for: 10m
@@ -360,7 +360,7 @@ groups:
           severity: warning
         annotations:
           summary: The Atomicraft operator had {{ $value | humanize }} reconciliation errors in 10 minutes.
-          runbook_url: docs/operations.md#atomicoperatorreconcileerrors
+          runbook_url: docs/runbooks/alerts.md#atomicoperatorreconcileerrors
       # Quorum loss also stalls the operator, but has its own alert.
       - alert: AtomicClusterStalled
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Stalled", status="True", reason!="QuorumLost"}) == 1
@@ -369,7 +369,7 @@ groups:
           severity: warning
         annotations:
           summary: The operator cannot make progress on {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without intervention ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicclusterstalled
+          runbook_url: docs/runbooks/alerts.md#atomicclusterstalled
       # The watermark of an idle group does not change, so the alert requires new commits.
       - alert: AtomicWatermarkStale
         expr: |
@@ -382,7 +382,7 @@ groups:
           severity: warning
         annotations:
           summary: The operator has not recorded the commit index of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} for {{ $value | humanizeDuration }}.
-          runbook_url: docs/operations.md#atomicwatermarkstale
+          runbook_url: docs/runbooks/alerts.md#atomicwatermarkstale
       - alert: AtomicApprovalsUnguarded
         expr: max by (namespace) (atomic_recovery_approvals_guarded) == 0
         for: 15m
@@ -390,4 +390,4 @@ groups:
           severity: warning
         annotations:
           summary: Approval permissions are not enforced, so the operator will not run recoveries.
-          runbook_url: docs/operations.md#atomicapprovalsunguarded
+          runbook_url: docs/runbooks/alerts.md#atomicapprovalsunguarded

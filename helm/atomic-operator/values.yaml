@@ -101,8 +101,8 @@ monitoring:
   # alerts need spec.monitoring.serviceMonitor: Enabled in the AtomicCluster; the other alerts need
   # serviceMonitor above.
   prometheusRule: false
-  # URL of docs/operations.md. Each alert links to its section there.
-  runbook: docs/operations.md
+  # URL of docs/runbooks/alerts.md. Each alert links to its section there.
+  runbook: docs/runbooks/alerts.md
   # Create the cluster and operator dashboards as ConfigMaps with the label grafana_dashboard, which
   # the Grafana sidecar discovers.
   dashboards: false

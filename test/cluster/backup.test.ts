@@ -1,4 +1,4 @@
-// The short form of the drill in docs/backup.md. The full form is long/backup-drill.test.ts.
+// The short form of the drill in docs/guides/backup.md. The full form is long/backup-drill.test.ts.
 import { describe, expect } from '@jest/globals';
 import {
   createNamespace,

@@ -4,7 +4,7 @@ import { Node } from '../../server/raft/node/node.ts';
 
 const root = new URL('../../', import.meta.url);
 const textOf = (path: string): string => readFileSync(new URL(path, root), 'utf8');
-const parity = textOf('docs/braft-parity.md');
+const parity = textOf('docs/reference/braft-parity.md');
 
 /**
  * Returns the citations of the form `file.test.ts`: "title", "title" in a document. File names
@@ -21,7 +21,7 @@ function citations(page: string, folder: string): [file: string, title: string][
   return found;
 }
 
-describe('docs/braft-parity.md', () => {
+describe('docs/reference/braft-parity.md', () => {
   it.each(citations(parity, 'test/conformance'))('%s has the test "%s"', (file, title) => {
     expect(textOf(file)).toContain(title);
   });
@@ -34,8 +34,8 @@ describe('docs/braft-parity.md', () => {
   });
 });
 
-describe('docs/raft-checklist.md', () => {
-  const page = textOf('docs/raft-checklist.md');
+describe('docs/reference/raft-checklist.md', () => {
+  const page = textOf('docs/reference/raft-checklist.md');
 
   it.each(citations(page, 'test/paper'))('%s has the test "%s"', (file, title) => {
     expect(textOf(file)).toContain(title);

@@ -43,7 +43,7 @@ function readFlags(): Flags {
         .default(3),
     )
     .option('--json', 'print the report as JSON', false)
-    .option('--record', 'add the report to docs/proof.md', false)
+    .option('--record', 'add the report to docs/reference/proof.md', false)
     .addOption(new Option('--inside <machine>').hideHelp())
     .parse()
     .opts<Flags>();

@@ -80,7 +80,7 @@ export function missingCoverage(run: Omit<Report, 'violation'>): string {
     : `inconclusive: no ${missing.map(([name]) => name).join(', no ')}`;
 }
 
-/** Adds a run to the table in docs/proof.md and updates the totals. */
+/** Adds a run to the table in docs/reference/proof.md and updates the totals. */
 export function record(report: Report): void {
   const { seed, servers, minutes, operations, unknown, faults, violation } = report;
   const longPauses = faults['pauses of 60 s'] ?? 0;

@@ -51,7 +51,7 @@ export function reportText(report: Report): string {
   ].join('\n');
 }
 
-/** Adds the run to docs/proof.md. */
+/** Adds the run to docs/reference/proof.md. */
 export function record(report: Report): void {
   const { seed, toPorts, held } = report;
   const { flipped, decoded, rejected } = countsOf(report);

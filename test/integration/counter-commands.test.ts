@@ -42,19 +42,22 @@ it('the client names an invalid page token', async () => {
 });
 
 describe('the documents', () => {
-  it.each(['README.md', 'docs/counters.md'])('%s shows what its commands print', async (file) => {
-    const examples = readFileSync(file, 'utf8').matchAll(/^\$ atomic (.*)\n((?:[^$`].*\n)*)/gm);
-    let count = 0;
-    for (const [, line = '', output] of examples) {
-      const words = line.replace(/ #.*/, '').match(/'[^']*'|\S+/g) ?? [];
-      const [command = '', ...args] = words.map((word) => word.replaceAll("'", ''));
-      const { stdout, stderr } = await atomic(command, ...args);
-      expect([line, stdout + stderr]).toEqual([line, output]);
-      count += 1;
-    }
-    expect(count).toBeGreaterThan(0);
-    for await (const { name } of client.list()) await client.delete(name);
-  });
+  it.each(['README.md', 'docs/guides/counters.md'])(
+    '%s shows what its commands print',
+    async (file) => {
+      const examples = readFileSync(file, 'utf8').matchAll(/^\$ atomic (.*)\n((?:[^$`].*\n)*)/gm);
+      let count = 0;
+      for (const [, line = '', output] of examples) {
+        const words = line.replace(/ #.*/, '').match(/'[^']*'|\S+/g) ?? [];
+        const [command = '', ...args] = words.map((word) => word.replaceAll("'", ''));
+        const { stdout, stderr } = await atomic(command, ...args);
+        expect([line, stdout + stderr]).toEqual([line, output]);
+        count += 1;
+      }
+      expect(count).toBeGreaterThan(0);
+      for await (const { name } of client.list()) await client.delete(name);
+    },
+  );
 });
 
 describe('the counter commands', () => {

@@ -18,7 +18,7 @@ const CLIENT_BYTES_MAX = 20_000_000;
 const FIRST_PORT = 28_400;
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
 const OLDEST_NODE = oldestNodeVersion('package.json');
-const DOCUMENTS = ['README.md', 'client/README.md', 'docs/counters.md', 'ARCHITECTURE.md'];
+const DOCUMENTS = ['README.md', 'client/README.md', 'docs/guides/counters.md', 'ARCHITECTURE.md'];
 const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
 
 const root = new Project();

@@ -50,7 +50,7 @@ export function readFlags(): Flags {
     .option('--trace', 'print every message, fault and response', false)
     .option('--core-trace', 'print every step of every core, as a line of JSON', false)
     .option('--json', 'print the report as JSON', false)
-    .option('--record', 'add the report to docs/proof.md', false)
+    .option('--record', 'add the report to docs/reference/proof.md', false)
     .parse()
     .opts<Flags>();
 }

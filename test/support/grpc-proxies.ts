@@ -34,7 +34,7 @@ function nginxConfig(folder: string, routes: readonly Route[]): string {
     }`;
 }
 
-/** The HAProxy settings are those of docs/proxies.md. */
+/** The HAProxy settings are those of docs/guides/proxies.md. */
 const HAPROXY_DEFAULTS = `defaults
   mode http
   retries 0

@@ -39,7 +39,7 @@ spec:
   {{- $operator := printf "name=%q" .Release.Name }}
   {{- .Files.Get "alerts.yaml"
     | replace `name="atomic-operator"` $operator
-    | replace "docs/operations.md#" (print .Values.monitoring.runbook "#")
+    | replace "docs/runbooks/alerts.md#" (print .Values.monitoring.runbook "#")
     | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboards }}

@@ -9,7 +9,7 @@ const LOG_INTERVAL_MS = 60_000;
 const CAUSE_AND_REMEDY =
   'Unless the position is wrong, acknowledged writes are missing, for example because an older ' +
   'copy of a disk was put back or the group was created again. Keep the disks of all members, ' +
-  'including stopped ones, and see AtomicClientAhead in docs/operations.md';
+  'including stopped ones, and see AtomicClientAhead in docs/runbooks/alerts.md';
 
 type Dependencies = {
   readonly node: Pick<ServiceNode, 'commitPosition' | 'lacksPosition'>;

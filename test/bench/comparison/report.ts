@@ -43,7 +43,7 @@ const COLOURS: Readonly<Record<SystemId, string>> = {
 export const labelOf = ({ system, workload }: Row): string =>
   `${SYSTEM_NAMES[system]}, ${WORKLOADS[workload]}`;
 
-/** Returns the tables of a run, in the form that docs/performance.md shows. */
+/** Returns the tables of a run, in the form that docs/reference/performance.md shows. */
 export function markdownOf(measurements: Measurements): string {
   const { slots, memory } = measurements;
   return [

@@ -2795,7 +2795,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
 spec:
-  # Alerts for clusters and the operator; docs/operations.md explains each one. The chart wraps this
+  # Alerts for clusters and the operator; docs/runbooks/alerts.md explains each one. The chart wraps this
   # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
   # rule_files and label the samples of each member with namespace, atomicraft_dev_cluster and pod.
   groups:
@@ -2814,7 +2814,7 @@ spec:
             severity: critical
           annotations:
             summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no leader and cannot serve reads or writes.
-            runbook_url: docs/operations.md#atomicclusterwithoutleader
+            runbook_url: docs/runbooks/alerts.md#atomicclusterwithoutleader
         - alert: AtomicClusterQuorumLost
           expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="QuorumLost", status="True"}) == 1
           for: 1m
@@ -2822,7 +2822,7 @@ spec:
             severity: critical
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
-            runbook_url: docs/operations.md#atomicclusterquorumlost
+            runbook_url: docs/runbooks/alerts.md#atomicclusterquorumlost
         - alert: AtomicRecoveryNeedsAction
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
           for: 1m
@@ -2830,7 +2830,7 @@ spec:
             severity: critical
           annotations:
             summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicrecoveryneedsaction
+            runbook_url: docs/runbooks/alerts.md#atomicrecoveryneedsaction
         - alert: AtomicClusterToleranceZero
           expr: |
             max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
@@ -2842,7 +2842,7 @@ spec:
             severity: critical
           annotations:
             summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} becomes unavailable if one more member fails.
-            runbook_url: docs/operations.md#atomicclustertolerancezero
+            runbook_url: docs/runbooks/alerts.md#atomicclustertolerancezero
         - alert: AtomicStateDiffers
           expr: sum by (namespace, atomicraft_dev_cluster, group) (increase(atomic_state_checks_total{result="differs"}[1h])) > 0
           for: 0m
@@ -2850,7 +2850,7 @@ spec:
             severity: critical
           annotations:
             summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
-            runbook_url: docs/operations.md#atomicstatediffers
+            runbook_url: docs/runbooks/alerts.md#atomicstatediffers
         # The alerts on detected problems use the members' metrics and the operator's conditions.
         - alert: AtomicHistoryConflict
           expr: |
@@ -2863,7 +2863,7 @@ spec:
             severity: critical
           annotations:
             summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may have lost acknowledged writes. Do not delete any of its volumes.
-            runbook_url: docs/operations.md#atomichistoryconflict
+            runbook_url: docs/runbooks/alerts.md#atomichistoryconflict
         - alert: AtomicDataCorrupt
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2875,7 +2875,7 @@ spec:
             severity: critical
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has corrupt data that has not been repaired.
-            runbook_url: docs/operations.md#atomicdatacorrupt
+            runbook_url: docs/runbooks/alerts.md#atomicdatacorrupt
         - alert: AtomicLogRegressed
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2887,7 +2887,7 @@ spec:
             severity: critical
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lacks entries that it had acknowledged and has not been repaired.
-            runbook_url: docs/operations.md#atomiclogregressed
+            runbook_url: docs/runbooks/alerts.md#atomiclogregressed
         - alert: AtomicMemberRepaired
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2899,7 +2899,7 @@ spec:
             severity: warning
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had corrupt or outdated data and was repaired.
-            runbook_url: docs/operations.md#atomicmemberrepaired
+            runbook_url: docs/runbooks/alerts.md#atomicmemberrepaired
         - alert: AtomicClientAhead
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2911,7 +2911,7 @@ spec:
             severity: warning
           annotations:
             summary: A client of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} claims to have seen a commit that the group lacks.
-            runbook_url: docs/operations.md#atomicclientahead
+            runbook_url: docs/runbooks/alerts.md#atomicclientahead
         - alert: AtomicSyncStalled
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2923,7 +2923,7 @@ spec:
             severity: critical
           annotations:
             summary: A disk sync of a member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not completing.
-            runbook_url: docs/operations.md#atomicsyncstalled
+            runbook_url: docs/runbooks/alerts.md#atomicsyncstalled
         - alert: AtomicDiskFull
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2935,7 +2935,7 @@ spec:
             severity: critical
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no disk space for new entries.
-            runbook_url: docs/operations.md#atomicdiskfull
+            runbook_url: docs/runbooks/alerts.md#atomicdiskfull
         - alert: AtomicLeaderUnreachable
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2947,7 +2947,7 @@ spec:
             severity: warning
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} cannot reach the leader and serves no clients.
-            runbook_url: docs/operations.md#atomicleaderunreachable
+            runbook_url: docs/runbooks/alerts.md#atomicleaderunreachable
         - alert: AtomicConnectionLimit
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2959,7 +2959,7 @@ spec:
             severity: warning
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has rejected client connections to keep file descriptors in reserve.
-            runbook_url: docs/operations.md#atomicconnectionlimit
+            runbook_url: docs/runbooks/alerts.md#atomicconnectionlimit
         - alert: AtomicLogLinesDropped
           expr: |
             max by (namespace, atomicraft_dev_cluster) (
@@ -2971,7 +2971,7 @@ spec:
             severity: warning
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has dropped log lines.
-            runbook_url: docs/operations.md#atomicloglinesdropped
+            runbook_url: docs/runbooks/alerts.md#atomicloglinesdropped
         - alert: AtomicDiskFillingUp
           expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
           for: 1m
@@ -2979,7 +2979,7 @@ spec:
             severity: critical
           annotations:
             summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-            runbook_url: docs/operations.md#atomicdiskfillingup
+            runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
         - alert: AtomicDiskFillingUp
           expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.15
           for: 10m
@@ -2987,7 +2987,7 @@ spec:
             severity: warning
           annotations:
             summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-            runbook_url: docs/operations.md#atomicdiskfillingup
+            runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
         - alert: AtomicMemoryBudgetFillingUp
           expr: max by (namespace, atomicraft_dev_cluster, group) (atomic_memory_used_bytes / atomic_memory_budget_bytes) > 0.85
           for: 5m
@@ -2995,7 +2995,7 @@ spec:
             severity: warning
           annotations:
             summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
-            runbook_url: docs/operations.md#atomicmemorybudgetfillingup
+            runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
         # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
         - alert: AtomicMemberUnresponsive
           expr: |
@@ -3007,7 +3007,7 @@ spec:
             severity: warning
           annotations:
             summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not responding to the leader.'
-            runbook_url: docs/operations.md#atomicmemberunresponsive
+            runbook_url: docs/runbooks/alerts.md#atomicmemberunresponsive
         - alert: AtomicMemberLags
           expr: |
             max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
@@ -3018,7 +3018,7 @@ spec:
             severity: warning
           annotations:
             summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is {{ $value | humanize }} entries behind its leader.'
-            runbook_url: docs/operations.md#atomicmemberlags
+            runbook_url: docs/runbooks/alerts.md#atomicmemberlags
         - alert: AtomicClockSkew
           expr: max by (namespace, atomicraft_dev_cluster) (abs(atomic_clock_skew_seconds)) > 1
           for: 5m
@@ -3026,7 +3026,7 @@ spec:
             severity: warning
           annotations:
             summary: The clocks of the members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} differ by {{ $value | humanizeDuration }}.
-            runbook_url: docs/operations.md#atomicclockskew
+            runbook_url: docs/runbooks/alerts.md#atomicclockskew
         - alert: AtomicClusterFrequentElections
           expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
           for: 5m
@@ -3034,7 +3034,7 @@ spec:
             severity: warning
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has elected a leader {{ $value }} times in 15 minutes.'
-            runbook_url: docs/operations.md#atomicclusterfrequentelections
+            runbook_url: docs/runbooks/alerts.md#atomicclusterfrequentelections
         # During a normal leader change, two leaders overlap for much less than two minutes.
         - alert: AtomicLineageMismatch
           expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
@@ -3043,7 +3043,7 @@ spec:
             severity: critical
           annotations:
             summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each in a different lineage.'
-            runbook_url: docs/operations.md#atomiclineagemismatch
+            runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
         - alert: AtomicLineageMismatch
           expr: |
             max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
@@ -3054,7 +3054,7 @@ spec:
             severity: warning
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
-            runbook_url: docs/operations.md#atomiclineagemismatch
+            runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
         - alert: AtomicDiskSyncsSlowly
           expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
           for: 10m
@@ -3062,7 +3062,7 @@ spec:
             severity: warning
           annotations:
             summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to sync writes (p99).
-            runbook_url: docs/operations.md#atomicdisksyncsslowly
+            runbook_url: docs/runbooks/alerts.md#atomicdisksyncsslowly
         - alert: AtomicEventLoopLags
           expr: |
             max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds)
@@ -3073,7 +3073,7 @@ spec:
             severity: warning
           annotations:
             summary: The event loop of {{ $labels.namespace }}/{{ $labels.pod }} lags by {{ $value | humanizeDuration }} (p99), which risks an election timeout.
-            runbook_url: docs/operations.md#atomiceventlooplags
+            runbook_url: docs/runbooks/alerts.md#atomiceventlooplags
         - alert: AtomicClusterRejectsWrites
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Available", status="False", reason=~"DiskFull|ReadOnly"}) == 1
           for: 1m
@@ -3081,7 +3081,7 @@ spec:
             severity: critical
           annotations:
             summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} serves reads but rejects writes ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicclusterrejectswrites
+            runbook_url: docs/runbooks/alerts.md#atomicclusterrejectswrites
         # Covers every other cause. It omits the reason, whose changes would restart the timer.
         - alert: AtomicClusterNotReady
           expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Ready", status!="True", reason!="Hibernated"}) == 1
@@ -3090,7 +3090,7 @@ spec:
             severity: warning
           annotations:
             summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has not been ready for an hour.
-            runbook_url: docs/operations.md#atomicclusternotready
+            runbook_url: docs/runbooks/alerts.md#atomicclusternotready
         - alert: AtomicClusterSpreadDegraded
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="SpreadDegraded", status="True"}) == 1
           for: 15m
@@ -3098,7 +3098,7 @@ spec:
             severity: warning
           annotations:
             summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are not spread over enough nodes ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicclusterspreaddegraded
+            runbook_url: docs/runbooks/alerts.md#atomicclusterspreaddegraded
         - alert: AtomicMemberOutOfResources
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="OutOfResources", status="True"}) == 1
           for: 0m
@@ -3106,7 +3106,7 @@ spec:
             severity: warning
           annotations:
             summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} was terminated for lack of resources ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicmemberoutofresources
+            runbook_url: docs/runbooks/alerts.md#atomicmemberoutofresources
         - alert: AtomicStorageNotReady
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="StorageReady", status="False"}) == 1
           for: 15m
@@ -3114,7 +3114,7 @@ spec:
             severity: warning
           annotations:
             summary: A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicstoragenotready
+            runbook_url: docs/runbooks/alerts.md#atomicstoragenotready
         - alert: AtomicTLSNotReady
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="TLSReady", status="False", reason!="Disabled"}) == 1
           for: 15m
@@ -3122,7 +3122,7 @@ spec:
             severity: warning
           annotations:
             summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomictlsnotready
+            runbook_url: docs/runbooks/alerts.md#atomictlsnotready
         - alert: AtomicClusterNotMonitored
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False", reason!="Disabled"}) == 1
           for: 15m
@@ -3130,7 +3130,7 @@ spec:
             severity: warning
           annotations:
             summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicclusternotmonitored
+            runbook_url: docs/runbooks/alerts.md#atomicclusternotmonitored
         # It omits the reason, whose changes would restart the timer.
         - alert: AtomicBackupFailing
           expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid"}) == 1
@@ -3139,7 +3139,7 @@ spec:
             severity: warning
           annotations:
             summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
-            runbook_url: docs/operations.md#atomicbackupfailing
+            runbook_url: docs/runbooks/alerts.md#atomicbackupfailing
     - name: atomicraft-operator
       rules:
         - alert: AtomicOperatorDown
@@ -3149,7 +3149,7 @@ spec:
             severity: warning
           annotations:
             summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
-            runbook_url: docs/operations.md#atomicoperatordown
+            runbook_url: docs/runbooks/alerts.md#atomicoperatordown
         - alert: AtomicOperatorReconcileErrors
           expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller=~"atomiccluster|atomicbackup"}[10m])) > 10
           for: 10m
@@ -3157,7 +3157,7 @@ spec:
             severity: warning
           annotations:
             summary: The Atomicraft operator had {{ $value | humanize }} reconciliation errors in 10 minutes.
-            runbook_url: docs/operations.md#atomicoperatorreconcileerrors
+            runbook_url: docs/runbooks/alerts.md#atomicoperatorreconcileerrors
         # Quorum loss also stalls the operator, but has its own alert.
         - alert: AtomicClusterStalled
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Stalled", status="True", reason!="QuorumLost"}) == 1
@@ -3166,7 +3166,7 @@ spec:
             severity: warning
           annotations:
             summary: The operator cannot make progress on {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without intervention ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicclusterstalled
+            runbook_url: docs/runbooks/alerts.md#atomicclusterstalled
         # The watermark of an idle group does not change, so the alert requires new commits.
         - alert: AtomicWatermarkStale
           expr: |
@@ -3179,7 +3179,7 @@ spec:
             severity: warning
           annotations:
             summary: The operator has not recorded the commit index of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} for {{ $value | humanizeDuration }}.
-            runbook_url: docs/operations.md#atomicwatermarkstale
+            runbook_url: docs/runbooks/alerts.md#atomicwatermarkstale
         - alert: AtomicApprovalsUnguarded
           expr: max by (namespace) (atomic_recovery_approvals_guarded) == 0
           for: 15m
@@ -3187,7 +3187,7 @@ spec:
             severity: warning
           annotations:
             summary: Approval permissions are not enforced, so the operator will not run recoveries.
-            runbook_url: docs/operations.md#atomicapprovalsunguarded
+            runbook_url: docs/runbooks/alerts.md#atomicapprovalsunguarded
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1

@@ -1,4 +1,4 @@
-// The drill of docs/backup.md, with a million counters. It prints the output that the guide quotes.
+// The drill of docs/guides/backup.md, with a million counters. The guide quotes its output.
 import { describe, expect } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import {

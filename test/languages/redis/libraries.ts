@@ -5,7 +5,7 @@ import type { Facility } from '../../support/requires.ts';
 import { djangoInterpreter, goRedisDriver, type Command } from '../programs.ts';
 import { ProcessDriver, type Driver } from './driver.ts';
 
-/** `noResend` is the setting that docs/redis.md gives for the library. */
+/** `noResend` is the setting that docs/guides/redis.md gives for the library. */
 export type Settings = 'default' | 'noResend';
 
 /** A Redis client library that the tests run unmodified. */

@@ -1,4 +1,4 @@
-// Checks the table of docs/redis.md that says which clients can count an increment twice.
+// Checks the table of docs/guides/redis.md that says which clients can count an increment twice.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';

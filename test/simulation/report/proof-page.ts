@@ -2,9 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { markdownTable, type Column, type Row } from '../../support/markdown-table.ts';
 
-const PAGE = fileURLToPath(new URL('../../../docs/proof.md', import.meta.url));
+const PAGE = fileURLToPath(new URL('../../../docs/reference/proof.md', import.meta.url));
 
-/** Updates the generated table between the comments `name` and `/name` in docs/proof.md. */
+/** Updates the table between the comments `name` and `/name` in docs/reference/proof.md. */
 export function updateTable(
   name: string,
   columns: readonly Column[],

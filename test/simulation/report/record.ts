@@ -3,7 +3,7 @@ import { updateTable } from './proof-page.ts';
 import type { Column } from '../../support/markdown-table.ts';
 import type { Report } from './report.ts';
 
-const PAGE = 'docs/proof.md';
+const PAGE = 'docs/reference/proof.md';
 
 const COLUMNS: readonly Column[] = [
   { title: 'Commit' },
@@ -22,7 +22,7 @@ export function commit(): { readonly name: string; readonly isChanged: boolean }
   return { name: git('rev-parse', '--short', 'HEAD'), isChanged: changed !== '' };
 }
 
-/** Appends the results of a range of seeds on this commit to docs/proof.md. */
+/** Appends the results of a range of seeds on this commit to docs/reference/proof.md. */
 export function record(report: Report, kind: 'simulations' | 'recoveries'): void {
   const { firstSeed, seeds, counted, countedHours, countedFaults, violations, hash } = report;
   const row = [

@@ -11,7 +11,7 @@ import { requires } from '../../support/requires.ts';
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const RULES = 'helm/atomic-operator/alerts.yaml';
 const EXAMPLES = 'test/unit/helm/alerts.yaml';
-const RUNBOOK = 'docs/operations.md';
+const RUNBOOK = 'docs/runbooks/alerts.md';
 const read = (path: string): string => readFileSync(join(PROJECT, path), 'utf8');
 
 type Rule = {

@@ -18,7 +18,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: The clocks of the members of demo/counters differ by 2m 0s.
-              runbook_url: docs/operations.md#atomicclockskew
+              runbook_url: docs/runbooks/alerts.md#atomicclockskew
       - { alertname: AtomicClockSkew, eval_time: 21m, exp_alerts: [] }
 
   - name: no alert fires for a healthy, a hibernated or a two-member cluster
@@ -114,11 +114,11 @@ tests:
               group: Atomic
             exp_annotations:
               summary: Cluster demo/counters has no leader and cannot serve reads or writes.
-              runbook_url: docs/operations.md#atomicclusterwithoutleader
+              runbook_url: docs/runbooks/alerts.md#atomicclusterwithoutleader
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: silent }
             exp_annotations:
               summary: Cluster demo/silent has no leader and cannot serve reads or writes.
-              runbook_url: docs/operations.md#atomicclusterwithoutleader
+              runbook_url: docs/runbooks/alerts.md#atomicclusterwithoutleader
 
   - name: quorum loss, and a recovery that needs an administrator
     interval: 1m
@@ -136,7 +136,7 @@ tests:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: demo/counters has lost its quorum and cannot recover automatically.
-              runbook_url: docs/operations.md#atomicclusterquorumlost
+              runbook_url: docs/runbooks/alerts.md#atomicclusterquorumlost
       - { alertname: AtomicRecoveryNeedsAction, eval_time: 3m, exp_alerts: [] }
       - alertname: AtomicRecoveryNeedsAction
         eval_time: 6m
@@ -148,7 +148,7 @@ tests:
               reason: PlanReady
             exp_annotations:
               summary: The recovery of demo/counters needs action from an administrator (PlanReady).
-              runbook_url: docs/operations.md#atomicrecoveryneedsaction
+              runbook_url: docs/runbooks/alerts.md#atomicrecoveryneedsaction
       # A more specific alert already covers this.
       - { alertname: AtomicClusterStalled, eval_time: 10m, exp_alerts: [] }
 
@@ -185,7 +185,7 @@ tests:
               group: Atomic
             exp_annotations:
               summary: Cluster demo/three becomes unavailable if one more member fails.
-              runbook_url: docs/operations.md#atomicclustertolerancezero
+              runbook_url: docs/runbooks/alerts.md#atomicclustertolerancezero
       - alertname: AtomicMemberUnresponsive
         eval_time: 30m
         exp_alerts:
@@ -197,7 +197,7 @@ tests:
               peer: five-2
             exp_annotations:
               summary: five-2 of demo/five is not responding to the leader.
-              runbook_url: docs/operations.md#atomicmemberunresponsive
+              runbook_url: docs/runbooks/alerts.md#atomicmemberunresponsive
       - alertname: AtomicMemberLags
         eval_time: 30m
         exp_alerts:
@@ -209,7 +209,7 @@ tests:
               peer: five-3
             exp_annotations:
               summary: five-3 of demo/five is 250k entries behind its leader.
-              runbook_url: docs/operations.md#atomicmemberlags
+              runbook_url: docs/runbooks/alerts.md#atomicmemberlags
 
   - name: a state mismatch fires immediately and for an hour
     interval: 1m
@@ -228,7 +228,7 @@ tests:
               group: Atomic
             exp_annotations:
               summary: Members of demo/counters had different counter values at the same log index.
-              runbook_url: docs/operations.md#atomicstatediffers
+              runbook_url: docs/runbooks/alerts.md#atomicstatediffers
       - { alertname: AtomicStateDiffers, eval_time: 60m, exp_alerts: *differs }
       - { alertname: AtomicStateDiffers, eval_time: 90m, exp_alerts: [] }
 
@@ -251,7 +251,7 @@ tests:
               group: Atomic
             exp_annotations:
               summary: The keys of demo/counters use 90% of the memory budget.
-              runbook_url: docs/operations.md#atomicmemorybudgetfillingup
+              runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
 
   - name: low disk space is a warning before it is critical
     interval: 1m
@@ -271,7 +271,7 @@ tests:
               pod: counters-1
             exp_annotations:
               summary: Only 12% of the disk of demo/counters-1 is free.
-              runbook_url: docs/operations.md#atomicdiskfillingup
+              runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
       - alertname: AtomicDiskFillingUp
         eval_time: 30m
         exp_alerts:
@@ -282,7 +282,7 @@ tests:
               pod: counters-1
             exp_annotations: &full
               summary: Only 4% of the disk of demo/counters-1 is free.
-              runbook_url: docs/operations.md#atomicdiskfillingup
+              runbook_url: docs/runbooks/alerts.md#atomicdiskfillingup
           - exp_labels:
               severity: critical
               namespace: demo
@@ -306,7 +306,7 @@ tests:
               group: Atomic
             exp_annotations:
               summary: demo/counters has elected a leader 15 times in 15 minutes.
-              runbook_url: docs/operations.md#atomicclusterfrequentelections
+              runbook_url: docs/runbooks/alerts.md#atomicclusterfrequentelections
 
   - name: a superseded member, and a member that rejects its messages
     interval: 1m
@@ -328,7 +328,7 @@ tests:
               pod: counters-2
             exp_annotations:
               summary: demo/counters-2 has contacted a member of a different lineage of its group.
-              runbook_url: docs/operations.md#atomiclineagemismatch
+              runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
           - exp_labels:
               severity: warning
               namespace: demo
@@ -336,7 +336,7 @@ tests:
               pod: counters-0
             exp_annotations:
               summary: demo/counters-0 has contacted a member of a different lineage of its group.
-              runbook_url: docs/operations.md#atomiclineagemismatch
+              runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
 
   - name: two leaders in different lineages
     interval: 1m
@@ -356,7 +356,7 @@ tests:
               group: Atomic
             exp_annotations:
               summary: 2 members of demo/counters are leaders, each in a different lineage.
-              runbook_url: docs/operations.md#atomiclineagemismatch
+              runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
 
   - name: a slow disk and a lagging event loop
     interval: 1m
@@ -387,7 +387,7 @@ tests:
               pod: counters-0
             exp_annotations:
               summary: The disk of demo/counters-0 takes 497ms to sync writes (p99).
-              runbook_url: docs/operations.md#atomicdisksyncsslowly
+              runbook_url: docs/runbooks/alerts.md#atomicdisksyncsslowly
       - alertname: AtomicEventLoopLags
         eval_time: 30m
         exp_alerts:
@@ -398,7 +398,7 @@ tests:
               pod: counters-0
             exp_annotations:
               summary: The event loop of demo/counters-0 lags by 400ms (p99), which risks an election timeout.
-              runbook_url: docs/operations.md#atomiceventlooplags
+              runbook_url: docs/runbooks/alerts.md#atomiceventlooplags
 
   - name: no active operator
     interval: 1m
@@ -416,7 +416,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
-              runbook_url: docs/operations.md#atomicoperatordown
+              runbook_url: docs/runbooks/alerts.md#atomicoperatordown
 
   - name: operator errors, a stalled cluster, a stale watermark and unenforced approvals
     interval: 1m
@@ -442,7 +442,7 @@ tests:
           - exp_labels: { severity: warning, namespace: system }
             exp_annotations:
               summary: The Atomicraft operator had 20 reconciliation errors in 10 minutes.
-              runbook_url: docs/operations.md#atomicoperatorreconcileerrors
+              runbook_url: docs/runbooks/alerts.md#atomicoperatorreconcileerrors
       - alertname: AtomicClusterStalled
         eval_time: 30m
         exp_alerts:
@@ -453,21 +453,21 @@ tests:
               reason: ForeignObject
             exp_annotations:
               summary: The operator cannot make progress on demo/counters without intervention (ForeignObject).
-              runbook_url: docs/operations.md#atomicclusterstalled
+              runbook_url: docs/runbooks/alerts.md#atomicclusterstalled
       - alertname: AtomicWatermarkStale
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: The operator has not recorded the commit index of demo/counters for 30m 0s.
-              runbook_url: docs/operations.md#atomicwatermarkstale
+              runbook_url: docs/runbooks/alerts.md#atomicwatermarkstale
       - alertname: AtomicApprovalsUnguarded
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: warning, namespace: system }
             exp_annotations:
               summary: Approval permissions are not enforced, so the operator will not run recoveries.
-              runbook_url: docs/operations.md#atomicapprovalsunguarded
+              runbook_url: docs/runbooks/alerts.md#atomicapprovalsunguarded
 
   - name: each unhealthy condition raises an alert, and its healthy or disabled state does not
     interval: 1m
@@ -518,7 +518,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: The backups of demo/counters are failing or overdue.
-              runbook_url: docs/operations.md#atomicbackupfailing
+              runbook_url: docs/runbooks/alerts.md#atomicbackupfailing
       - alertname: AtomicClusterRejectsWrites
         eval_time: 20m
         exp_alerts:
@@ -531,7 +531,7 @@ tests:
               }
             exp_annotations:
               summary: Cluster demo/counters serves reads but rejects writes (DiskFull).
-              runbook_url: docs/operations.md#atomicclusterrejectswrites
+              runbook_url: docs/runbooks/alerts.md#atomicclusterrejectswrites
       - { alertname: AtomicClusterNotReady, eval_time: 50m, exp_alerts: [] }
       - alertname: AtomicClusterNotReady
         eval_time: 65m
@@ -539,7 +539,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: Cluster demo/counters has not been ready for an hour.
-              runbook_url: docs/operations.md#atomicclusternotready
+              runbook_url: docs/runbooks/alerts.md#atomicclusternotready
       - { alertname: AtomicClusterSpreadDegraded, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicClusterSpreadDegraded
         eval_time: 20m
@@ -553,7 +553,7 @@ tests:
               }
             exp_annotations:
               summary: The members of demo/counters are not spread over enough nodes (OneNode).
-              runbook_url: docs/operations.md#atomicclusterspreaddegraded
+              runbook_url: docs/runbooks/alerts.md#atomicclusterspreaddegraded
       - alertname: AtomicMemberOutOfResources
         eval_time: 20m
         exp_alerts:
@@ -566,7 +566,7 @@ tests:
               }
             exp_annotations:
               summary: A member of demo/counters was terminated for lack of resources (OOMKilled).
-              runbook_url: docs/operations.md#atomicmemberoutofresources
+              runbook_url: docs/runbooks/alerts.md#atomicmemberoutofresources
       - { alertname: AtomicStorageNotReady, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicStorageNotReady
         eval_time: 20m
@@ -580,7 +580,7 @@ tests:
               }
             exp_annotations:
               summary: A volume of demo/counters is not ready (ExpansionRejected).
-              runbook_url: docs/operations.md#atomicstoragenotready
+              runbook_url: docs/runbooks/alerts.md#atomicstoragenotready
       - { alertname: AtomicTLSNotReady, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicTLSNotReady
         eval_time: 20m
@@ -594,7 +594,7 @@ tests:
               }
             exp_annotations:
               summary: The members of demo/counters do not use the certificate of the spec (CertificateInvalid).
-              runbook_url: docs/operations.md#atomictlsnotready
+              runbook_url: docs/runbooks/alerts.md#atomictlsnotready
       - { alertname: AtomicClusterNotMonitored, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicClusterNotMonitored
         eval_time: 20m
@@ -608,7 +608,7 @@ tests:
               }
             exp_annotations:
               summary: The ServiceMonitor of demo/counters could not be created (Rejected).
-              runbook_url: docs/operations.md#atomicclusternotmonitored
+              runbook_url: docs/runbooks/alerts.md#atomicclusternotmonitored
 
   - name: detected problems, reported by a member or only by the operator
     interval: 1m
@@ -643,14 +643,14 @@ tests:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: Cluster demo/counters may have lost acknowledged writes. Do not delete any of its volumes.
-              runbook_url: docs/operations.md#atomichistoryconflict
+              runbook_url: docs/runbooks/alerts.md#atomichistoryconflict
       - alertname: AtomicHistoryConflict
         eval_time: 25m
         exp_alerts:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: regressed }
             exp_annotations:
               summary: Cluster demo/regressed may have lost acknowledged writes. Do not delete any of its volumes.
-              runbook_url: docs/operations.md#atomichistoryconflict
+              runbook_url: docs/runbooks/alerts.md#atomichistoryconflict
       - { alertname: AtomicDataCorrupt, eval_time: 13m, exp_alerts: [] }
       - alertname: AtomicDataCorrupt
         eval_time: 16m
@@ -658,7 +658,7 @@ tests:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters has corrupt data that has not been repaired.
-              runbook_url: docs/operations.md#atomicdatacorrupt
+              runbook_url: docs/runbooks/alerts.md#atomicdatacorrupt
       - { alertname: AtomicDataCorrupt, eval_time: 21m, exp_alerts: [] }
       - { alertname: AtomicLogRegressed, eval_time: 13m, exp_alerts: [] }
       - alertname: AtomicLogRegressed
@@ -667,7 +667,7 @@ tests:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters lacks entries that it had acknowledged and has not been repaired.
-              runbook_url: docs/operations.md#atomiclogregressed
+              runbook_url: docs/runbooks/alerts.md#atomiclogregressed
       - { alertname: AtomicLogRegressed, eval_time: 21m, exp_alerts: [] }
       - { alertname: AtomicMemberRepaired, eval_time: 19m, exp_alerts: [] }
       - alertname: AtomicMemberRepaired
@@ -676,7 +676,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters had corrupt or outdated data and was repaired.
-              runbook_url: docs/operations.md#atomicmemberrepaired
+              runbook_url: docs/runbooks/alerts.md#atomicmemberrepaired
       - { alertname: AtomicMemberRepaired, eval_time: 36m, exp_alerts: [] }
       - { alertname: AtomicClientAhead, eval_time: 19m, exp_alerts: [] }
       - alertname: AtomicClientAhead
@@ -685,7 +685,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A client of demo/counters claims to have seen a commit that the group lacks.
-              runbook_url: docs/operations.md#atomicclientahead
+              runbook_url: docs/runbooks/alerts.md#atomicclientahead
       - { alertname: AtomicClientAhead, eval_time: 36m, exp_alerts: [] }
       - { alertname: AtomicSyncStalled, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicSyncStalled
@@ -694,7 +694,7 @@ tests:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A disk sync of a member of demo/counters is not completing.
-              runbook_url: docs/operations.md#atomicsyncstalled
+              runbook_url: docs/runbooks/alerts.md#atomicsyncstalled
       - { alertname: AtomicSyncStalled, eval_time: 21m, exp_alerts: [] }
       - { alertname: AtomicLeaderUnreachable, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicLeaderUnreachable
@@ -703,7 +703,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters cannot reach the leader and serves no clients.
-              runbook_url: docs/operations.md#atomicleaderunreachable
+              runbook_url: docs/runbooks/alerts.md#atomicleaderunreachable
       - { alertname: AtomicLeaderUnreachable, eval_time: 21m, exp_alerts: [] }
       - { alertname: AtomicDiskFull, eval_time: 10m, exp_alerts: [] }
       - alertname: AtomicDiskFull
@@ -712,7 +712,7 @@ tests:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters has no disk space for new entries.
-              runbook_url: docs/operations.md#atomicdiskfull
+              runbook_url: docs/runbooks/alerts.md#atomicdiskfull
       - { alertname: AtomicDiskFull, eval_time: 21m, exp_alerts: [] }
       - { alertname: AtomicConnectionLimit, eval_time: 19m, exp_alerts: [] }
       - alertname: AtomicConnectionLimit
@@ -721,7 +721,7 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters has rejected client connections to keep file descriptors in reserve.
-              runbook_url: docs/operations.md#atomicconnectionlimit
+              runbook_url: docs/runbooks/alerts.md#atomicconnectionlimit
       - { alertname: AtomicConnectionLimit, eval_time: 36m, exp_alerts: [] }
       - { alertname: AtomicLogLinesDropped, eval_time: 19m, exp_alerts: [] }
       - alertname: AtomicLogLinesDropped
@@ -730,5 +730,5 @@ tests:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
               summary: A member of demo/counters has dropped log lines.
-              runbook_url: docs/operations.md#atomicloglinesdropped
+              runbook_url: docs/runbooks/alerts.md#atomicloglinesdropped
       - { alertname: AtomicLogLinesDropped, eval_time: 36m, exp_alerts: [] }
