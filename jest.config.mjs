@@ -1,21 +1,83 @@
 // The Jest files are .mjs: Jest would load a .js file with require(), which fails on Node 22.19.
-import { env } from 'node:process';
+import { existsSync } from 'node:fs';
+import { relative } from 'node:path';
+import { argv, env } from 'node:process';
+
+/** The test files of these suites share a cluster or a build folder. */
+const ONE_AT_A_TIME = { maxWorkers: 1, testTimeout: 600_000 };
+
+/** The folders of test/ that `npm test` leaves out, with their settings. */
+const OTHER_SUITES = {
+  system: {},
+  packages: ONE_AT_A_TIME,
+  languages: ONE_AT_A_TIME,
+  cluster: ONE_AT_A_TIME,
+  local: ONE_AT_A_TIME,
+  long: { testTimeout: 600_000 },
+};
+
+/**
+ * Measures the branch coverage of the Raft core and storage. Tests with real servers are excluded,
+ * because the branches that they reach depend on timing. Uses Istanbul's instrumentation, because
+ * V8's coverage omits the branches of functions that are never called.
+ */
+const COVERAGE = {
+  testMatch: [
+    '<rootDir>/test/unit/raft/{core,node}/**/*.test.ts',
+    '<rootDir>/test/{paper,interaction,storage,conformance}/*.test.ts',
+  ],
+  collectCoverage: true,
+  coverageProvider: 'babel',
+  collectCoverageFrom: ['server/raft/{core,storage}/**/*.ts'],
+  coverageReporters: [['text', { skipFull: true }], 'html'],
+  coverageThreshold: {
+    './server/raft/core/': { branches: 95 },
+    './server/raft/storage/': { branches: 95 },
+  },
+};
+
+/**
+ * Returns the settings of a suite. Without one, Jest runs the fast tests, and any other test whose
+ * file or folder an argument names.
+ */
+function settingsOf(suite) {
+  if (suite === 'coverage') return COVERAGE;
+  const named = namedPaths().map((path) => path.split('/')[1]);
+  if (suite === undefined) {
+    const others = Object.keys(OTHER_SUITES);
+    return Object.assign(
+      {
+        testMatch: ['<rootDir>/test/**/*.test.ts'],
+        testPathIgnorePatterns: others
+          .filter((other) => !named.includes(other))
+          .map((other) => `<rootDir>/test/${other}/`),
+      },
+      ...named.map((folder) => OTHER_SUITES[folder]),
+    );
+  }
+  const foreign = named.find((folder) => folder !== suite);
+  if (foreign !== undefined) {
+    throw new Error(`test/${foreign} is not in the suite "${suite}"; run it with npm test -- PATH`);
+  }
+  return { testMatch: [`<rootDir>/test/${suite}/**/*.test.ts`], ...OTHER_SUITES[suite] };
+}
+
+/** Returns the arguments below test/. Jest itself ignores a missing file if another one matches. */
+function namedPaths() {
+  const paths = argv
+    .slice(2)
+    .map((argument) => relative(import.meta.dirname, argument))
+    .filter((path) => path.startsWith('test/'));
+  const missing = paths.find((path) => /^[\w/-]+\.test\.ts$/.test(path) && !existsSync(path));
+  if (missing !== undefined) throw new Error(`${missing} does not exist; check its folder`);
+  return paths;
+}
 
 const resultsFile = env['JEST_RESULTS_FILE'];
 
 /** @type {import('jest').Config} */
 export default {
   testEnvironment: '<rootDir>/scripts/jest-environment.mjs',
-  testMatch: ['<rootDir>/test/**/*.test.ts'],
-  // These run in `npm run test:cluster`, `test:languages`, `test:long` and `test:packages`.
-  testPathIgnorePatterns: [
-    '/node_modules/',
-    '<rootDir>/test/cluster/',
-    '<rootDir>/test/languages/',
-    '<rootDir>/test/local/',
-    '<rootDir>/test/long/',
-    '<rootDir>/test/packages/',
-  ],
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
     '\\.ts$': [
@@ -52,4 +114,5 @@ export default {
       ? []
       : [['<rootDir>/scripts/json-reporter.mjs', { file: resultsFile }]]),
   ],
+  ...settingsOf(env['TEST_SUITE']),
 };

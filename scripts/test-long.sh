@@ -19,7 +19,7 @@ start_mutants() {
 
 stage_jest() {
   install_test_tools && install_language_tools &&
-    run_tests long npm run --silent x -- jest --config jest.long.config.mjs
+    run_tests long npm test --silent -- test/long/
 }
 
 # The cluster tests mostly wait, so the searches that are limited by CPU time run at the same time.
@@ -32,8 +32,7 @@ stage_cluster() {
 
 # These tests start and stop the local Kubernetes cluster themselves.
 stage_local() {
-  run_tests local npm run --silent x -- jest --config jest.cluster.config.mjs \
-    --testMatch '<rootDir>/test/local/*.test.ts'
+  run_tests local npm test --silent -- test/local/
 }
 
 stage_simulation() {

@@ -1,13 +1,13 @@
 const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 
-/** The program and the leading arguments of each npm script. */
+/** The program and the leading arguments of each npm script, and its suite in jest.config.mjs. */
 const TARGETS = {
   start: { program: 'node', args: ['scripts/start.ts'] },
   stop: { program: 'node', args: ['scripts/stop.ts'] },
   deploy: { program: 'node', args: ['scripts/deploy.ts'] },
   example: { program: 'node', args: ['scripts/example.ts'] },
   test: { program: 'jest', args: [] },
-  coverage: { program: 'jest', args: ['--config', 'jest.coverage.config.mjs'] },
+  coverage: { program: 'jest', args: [], suite: 'coverage' },
   verify: { program: 'node', args: ['scripts/verify.ts'] },
   fix: { program: 'node', args: ['scripts/fix.ts'] },
   generate: { program: 'node', args: ['scripts/generate.ts'] },
@@ -20,8 +20,9 @@ const TARGETS = {
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
   'bench:operator': { program: 'node', args: ['--expose-gc', 'test/bench/operator/main.ts'] },
-  'test:languages': { program: 'jest', args: ['--config', 'jest.languages.config.mjs'] },
-  'test:packages': { program: 'jest', args: ['--config', 'jest.packages.config.mjs'] },
+  'test:system': { program: 'jest', args: [], suite: 'system' },
+  'test:languages': { program: 'jest', args: [], suite: 'languages' },
+  'test:packages': { program: 'jest', args: [], suite: 'packages' },
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
   cluster: { program: 'node', args: ['scripts/cluster.ts'] },
@@ -44,7 +45,7 @@ export function commandFor(target, rest) {
   );
 }
 
-function command({ program, args }, rest) {
+function command({ program, args, suite }, rest) {
   const nodeOptions = program === 'jest' ? JEST_NODE_OPTIONS : [];
-  return { program, args: [...args, ...rest], nodeOptions };
+  return { program, args: [...args, ...rest], nodeOptions, suite };
 }

@@ -24,11 +24,10 @@ function takeRepeats(args: string[]): number {
 }
 
 async function runJest(args: readonly string[]): Promise<number> {
-  const flags = ['--config', join(PROJECT, 'jest.cluster.config.mjs'), ...args];
-  const child = spawn(process.execPath, [JEST, ...flags], {
+  const child = spawn(process.execPath, [JEST, ...args], {
     stdio: 'inherit',
     cwd: PROJECT,
-    env: { ...process.env, NODE_OPTIONS: JEST_NODE_OPTIONS },
+    env: { ...process.env, NODE_OPTIONS: JEST_NODE_OPTIONS, TEST_SUITE: 'cluster' },
   });
   const [code] = (await once(child, 'close')) as [number | null];
   return code ?? 1;

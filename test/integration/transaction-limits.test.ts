@@ -2,12 +2,11 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/atomic-client.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
-import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
-import { ReferenceServer } from '../support/resp/reference-server.ts';
 
 const OK = '+OK\r\n';
 const UNCHANGED = '$3\r\n100\r\n';
+/** Valkey replies in the same form; see test/system/resp-differential.test.ts. */
 const OUT_OF_MEMORY = /^-EXECABORT Transaction discarded because of: OOM [^\r]+\r\n$/;
 const TRANSFER = ['MULTI', 'DECRBY alice 30', 'INCRBY bob 30'];
 
@@ -89,15 +88,6 @@ describe('with a full memory budget', () => {
     }
     expect(await client.call('EXEC')).toMatch(OUT_OF_MEMORY);
     expect(await client.call('GET', 'alice')).toBe(UNCHANGED);
-  });
-
-  requires('valkey')('Valkey replies in the same form', async () => {
-    await using valkey = await ReferenceServer.start('valkey', 22_320);
-    using theirs = await RawClient.connect(valkey.port);
-    using admin = await RawClient.connect(valkey.port);
-    await send(TRANSFER, theirs);
-    await admin.call('CONFIG', 'SET', 'maxmemory', '1');
-    expect(await theirs.call('EXEC')).toMatch(OUT_OF_MEMORY);
   });
 
   it.each([

@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../integration/forwarding.test.ts');
+await import('../system/forwarding.test.ts');

@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../integration/kill-all.test.ts');
+await import('../system/kill-all.test.ts');

@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../integration/large-log.test.ts');
+await import('../system/large-log.test.ts');

@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../integration/resp-differential.test.ts');
+await import('../system/resp-differential.test.ts');

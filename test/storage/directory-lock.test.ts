@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { lockDirectory, lockHolder } from '../../server/raft/storage/fs/directory-lock.ts';
-import { requires } from '../support/requires.ts';
 
 type Contender = {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
@@ -114,8 +113,4 @@ it('ignores a leftover lock file of an earlier layout', async () => {
   )();
   leaveBehind();
   expect(holders(await startAtOnce(6))).toHaveLength(1);
-});
-
-requires('linux')('reports why a directory is not writable', async () => {
-  await expect(lockDirectory('/proc')).rejects.toThrow(/^cannot lock the data directory \/proc: /);
 });

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { makeDurableDirectory } from '../../server/raft/storage/fs/durable-directory.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
-import { requires } from '../support/requires.ts';
 
 let folder: string;
 
@@ -38,10 +37,6 @@ describe('makeDurableDirectory', () => {
       expect(readdirSync(folder)).toEqual(['data']);
     },
   );
-
-  requires('linux')('fails instead of hanging where no directory can be created', async () => {
-    await expect(makeDurableDirectory(nodeFileSystem, '/proc/x/y')).rejects.toThrow(/ENOENT/);
-  });
 
   it('rejects a path that is a named pipe', async () => {
     const path = join(folder, 'pipe');

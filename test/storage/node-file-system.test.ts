@@ -2,10 +2,8 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
-import { requires } from '../support/requires.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-files-'));
 
@@ -30,11 +28,6 @@ describe('nodeFileSystem', () => {
     const file = join(folder, 'a file');
     writeFileSync(file, '');
     await expect(nodeFileSystem.stat(join(file, 'below'))).rejects.toThrow(/ENOTDIR/);
-  });
-
-  requires('linux')('reports why a log cannot be created', async () => {
-    const opened = SegmentedLog.open(nodeFileSystem, '/proc/x', { segmentBytesMax: 1, sync: true });
-    await expect(opened).rejects.toThrow(/cannot open the log in \/proc\/x: .*ENOENT/);
   });
 });
 

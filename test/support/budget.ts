@@ -1,7 +1,7 @@
 let isLong = false;
 
 /**
- * Returns the size of a search or a repeated scenario: `short` in `npm test`, and `long` when a
+ * Returns the size of a search or a repeated scenario: `short` by default, and `long` when a
  * file in test/long runs the same test.
  */
 export function budget<T>(sizes: { readonly short: T; readonly long: T }): T {

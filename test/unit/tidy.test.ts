@@ -70,6 +70,12 @@ describe('text', () => {
     const skips = /\b(it|test|describe)\.(only|skip|todo|failing)\b|\b([fx](it|describe)|xtest)\(/;
     expect(linesMatching(tests, skips)).toEqual([]);
   });
+
+  it('has no test with a prerequisite in `npm test`', () => {
+    const otherSuites = /^test\/(system|packages|languages|cluster|local|long)\//;
+    const tests = CODE.filter((file) => file.endsWith('.test.ts') && !otherSuites.test(file));
+    expect(linesMatching(tests, /\/requires\.ts'/)).toEqual([]);
+  });
 });
 
 describe('the core', () => {
@@ -79,14 +85,14 @@ describe('the core', () => {
   });
 });
 
-describe('integration tests', () => {
+describe('integration and system tests', () => {
   it('use different ports in each file, because files run in parallel', () => {
     const portsOf = (file: string): number[] =>
       [...readFileSync(file, 'utf8').matchAll(/port\w*(?:: | = |=)([23]\d_?\d{3})\b/gi)]
         .map(([, digits = '']) => Number(digits.replace('_', '')))
         // A cluster uses consecutive ports, and HTTP ports that are 100 higher.
         .flatMap((first) => [0, 1, 2, 3, 4].flatMap((n) => [first + n, first + n + 100]));
-    const uses = globSync('test/integration/*.test.ts').flatMap((file) =>
+    const uses = globSync('test/{integration,system}/*.test.ts').flatMap((file) =>
       [...new Set(portsOf(file))].map((port) => ({ port, file })),
     );
     const shared = uses.filter((use) =>

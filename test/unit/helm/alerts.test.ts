@@ -1,16 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
 import { PROBLEM_KINDS } from '../../../proto/model/problem.ts';
-import { requires } from '../../support/requires.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const RULES = 'helm/atomic-operator/alerts.yaml';
-const EXAMPLES = 'test/unit/helm/alerts.yaml';
+const EXAMPLES = 'test/fixtures/alerts.yaml';
 const RUNBOOK = 'docs/runbooks/alerts.md';
 const read = (path: string): string => readFileSync(join(PROJECT, path), 'utf8');
 
@@ -67,14 +64,5 @@ describe('each alert', () => {
       .flatMap(({ alert_rule_test: examples = [] }) => examples)
       .filter(({ exp_alerts: expected }) => expected.length > 0);
     expect([...new Set(fired.map(({ alertname }) => alertname))].sort()).toEqual([...names].sort());
-  });
-
-  requires('promtool')('fires only in the expected test cases', async () => {
-    const promtool = async (...args: readonly string[]): Promise<string> => {
-      const { stdout } = await promisify(execFile)('promtool', args, { cwd: PROJECT });
-      return stdout;
-    };
-    expect(await promtool('check', 'rules', RULES)).toContain('SUCCESS');
-    expect(await promtool('test', 'rules', EXAMPLES)).toContain('SUCCESS');
   });
 });

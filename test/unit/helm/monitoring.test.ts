@@ -1,23 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
-import { ClusterMetrics } from '../../../operator/reconciler/cluster-metrics.ts';
-import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
-import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
-import { STOPPING } from '../../../server/ports/grpc/counters/failure.ts';
-import { DEFAULT_SETTINGS } from '../../../server/atomic/service/desired-settings.ts';
-import { OperationCounts } from '../../../server/atomic/service/operation-counts.ts';
-import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
-import { createServerMetrics } from '../../../server/ports/http/metrics.ts';
-import { LEADER_STATUS } from '../../support/leader-status.ts';
-import { requires } from '../../support/requires.ts';
-
-const state = new AtomicState();
-state.configureNow({ low: 1, high: 2 }, DEFAULT_SETTINGS);
+import { operatorText, serverText } from '../../support/sample-metrics.ts';
 
 const CHART = resolve(import.meta.dirname, '../../../helm/atomic-operator');
 const read = (path: string): string => readFileSync(join(CHART, path), 'utf8');
@@ -44,69 +30,6 @@ const alerts = parse(read('alerts.yaml')) as Alerts;
 
 /** Labels that Prometheus adds to the samples of a member. */
 const TARGET_LABELS = ['namespace', 'atomicraft_dev_cluster', 'pod'];
-
-/** Returns the metrics text of a leader that has a sample of every metric. */
-async function serverText(): Promise<string> {
-  const groups = [{ name: 'Atomic', dataPath: tmpdir() }];
-  const counts = new OperationCounts();
-  counts.recordRejection(STOPPING);
-  const measured = { group: 'Atomic', appliedOperations: 1, state, counts };
-  const rejectedMessages = { lineageMismatch: 1 };
-  const metrics = createServerMetrics('1.0.0', groups, () => [
-    {
-      ...measured,
-      clockSkews: [{ peer: LEADER_STATUS.peer, skewMs: 1 }],
-      routing: { forwarded: 1, resent: 1, held: 1 },
-      status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages },
-    },
-  ]);
-  metrics.recordWrite('Atomic', 1);
-  metrics.recordRead('Atomic', 1);
-  metrics.recordLogSync('Atomic', 1);
-  return (await metrics.text()).body;
-}
-
-/** Returns the metrics text of an operator with one cluster and one recovery. */
-async function operatorText(): Promise<string> {
-  const stores = new ClusterStores({ clusterWide: false });
-  const metadata = { namespace: 'demo', name: 'counters' };
-  const condition = { status: 'True', message: '', lastTransitionTime: '' } as const;
-  const observedAt = '2026-01-01T00:00:00Z';
-  stores.clusters.set({
-    metadata,
-    status: {
-      readyReplicas: 3,
-      watermark: { term: 1, commitIndex: 1, observedAt },
-      backup: {
-        lastComplete: { name: 'first', location: {}, index: 1, counters: 1, startedAt: observedAt },
-      },
-      conditions: [{ ...condition, type: 'Ready', reason: 'Running' }],
-    },
-  });
-  stores.recoveries.set({
-    metadata,
-    spec: { clusterName: 'counters' },
-    status: { state: 'Planned' },
-  });
-  const metrics = createControllerMetrics();
-  const guard = { problem: () => Promise.resolve(undefined) };
-  const clusters = new ClusterMetrics({ registry: metrics.registry, stores, guard });
-  const queue = metrics.queue('atomiccluster');
-  queue.taken(1, 1);
-  queue.finished(1);
-  const controller = metrics.controller('atomiccluster');
-  controller.started();
-  controller.finished('success', 1);
-  metrics.reflector('pods');
-  metrics.election('atomic-operator').leading(true);
-  metrics.requests('10.0.0.1')({ method: 'GET', path: '/' }, 200);
-  const stop = new AbortController();
-  const running = clusters.run(stop.signal, stop.signal);
-  const { body } = await metrics.text();
-  stop.abort();
-  await running;
-  return body;
-}
 
 /** Returns the label names of each metric that has a sample. */
 async function exported(): Promise<ReadonlyMap<string, readonly string[]>> {
@@ -143,26 +66,6 @@ const expressions = [
     dashboard(name).panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr)),
   ),
 ];
-
-describe.each([
-  ['server', serverText],
-  ['operator', operatorText],
-])('the metrics of the %s', (_, scrape) => {
-  requires('promtool')('pass promtool check metrics', async () => {
-    const input = await scrape();
-    // promtool skips metrics without samples. Some Node.js metrics have none in an idle process.
-    const names = [...input.matchAll(/^# TYPE (\w+)/gm)].map(([, name = '']) => name);
-    const empty = names.filter((name) => !input.includes(`\n${name}`));
-    expect(empty.filter((name) => !name.startsWith('nodejs_'))).toEqual([]);
-    expect(names).toContain('process_cpu_seconds_total');
-
-    const { status, stderr } = spawnSync('promtool', ['check', 'metrics'], {
-      input,
-      encoding: 'utf8',
-    });
-    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  });
-});
 
 describe('alerts and dashboards', () => {
   it('query only metrics and labels that servers and operators export', async () => {

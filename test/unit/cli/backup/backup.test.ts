@@ -1,29 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import {
-  saveBackup,
-  stageBackup,
-  verifyBackup,
-  warningsOf,
-  type BackupSource,
-} from '../../../../server/cli/backup/backup.ts';
-import {
-  directoryReader,
-  directoryWriter,
-  stagingWriter,
-} from '../../../../server/cli/backup/directory-store.ts';
-import type { BackupManifest } from '../../../../proto/backup/manifest.ts';
+import { saveBackup, warningsOf } from '../../../../server/cli/backup/backup.ts';
+import { directoryWriter } from '../../../../server/cli/backup/directory-store.ts';
 import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import { sealedJson } from '../../../../proto/model/sealed-json.ts';
 import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
-import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
-import { requires } from '../../../support/requires.ts';
-import { SmallDisk } from '../../../support/small-disk.ts';
-
-const POSITION = { group: 'G', lastIncludedIndex: 12, lastIncludedTerm: 3 };
+import { POSITION, save, sourceOf, stage, verify } from '../../../support/directory-backups.ts';
 
 let folder: string;
 
@@ -32,24 +17,6 @@ beforeEach(async () => {
 });
 
 afterEach(() => rm(folder, { recursive: true }));
-
-function sourceOf(text: string): BackupSource {
-  const bytes = Readable.from([Buffer.from(text)]);
-  const description = { ...POSITION, consistency: 'linearizable' } as const;
-  return { description, files: [{ name: 'data', bytes }] };
-}
-
-async function save(to: string, text = '1 2\n'): Promise<BackupManifest> {
-  return saveBackup(sourceOf(text), await directoryWriter(to), validate);
-}
-
-const verify = (from: string) => verifyBackup(directoryReader(from), validate);
-
-async function stage(from: string, dataPath: string): Promise<void> {
-  const request = { ...(await verify(from)), restoreId: 'first' };
-  await using writer = await stagingWriter(dataPath, lockDirectory);
-  await stageBackup(directoryReader(from), writer, request);
-}
 
 /** Writes a backup as earlier builds did, without validating its content. */
 async function writeEarlierBackup(text: string): Promise<void> {
@@ -131,35 +98,4 @@ it('does not stage a backup over one that is stored in the data directory', asyn
   await save(join(folder, 'restore'));
   await expect(stage(join(folder, 'restore'), folder)).rejects.toThrow(/is not empty/);
   await verify(join(folder, 'restore'));
-});
-
-describe('a freshly mounted volume', () => {
-  requires(
-    'linux',
-    'root',
-    'loopDevice',
-  )('takes a backup and a restore, also after it was full', async () => {
-    const text = '1 2\n'.repeat(50_000);
-    const disk = new SmallDisk(8);
-    try {
-      disk.fill(50_000);
-      await mkdir(join(disk.path, 'backup'));
-      await expect(save(join(disk.path, 'backup'), text)).rejects.toThrow(/the volume is full/);
-      expect(await readdir(join(disk.path, 'backup'))).toEqual([]);
-      await save(folder, text);
-      await expect(stage(folder, join(disk.path, 'data'))).rejects.toThrow(/the volume is full/);
-      expect(await readdir(join(disk.path, 'data', 'restore'))).toEqual([]);
-      disk.free();
-      await stage(folder, join(disk.path, 'data'));
-
-      for (const name of ['backup', 'data']) await rm(join(disk.path, name), { recursive: true });
-      expect(await readdir(disk.path)).toEqual(['lost+found']);
-      await save(disk.path);
-      await verify(disk.path);
-      for (const name of ['data', 'manifest.json']) await rm(join(disk.path, name));
-      await stage(folder, disk.path);
-    } finally {
-      disk.remove();
-    }
-  });
 });

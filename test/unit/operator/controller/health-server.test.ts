@@ -2,7 +2,6 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { HealthServer } from '../../../../operator/controller/health-server.ts';
 import { createControllerMetrics } from '../../../../operator/controller/metrics.ts';
 import { silentLogger } from '../../../../operator/controller/logger.ts';
-import { requires } from '../../../support/requires.ts';
 
 const problems: { live?: string; ready?: string } = {};
 let failing = false;
@@ -35,11 +34,6 @@ async function request(path: string, method = 'GET') {
 describe('HealthServer', () => {
   it.each(['/healthz', '/readyz', '/healthz?verbose'])('reports ok at %s', async (path) => {
     expect(await request(path)).toMatchObject({ status: 200, body: 'ok\n' });
-  });
-
-  requires('ipv6')('listens on IPv6 too', async () => {
-    address = address.replace('127.0.0.1', '[::1]');
-    expect(await request('/healthz')).toMatchObject({ status: 200 });
   });
 
   it('distinguishes liveness from readiness', async () => {

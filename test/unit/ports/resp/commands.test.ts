@@ -1,4 +1,4 @@
-// The behaviour that test/integration/resp-differential.test.ts cannot compare with Valkey.
+// The behaviour that test/system/resp-differential.test.ts cannot compare with Valkey.
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -1,4 +1,7 @@
 import { afterEach, describe, expect } from '@jest/globals';
+import { HealthServer } from '../../operator/controller/health-server.ts';
+import { silentLogger } from '../../operator/controller/logger.ts';
+import { createControllerMetrics } from '../../operator/controller/metrics.ts';
 import { ClusterProcess, type ClusterProcessOptions } from '../support/cluster-process.ts';
 import { HealthClient } from '../support/health-client.ts';
 import { requires } from '../support/requires.ts';
@@ -46,4 +49,15 @@ describe('servers', () => {
     },
     HANG_GUARD_MS,
   );
+});
+
+requires('ipv6')("the operator's health server listens on IPv6 too", async () => {
+  const metrics = () => createControllerMetrics().text();
+  const server = new HealthServer({ live: [], ready: [], metrics, logger: silentLogger });
+  try {
+    const response = await fetch(`http://[::1]:${await server.listen(0)}/healthz`);
+    expect(await response.text()).toBe('ok\n');
+  } finally {
+    await server.close();
+  }
 });

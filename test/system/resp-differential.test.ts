@@ -315,3 +315,17 @@ describe('the counters behind the keys', () => {
     }
   });
 });
+
+// test/integration/transaction-limits.test.ts expects the same reply from our server.
+requires('valkey')('Valkey discards a queued transaction once its memory is full', async () => {
+  await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+  using client = await RawClient.connect(valkey.port);
+  using admin = await RawClient.connect(valkey.port);
+  await client.call('MULTI');
+  await client.call('DECRBY', 'alice', '30');
+  await client.call('INCRBY', 'bob', '30');
+  await admin.call('CONFIG', 'SET', 'maxmemory', '1');
+  expect(await client.call('EXEC')).toMatch(
+    /^-EXECABORT Transaction discarded because of: OOM [^\r]+\r\n$/,
+  );
+});
