@@ -23,8 +23,6 @@ export const SESSION_UNKNOWN = 6;
 export const REQUEST_ID_REUSED = 7;
 /** The request ID is new and does not fit in the request table. */
 export const REQUEST_TABLE_FULL = 8;
-/** As SESSION_UNKNOWN, for the session of the member that forwarded the batch. */
-export const FORWARDER_UNKNOWN = 9;
 
 /** Values of the `ttls` column that are not a remaining time. They are those of Redis's PTTL. */
 export const NO_TTL = -1;

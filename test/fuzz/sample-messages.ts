@@ -77,8 +77,8 @@ export function unaryRequests(): Record<'add' | 'transaction' | 'list', Uint8Arr
 export function forwardRequests(): readonly Uint8Array[] {
   const kinds = Object.values(ForwardedCall_Kind).filter((kind) => typeof kind === 'number');
   return kinds.map((kind) => {
-    const calls = BATCHES.map(({ rows, writeId, forwarderId }) => {
-      return { kind, operations: rows.bytes, writeId, forwarderId };
+    const calls = BATCHES.map(({ rows, writeId }) => {
+      return { kind, operations: rows.bytes, writeId };
     });
     return ForwardRequest.encode(ForwardRequest.fromPartial({ group: GROUP, calls })).finish();
   });

@@ -29,7 +29,10 @@ export const BATCHES: readonly WriteBatch[] = [
   {
     rows: encodeRows(OPERATIONS.slice(1, 3)),
     writeId: { sessionId: 2, sequence: 1, lowestPending: 1 },
-    forwarderId: { sessionId: 3, sequence: 1, lowestPending: 1 },
+  },
+  {
+    rows: encodeRows(OPERATIONS.slice(1, 3)),
+    writeId: { sessionId: 3, sequence: 1, lowestPending: 1 },
   },
 ];
 

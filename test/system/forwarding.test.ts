@@ -284,7 +284,9 @@ describe('forwarding with TLS and a shared secret', () => {
   async function forward(role: string, secret: string): Promise<string | undefined> {
     const client = new ForwardingServiceClient(addressOf(await cluster.leader()), as(role));
     const stream = client.forward(withSecret(secret));
-    const calls = [{ kind: ForwardedCall_Kind.KIND_REGISTER_FORWARDER, timeoutMs: 60_000 }];
+    const calls = [
+      { kind: ForwardedCall_Kind.KIND_REGISTER_SESSION, isMember: true, timeoutMs: 60_000 },
+    ];
     stream.end(ForwardRequest.fromPartial({ group: 'Atomic', lineage: 'another', calls }));
     const result = await new Promise<string | undefined>((resolve) => {
       stream.on('data', ({ results }: ForwardResponse) => {

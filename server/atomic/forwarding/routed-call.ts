@@ -10,7 +10,8 @@ import type { LeaderService } from './transport.ts';
 /** One delivery of a call to the local service or to the leader's. */
 export type Attempt = {
   readonly service: LeaderService;
-  readonly forwarderId: WriteId | undefined;
+  /** The router's own numbers, for a write that has none. */
+  readonly writeId: WriteId | undefined;
   /** Returns whether the caller is still waiting for this attempt's result. */
   readonly succeeded: () => boolean;
   readonly failed: (failure: Failure) => void;

@@ -1,5 +1,6 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { MEMBER_WINDOW } from '../../../proto/session/window.ts';
 import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
 import {
   DEADLINE_PASSED,
@@ -9,7 +10,6 @@ import {
   status,
   type Failure,
 } from '../../ports/grpc/counters/failure.ts';
-import { DEFAULT_FORWARDER_LIMITS } from '../limits.ts';
 import type { ActivationPhase } from '../service/activation.ts';
 import { LinkedList } from '../linked-list.ts';
 import type {
@@ -47,8 +47,7 @@ export const CALL_BYTES = 2_048;
 const DEFAULT_LIMITS: RouterLimits = {
   operationsMax: 100_000,
   bytesMax: 64 * (1 << 20),
-  // All forwarder sessions share the stored results; exceeding their limit would evict a session.
-  windowMax: DEFAULT_FORWARDER_LIMITS.resultsMax / 8,
+  windowMax: MEMBER_WINDOW,
 };
 
 export type RouterOptions = {
@@ -93,7 +92,7 @@ const LINEAGE_LOST: Failure = notProposed({
 
 const SESSION_LOST: Failure = notProposed({
   status: status.UNAVAILABLE,
-  reason: 'FORWARDER_EXPIRED',
+  reason: 'SESSION_EXPIRED',
   message: "the group no longer stores the results of this member's writes",
 });
 
@@ -168,7 +167,7 @@ export class ForwardingRouter implements CounterService {
       caller,
       send: (attempt) => {
         const { deadline, seen, succeeded, failed } = replyTo(caller, attempt);
-        const batch = { rows, transaction, writeId, requestId, forwarderId: attempt.forwarderId };
+        const batch = { rows, transaction, writeId: writeId ?? attempt.writeId, requestId };
         attempt.service.write({ deadline, seen, succeeded, failed, batch });
       },
     });
@@ -390,7 +389,7 @@ export class ForwardingRouter implements CounterService {
       },
     };
     const send = (attempt: Attempt): void => {
-      attempt.service.registerForwarder(replyTo(caller, attempt));
+      attempt.service.registerSession({ ...replyTo(caller, attempt), isMember: true });
     };
     const call = this.#add({ kind: 'repeatable', operations: 0, caller, send });
     if (!this.#route(call)) this.#held.add(call);
@@ -421,7 +420,7 @@ export class ForwardingRouter implements CounterService {
     };
     const attempt: Attempt = {
       service,
-      forwarderId: call.reservation?.session.writeIdOf(call.reservation),
+      writeId: call.reservation?.session.writeIdOf(call.reservation),
       succeeded: () => {
         if (!isAwaited()) return false;
         this.#backoffMs = TICK_MS;
@@ -450,8 +449,8 @@ export class ForwardingRouter implements CounterService {
 
   #retryOrFail(call: RoutedCall, service: LeaderService, failure: Failure): void {
     const { node, local } = this.#options;
-    if (failure.reason === 'FORWARDER_EXPIRED') {
-      if (call.reservation?.session === this.#session) this.#session = undefined;
+    if (failure.reason === 'SESSION_EXPIRED' && call.reservation !== undefined) {
+      if (call.reservation.session === this.#session) this.#session = undefined;
     } else if (!isTransient(failure)) {
       this.#fail(call, failure);
       return;

@@ -3,10 +3,7 @@ import { notProposed, status, type Failure } from '../../ports/grpc/counters/fai
 import type { Call, CounterService } from '../service/counter-service.ts';
 
 /** The calls that a member forwards. The leader's local service implements them. */
-export type LeaderService = CounterService & {
-  /** Opens a session for the writes that a member numbers, and returns its ID. */
-  registerForwarder(call: Call<number>): void;
-};
+export type LeaderService = CounterService;
 
 /**
  * A connection to another member's local service. Each call completes at most once, or never if the

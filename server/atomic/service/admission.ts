@@ -10,8 +10,8 @@ import type { WriteBatch } from '../state/write-batch.ts';
 import type { WriteId } from '../state/write-id.ts';
 import { exhausted, invalid, type Failure } from '../../ports/grpc/counters/failure.ts';
 
-/** The most that an entry's header and a batch's header with both write IDs take together. */
-const BATCH_HEADER_BYTES = 68;
+/** The most that an entry's header and a batch's header with a write ID take together. */
+const BATCH_HEADER_BYTES = 52;
 
 /** Limits of one group's service. */
 export type ServiceLimits = {
@@ -164,7 +164,7 @@ export function batchBytes({ rows, requestId }: WriteBatch): number {
 
 /** Every member stops at an invalid entry, so the leader does not rely on the adapters for this. */
 function checkBatch(batch: WriteBatch): Failure | undefined {
-  const { rows, transaction, requestId, writeId, forwarderId } = batch;
+  const { rows, transaction, requestId, writeId } = batch;
   if (transaction === true && rows.count > TRANSACTION_OPERATIONS_MAX) {
     const text = `the transaction has ${rows.count} operations, but the limit is`;
     return invalid(`operations: ${text} ${TRANSACTION_OPERATIONS_MAX}; split it`);
@@ -173,7 +173,7 @@ function checkBatch(batch: WriteBatch): Failure | undefined {
   if (idBytes === 0 || idBytes > REQUEST_ID_BYTES_MAX) {
     return invalid(`request_id: has ${idBytes} bytes; use 1 to ${REQUEST_ID_BYTES_MAX}`);
   }
-  return checkWriteId(writeId, rows.count) ?? checkWriteId(forwarderId, rows.count);
+  return checkWriteId(writeId, rows.count);
 }
 
 function checkWriteId(writeId: WriteId | undefined, operations: number): Failure | undefined {

@@ -19,6 +19,11 @@ export type Call<Value> = {
 
 export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
 
+export type RegisterCall = Call<number> & {
+  /** Selects the members' quota and window. A port may set it only for an authenticated peer. */
+  readonly isMember?: boolean;
+};
+
 /** `rows` holds only gets and counts. */
 export type ReadCall = Call<ResultColumns> & {
   readonly rows: Rows;
@@ -58,6 +63,6 @@ export type CounterService = {
   read(call: ReadCall): void;
   list(call: ListCall): void;
   /** Opens a session for exactly-once writes and returns its ID. */
-  registerSession(call: Call<number>): void;
+  registerSession(call: RegisterCall): void;
   closeSession(call: Call<void> & { readonly sessionId: number }): void;
 };

@@ -18,7 +18,14 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { Activation, type ActivationPhase } from './activation.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } from './admission.ts';
 import { Backpressure } from './backpressure.ts';
-import type { Call, CounterService, ListCall, ReadCall, WriteCall } from './counter-service.ts';
+import type {
+  Call,
+  CounterService,
+  ListCall,
+  ReadCall,
+  RegisterCall,
+  WriteCall,
+} from './counter-service.ts';
 import { DeadlineSweep } from './deadlines.ts';
 import { DEFAULT_SETTINGS } from './desired-settings.ts';
 import { Expiry } from './expiry.ts';
@@ -222,7 +229,13 @@ export class AtomicServiceCore implements CounterService {
     else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
   }
 
-  registerSession(call: Call<number>): void {
+  registerSession(call: RegisterCall): void {
+    if (call.isMember === true) {
+      const rejection = this.#checkLeader(call.deadline) ?? this.checkActive();
+      if (rejection !== undefined) this.#reject(call, rejection);
+      else this.#propose(call, encodeRegisterForwarder());
+      return;
+    }
     const limits = this.#options.sessionLimits ?? DEFAULT_SESSION_LIMITS;
     this.#propose(call, encodeRegisterSession(limits));
   }
@@ -236,13 +249,6 @@ export class AtomicServiceCore implements CounterService {
     if (!isUnsigned(sessionId)) failed(invalid('session_id: use the ID from RegisterSession'));
     else if (!this.#isActive()) succeeded();
     else this.#propose({ deadline, seen, succeeded, failed }, encodeCloseSession(sessionId));
-  }
-
-  /** Opens a session for the writes that a member forwards, and returns its ID. */
-  registerForwarder(call: Call<number>): void {
-    const rejection = this.#checkLeader(call.deadline) ?? this.checkActive();
-    if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#propose(call, encodeRegisterForwarder());
   }
 
   activation(): ActivationPhase {

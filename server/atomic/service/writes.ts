@@ -1,6 +1,5 @@
 import { columnsFromRows } from '../../../proto/counters/columns.ts';
 import {
-  FORWARDER_UNKNOWN,
   MEMORY_FULL,
   REQUEST_ID_REUSED as ID_REUSED,
   REQUEST_TABLE_FULL as TABLE_FULL,
@@ -21,7 +20,6 @@ import type { WriteCall } from './counter-service.ts';
 import type { Link } from '../linked-list.ts';
 import type { Waiting } from './deadlines.ts';
 import {
-  FORWARDER_EXPIRED,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
   RESULT_LOST,
@@ -40,14 +38,12 @@ const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
   [SESSION_UNKNOWN, SESSION_EXPIRED],
   [ID_REUSED, REQUEST_ID_REUSED],
   [TABLE_FULL, REQUEST_TABLE_FULL],
-  [FORWARDER_UNKNOWN, FORWARDER_EXPIRED],
 ]);
 
 /** Converts a batch to format version 1, or returns undefined if that cannot express it. */
 export function columnsOf(batch: WriteBatch): WriteColumns | undefined {
-  const { rows, transaction, requestId, forwarderId, writeId } = batch;
-  if (transaction === true || requestId !== undefined || forwarderId !== undefined)
-    return undefined;
+  const { rows, transaction, requestId, writeId } = batch;
+  if (transaction === true || requestId !== undefined) return undefined;
   const columns = rows.bytes[0] === GET ? undefined : columnsFromRows(rows);
   return columns && { ...columns, writeId };
 }

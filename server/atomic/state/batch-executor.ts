@@ -1,8 +1,4 @@
-import {
-  FORWARDER_UNKNOWN,
-  MEMORY_FULL,
-  SESSION_UNKNOWN,
-} from '../../../proto/counters/results.ts';
+import { MEMORY_FULL, SESSION_UNKNOWN } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { Counters } from './counters.ts';
 import type { Requests } from './requests.ts';
@@ -26,41 +22,23 @@ export type Execution = {
   readonly at: number;
 };
 
-/**
- * Executes a batch unless it is a duplicate. The checks nest: the forwarder's sequence numbers, the
- * caller's sequence numbers, the request ID. Each stores the results of the checks within it.
- */
+/** Executes a batch unless its sequence numbers or its request ID show that it is a duplicate. */
 export function executeBatch(tables: Tables, execution: Execution): void {
-  const { batch, index, results, at } = execution;
-  const { forwarderId, rows } = batch;
-  if (forwarderId === undefined) {
-    executeInSession(tables, execution);
-    return;
-  }
-  const session = tables.forwarders.use(forwarderId, index);
-  if (session !== undefined && isNew(session, forwarderId, rows.count)) {
-    executeInSession(tables, execution);
-    record(tables.forwarders, session, forwarderId.sequence, execution);
-  } else if (session === undefined || !replay(session, forwarderId, execution)) {
-    results.reject(at, rows.count, FORWARDER_UNKNOWN);
-  }
-}
-
-function executeInSession(tables: Tables, execution: Execution): void {
   const { batch, index, results, at } = execution;
   const { writeId, rows } = batch;
   if (writeId === undefined) {
     executeRequest(tables, execution);
     return;
   }
-  const session = tables.sessions.use(writeId, index);
+  const sessions = tables.forwarders.has(writeId.sessionId) ? tables.forwarders : tables.sessions;
+  const session = sessions.use(writeId, index);
   if (session === undefined) {
     results.reject(at, rows.count, SESSION_UNKNOWN);
   } else if (isNew(session, writeId, rows.count)) {
     executeRequest(tables, execution);
-    record(tables.sessions, session, writeId.sequence, execution);
+    record(sessions, session, writeId.sequence, execution);
   } else if (batch.transaction !== true && batch.requestId === undefined) {
-    executeMissing(tables, session, writeId, execution);
+    executeMissing({ ...tables, sessions }, session, writeId, execution);
   } else if (!replay(session, writeId, execution)) {
     results.reject(at, rows.count, SESSION_UNKNOWN);
   }

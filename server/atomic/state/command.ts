@@ -45,10 +45,9 @@ const CLOSE_SESSION = 24;
 
 // The flags of a batch. Format version 1 has only the first.
 const HAS_WRITE_ID = 1;
-const HAS_FORWARDER_ID = 2;
 const HAS_REQUEST_ID = 4;
 const IS_TRANSACTION = 8;
-const ALL_FLAGS = 15;
+const ALL_FLAGS = HAS_WRITE_ID | HAS_REQUEST_ID | IS_TRANSACTION;
 
 const TYPE_BYTES = 1;
 const COUNT_BYTES = 4;
@@ -90,10 +89,9 @@ function sectionBytes(operations: number, writeId: WriteId | undefined): number 
 }
 
 /** Returns the size in bytes of a batch within an entry of format version 2. */
-function batchBytes({ rows, writeId, forwarderId, requestId }: WriteBatch): number {
+function batchBytes({ rows, writeId, requestId }: WriteBatch): number {
   let bytes = BATCH_HEADER_BYTES + rows.bytes.length;
   if (writeId !== undefined) bytes += WRITE_ID_BYTES;
-  if (forwarderId !== undefined) bytes += WRITE_ID_BYTES;
   if (requestId !== undefined) bytes += 1 + Buffer.byteLength(requestId);
   return bytes;
 }
@@ -117,10 +115,9 @@ export function encodeWrites(stampMs: number, batches: readonly WriteBatch[]): U
   for (const batch of batches) bytes += batchBytes(batch);
   const writer = new FieldWriter(bytes).byte(WRITES).number(stampMs).word(batches.length);
   for (const batch of batches) {
-    const { rows, writeId, forwarderId, requestId } = batch;
+    const { rows, writeId, requestId } = batch;
     writer.word(rows.bytes.length).byte(flagsOf(batch));
     if (writeId !== undefined) writer.writeId(writeId);
-    if (forwarderId !== undefined) writer.writeId(forwarderId);
     if (requestId !== undefined) {
       const id = Buffer.from(requestId);
       writer.byte(checkedIdLength(id.length)).bytes(id);
@@ -221,10 +218,9 @@ function unknownCommand(name: string): CommandError {
   );
 }
 
-function flagsOf({ writeId, forwarderId, requestId, transaction }: WriteBatch): number {
+function flagsOf({ writeId, requestId, transaction }: WriteBatch): number {
   let flags = transaction === true ? IS_TRANSACTION : 0;
   if (writeId !== undefined) flags |= HAS_WRITE_ID;
-  if (forwarderId !== undefined) flags |= HAS_FORWARDER_ID;
   if (requestId !== undefined) flags |= HAS_REQUEST_ID;
   return flags;
 }
@@ -257,11 +253,10 @@ function readBatch(reader: FieldReader): WriteBatch {
   const length = reader.word();
   const flags = readFlags(reader, ALL_FLAGS);
   const writeId = (flags & HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
-  const forwarderId = (flags & HAS_FORWARDER_ID) === 0 ? undefined : reader.writeId();
   const requestId =
     (flags & HAS_REQUEST_ID) === 0 ? undefined : reader.text(checkedIdLength(reader.byte()));
   const transaction = (flags & IS_TRANSACTION) !== 0;
-  return { rows: checkedRows(reader.bytes(length)), transaction, writeId, requestId, forwarderId };
+  return { rows: checkedRows(reader.bytes(length)), transaction, writeId, requestId };
 }
 
 function checkedRows(bytes: Uint8Array): Rows {

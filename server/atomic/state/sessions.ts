@@ -64,6 +64,10 @@ export class Sessions {
     this.#evict();
   }
 
+  has(id: number): boolean {
+    return this.#sessions.has(id);
+  }
+
   /** Removes a session and its results, if it exists. */
   close(id: number): void {
     const session = this.#sessions.get(id);

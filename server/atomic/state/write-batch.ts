@@ -7,10 +7,8 @@ export type WriteBatch = {
   readonly rows: Rows;
   /** Applies the operations all or nothing. */
   readonly transaction?: boolean | undefined;
-  /** The caller's own sequence numbers. */
+  /** Sequence numbers in the caller's session, or else in that of the member that it called. */
   readonly writeId?: WriteId | undefined;
   /** The caller's ID for the whole batch: 1 to 64 bytes of UTF-8. */
   readonly requestId?: string | undefined;
-  /** Sequence numbers in the session of the member that received the batch from the caller. */
-  readonly forwarderId?: WriteId | undefined;
 };

@@ -77,8 +77,8 @@ export class ServiceModel {
   }
 
   #runBatch(index: number, batch: WriteBatch): Execution | undefined {
-    const { rows, forwarderId, writeId, requestId } = batch;
-    if (!this.#forwarders.admits(forwarderId) || !this.#sessions.admits(writeId)) return undefined;
+    const { rows, writeId, requestId } = batch;
+    if (!this.#forwarders.admits(writeId) && !this.#sessions.admits(writeId)) return undefined;
     if (requestId !== undefined && !this.#admitsRequest(requestId, rows.count)) return undefined;
     const write = {
       operations: decodeRows(rows),

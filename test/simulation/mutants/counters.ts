@@ -31,7 +31,7 @@ export const COUNTERS: readonly Mutant[] = [
       local: (local) =>
         replaced(local, {
           write: (call) => {
-            local.write({ ...call, batch: { ...call.batch, forwarderId: undefined } });
+            local.write({ ...call, batch: { ...call.batch, writeId: undefined } });
           },
         }),
     },

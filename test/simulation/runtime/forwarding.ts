@@ -54,8 +54,8 @@ export function simulatedForwarding(sender: Sender): ForwardingTransport {
           send(call, (_local, reply) => {
             reply.succeeded(undefined, sender.targetAt(leader)?.node.commitPosition());
           }),
-        registerSession: (call) => send(call, (local, reply) => local.registerSession(reply)),
-        registerForwarder: (call) => send(call, (local, reply) => local.registerForwarder(reply)),
+        registerSession: (call) =>
+          send(call, (local, reply) => local.registerSession({ ...call, ...reply })),
         closeSession: (call) =>
           send(call, (local, reply) => local.closeSession({ ...call, ...reply })),
         // Calls in flight may still arrive, as bytes in a socket's buffer do.

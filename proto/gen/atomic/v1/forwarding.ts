@@ -45,17 +45,19 @@ export interface ForwardedCall {
   /** Writes and reads: rows as defined in proto/counters/rows.ts. */
   operations: Uint8Array;
   transaction: boolean;
-  /** The caller's own sequence numbers. */
+  /** Sequence numbers in the caller's session, or else in the sender's. */
   writeId?: WriteId | undefined;
   requestId: string;
-  /** Sequence numbers in the sender's forwarder session. */
-  forwarderId?: WriteId | undefined;
   consistency: Consistency;
   /** The session to close. */
   sessionId: number;
   /** The highest commit position that the caller has seen; see atomic.proto. */
   position?: string | undefined;
-  list?: ListRequest | undefined;
+  list?:
+    | ListRequest
+    | undefined;
+  /** The session to register is the sender's own. */
+  isMember: boolean;
 }
 
 export const ForwardedCall_Kind = {
@@ -64,7 +66,6 @@ export const ForwardedCall_Kind = {
   KIND_READ: 2,
   KIND_REGISTER_SESSION: 3,
   KIND_CLOSE_SESSION: 4,
-  KIND_REGISTER_FORWARDER: 5,
   KIND_LIST: 6,
   /** KIND_PING - Succeeds at once, with the receiver's commit position. */
   KIND_PING: 7,
@@ -79,7 +80,6 @@ export namespace ForwardedCall_Kind {
   export type KIND_READ = typeof ForwardedCall_Kind.KIND_READ;
   export type KIND_REGISTER_SESSION = typeof ForwardedCall_Kind.KIND_REGISTER_SESSION;
   export type KIND_CLOSE_SESSION = typeof ForwardedCall_Kind.KIND_CLOSE_SESSION;
-  export type KIND_REGISTER_FORWARDER = typeof ForwardedCall_Kind.KIND_REGISTER_FORWARDER;
   export type KIND_LIST = typeof ForwardedCall_Kind.KIND_LIST;
   export type KIND_PING = typeof ForwardedCall_Kind.KIND_PING;
   export type UNRECOGNIZED = typeof ForwardedCall_Kind.UNRECOGNIZED;
@@ -219,11 +219,11 @@ function createBaseForwardedCall(): ForwardedCall {
     transaction: false,
     writeId: undefined,
     requestId: "",
-    forwarderId: undefined,
     consistency: 0,
     sessionId: 0,
     position: undefined,
     list: undefined,
+    isMember: false,
   };
 }
 
@@ -250,9 +250,6 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
     if (message.requestId !== "") {
       writer.uint32(58).string(message.requestId);
     }
-    if (message.forwarderId !== undefined) {
-      WriteId.encode(message.forwarderId, writer.uint32(66).fork()).join();
-    }
     if (message.consistency !== 0) {
       writer.uint32(72).int32(message.consistency);
     }
@@ -267,6 +264,9 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
     }
     if (message.list !== undefined) {
       ListRequest.encode(message.list, writer.uint32(98).fork()).join();
+    }
+    if (message.isMember !== false) {
+      writer.uint32(104).bool(message.isMember);
     }
     return writer;
   },
@@ -340,14 +340,6 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
             message.requestId = reader.string();
             continue;
           }
-          case 8: {
-            if (tag !== 66) {
-              break;
-            }
-
-            message.forwarderId = WriteId.decode(reader, reader.uint32());
-            continue;
-          }
           case 9: {
             if (tag !== 72) {
               break;
@@ -380,6 +372,14 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
             message.list = ListRequest.decode(reader, reader.uint32());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.isMember = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -406,15 +406,13 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
       ? WriteId.fromPartial(object.writeId)
       : undefined;
     message.requestId = object.requestId ?? "";
-    message.forwarderId = (object.forwarderId !== undefined && object.forwarderId !== null)
-      ? WriteId.fromPartial(object.forwarderId)
-      : undefined;
     message.consistency = object.consistency ?? 0;
     message.sessionId = object.sessionId ?? 0;
     message.position = object.position ?? undefined;
     message.list = (object.list !== undefined && object.list !== null)
       ? ListRequest.fromPartial(object.list)
       : undefined;
+    message.isMember = object.isMember ?? false;
     return message;
   },
 };

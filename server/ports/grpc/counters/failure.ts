@@ -20,7 +20,7 @@ export type Failure = {
   readonly reason:
     | RaftErrorCode
     | 'SESSION_EXPIRED'
-    | 'FORWARDER_EXPIRED'
+    | 'WINDOW_EXCEEDED'
     | 'REQUEST_ID_REUSED'
     | 'UPGRADE_PENDING'
     | 'HISTORY_LOST'
@@ -68,13 +68,6 @@ export const SESSION_EXPIRED: Failure = notProposed({
   message:
     'the session is unknown or no longer holds the result for this sequence number: register a ' +
     'new session',
-});
-
-/** This attempt changed nothing, but an earlier attempt with the same numbers may have. */
-export const FORWARDER_EXPIRED: Failure = notProposed({
-  status: status.FAILED_PRECONDITION,
-  reason: 'FORWARDER_EXPIRED',
-  message: "the forwarding member's session is unknown: the member must register a new session",
 });
 
 export const REQUEST_ID_REUSED: Failure = notProposed({

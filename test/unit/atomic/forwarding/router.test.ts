@@ -9,7 +9,6 @@ import {
   type RouterLimits,
 } from '../../../../server/atomic/forwarding/router.ts';
 import {
-  FORWARDER_EXPIRED,
   SESSION_EXPIRED,
   STOPPING,
   exhausted,
@@ -100,7 +99,7 @@ class Member {
   }
 
   async register(sessionId: number): Promise<void> {
-    this.next('registerForwarder').succeed(sessionId);
+    this.next('registerMember').succeed(sessionId);
     await settled();
   }
 
@@ -158,8 +157,9 @@ class Member {
       write: record('write', () => RESULTS),
       read: record('read', () => RESULTS),
       list: record('list', () => ({ counters: [], nextPosition: undefined })),
-      registerSession: record('registerSession', (id) => id),
-      registerForwarder: record('registerForwarder', (id) => id),
+      registerSession: (call) => {
+        record(call.isMember === true ? 'registerMember' : 'registerSession', (id) => id)(call);
+      },
       closeSession: record('closeSession', () => undefined),
     };
   }
@@ -209,7 +209,7 @@ describe('numbering', () => {
     member.write({ count: 3 });
     member.write({ requestId: 'r' });
     await member.register(7);
-    expect(member.received.map(({ at, batch }) => [at, batch?.forwarderId])).toEqual([
+    expect(member.received.map(({ at, batch }) => [at, batch?.writeId])).toEqual([
       [A, { sessionId: 7, sequence: 1, lowestPending: 1 }],
       [A, { sessionId: 7, sequence: 4, lowestPending: 1 }],
     ]);
@@ -226,7 +226,7 @@ describe('numbering', () => {
     await member.clock.advance(RETRY_MS);
     const second = member.next('write');
     expect([first.at, second.at]).toEqual([SELF, B]);
-    expect(first.batch?.forwarderId).toEqual({ sessionId: 7, sequence: 2, lowestPending: 2 });
+    expect(first.batch?.writeId).toEqual({ sessionId: 7, sequence: 2, lowestPending: 2 });
     expect(second.batch).toEqual(first.batch);
     second.succeed();
     expect(write.result).toBe('succeeded');
@@ -237,7 +237,7 @@ describe('numbering', () => {
     const member = new Member();
     const writeId = { sessionId: 3, sequence: 1, lowestPending: 1 };
     member.write({ writeId });
-    expect(member.next('write').batch).toMatchObject({ writeId, forwarderId: undefined });
+    expect(member.next('write').batch).toMatchObject({ writeId });
   });
 
   it('holds writes beyond the window until the oldest write completes', async () => {
@@ -252,7 +252,7 @@ describe('numbering', () => {
     expect(member.received).toEqual([]);
     oldest.succeed();
     await member.clock.advance(RETRY_MS);
-    expect(member.received.map(({ batch }) => batch?.forwarderId)).toEqual([
+    expect(member.received.map(({ batch }) => batch?.writeId)).toEqual([
       { sessionId: 7, sequence: 5, lowestPending: 5 },
       { sessionId: 7, sequence: 7, lowestPending: 5 },
     ]);
@@ -264,13 +264,13 @@ describe('numbering', () => {
     member.next('write').failed(STEPPED_DOWN);
     const fresh = member.write();
     await member.clock.advance(RETRY_MS);
-    member.next('write').failed(FORWARDER_EXPIRED);
-    member.next('write').failed(FORWARDER_EXPIRED);
+    member.next('write').failed(SESSION_EXPIRED);
+    member.next('write').failed(SESSION_EXPIRED);
     await member.clock.advance(RETRY_MS);
     await member.register(9);
     expect(uncertain.result).toMatchObject({ outcome: 'unknown', status: status.UNKNOWN });
     const renumbered = member.next('write');
-    expect(renumbered.batch?.forwarderId).toMatchObject({ sessionId: 9, sequence: 1 });
+    expect(renumbered.batch?.writeId).toMatchObject({ sessionId: 9, sequence: 1 });
     renumbered.succeed();
     expect(fresh.result).toBe('succeeded');
     expect(member.received).toEqual([]);
@@ -288,13 +288,13 @@ describe('numbering', () => {
     expect(sent.result).toMatchObject({ outcome: 'unknown', reason: 'ESTALE' });
     expect(unsent.result).toMatchObject({ outcome: 'notProposed', reason: 'ESTALE' });
     member.write();
-    member.next('registerForwarder');
+    member.next('registerMember');
   });
 
   it('fails waiting writes if the group rejects the registration for good', () => {
     const member = new Member();
     const write = member.write();
-    member.next('registerForwarder').failed(READONLY);
+    member.next('registerMember').failed(READONLY);
     expect(write.result).toEqual(READONLY);
   });
 });
@@ -316,7 +316,7 @@ describe('fence', () => {
     older.succeed();
     await member.clock.advance(RETRY_MS);
     const { batch } = member.next('write');
-    expect(batch?.forwarderId).toEqual({ sessionId: 7, sequence: 4, lowestPending: 4 });
+    expect(batch?.writeId).toEqual({ sessionId: 7, sequence: 4, lowestPending: 4 });
   });
 });
 
@@ -352,7 +352,7 @@ describe('resending', () => {
     await member.clock.advance(10);
     stale[0]?.failed(READONLY);
     expect(first.result).toBeUndefined();
-    const resent = member.received.map(({ at, batch }) => [at, batch?.forwarderId?.sequence]);
+    const resent = member.received.map(({ at, batch }) => [at, batch?.writeId?.sequence]);
     expect(resent).toEqual([2, 3, 4].map((sequence) => [B, sequence]));
   });
 
@@ -440,7 +440,7 @@ describe('holding', () => {
     member.activation = 'blocked';
     const write = member.write();
     const local = member.next('write');
-    expect([local.at, local.batch?.forwarderId]).toEqual([SELF, undefined]);
+    expect([local.at, local.batch?.writeId]).toEqual([SELF, undefined]);
     local.failed(notLeader(A));
     expect(write.result).toEqual(notLeader(A));
   });

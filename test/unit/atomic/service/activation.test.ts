@@ -143,7 +143,6 @@ describe('after activation', () => {
         { requestId: 'b' },
       ),
       rig.write([ADD], { writeId: unknown }),
-      rig.write([ADD], { forwarderId: unknown }),
       rig.write([ADD]),
     ]);
     expect(results).toMatchObject([
@@ -151,7 +150,6 @@ describe('after activation', () => {
       { status: status.INVALID_ARGUMENT, reason: 'REQUEST_ID_REUSED' },
       { status: status.RESOURCE_EXHAUSTED, reason: 'ENOSPC' },
       { reason: 'SESSION_EXPIRED' },
-      { reason: 'FORWARDER_EXPIRED' },
       [{ value: 2n }],
     ]);
   });
@@ -161,7 +159,7 @@ describe('after activation', () => {
     ['an empty request ID', 1, { requestId: '' }],
     ['a long request ID', 1, { requestId: 'é'.repeat(33) }],
     ['a negative session', 1, { writeId: { sessionId: -1, sequence: 1, lowestPending: 1 } }],
-    ['a forwarded sequence 0', 1, { forwarderId: { sessionId: 1, sequence: 0, lowestPending: 0 } }],
+    ['a sequence 0', 1, { writeId: { sessionId: 1, sequence: 0, lowestPending: 0 } }],
   ])('%s never reaches the log', async (_name, length, options) => {
     const rig = await ServiceRig.activated();
     const operations = Array.from({ length }, () => ADD);

@@ -20,7 +20,7 @@ describe('a batch that exceeds the limit of bytes in flight by itself', () => {
 
   it('includes every batch whose entry the node would reject as too large', async () => {
     const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
-    const options = { writeId, forwarderId: writeId, requestId: '€'.repeat(21) };
+    const options = { writeId, requestId: '€'.repeat(21) };
     const unlimited = await ServiceRig.activated();
     await unlimited.write([ADD], options);
     const entryBytes = unlimited.node.proposed.at(-1)?.data.length ?? 0;

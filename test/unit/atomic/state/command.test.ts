@@ -79,7 +79,7 @@ describe('decodeCommand', () => {
   it('rejects writes that are truncated or hold an invalid row', () => {
     const writeId = { sessionId: 3, sequence: 2, lowestPending: 1 };
     const rows = encodeRows([{ type: 'add', key: 'a', delta: 1n }]);
-    const data = encodeWrites(1, [{ rows, writeId, forwarderId: writeId, requestId: 'r' }]);
+    const data = encodeWrites(1, [{ rows, writeId, requestId: 'r' }]);
     for (let end = 0; end < data.length; end++) {
       expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
     }

@@ -2,7 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import type { Operation } from '../../../../proto/counters/operation.ts';
 import {
   DONE,
-  FORWARDER_UNKNOWN,
   MEMORY_FULL,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
@@ -27,7 +26,7 @@ const statusOf = (log: StateLog, options: BatchOptions, operations = ADD) =>
 describe.each<[string, (log: StateLog) => BatchOptions]>([
   ['a request ID', () => ({ requestId: 'é'.repeat(32) })],
   ['a session', (log) => ({ writeId: numbered(log.apply(encodeRegisterSession(LIMITS))) })],
-  ['a forwarder', (log) => ({ forwarderId: numbered(log.apply(encodeRegisterForwarder())) })],
+  ['a forwarder', (log) => ({ writeId: numbered(log.apply(encodeRegisterForwarder())) })],
 ])('a retry with %s', (_, identify) => {
   const operations: Operation[] = [...ADD, increment(7n), { type: 'delete', key: 'absent' }];
 
@@ -115,30 +114,18 @@ describe('request IDs', () => {
 describe('sessions', () => {
   it("check a caller's own ID when it retries through another forwarder", () => {
     const log = new StateLog().configure();
-    const writeId = numbered(log.apply(encodeRegisterSession(LIMITS)));
-    for (const options of [{ writeId }, { writeId }, { requestId: 'r' }, { requestId: 'r' }]) {
-      log.write(ADD, { ...options, forwarderId: numbered(log.apply(encodeRegisterForwarder())) });
+    for (const options of [{ requestId: 'r' }, { requestId: 'r' }]) {
+      log.write(ADD, { ...options, writeId: numbered(log.apply(encodeRegisterForwarder())) });
     }
-    expect(log.state.counters.get('a')).toBe(2n);
+    expect(log.state.counters.get('a')).toBe(1n);
   });
 
   it('of a forwarder repeat the rejection of an inner check', async () => {
     const log = new StateLog().configure({ requestBytesMax: 0 });
-    const options = { requestId: 'r', forwarderId: numbered(log.apply(encodeRegisterForwarder())) };
+    const options = { requestId: 'r', writeId: numbered(log.apply(encodeRegisterForwarder())) };
     expect(statusOf(log, options)).toBe(REQUEST_TABLE_FULL);
     await log.configure().restart();
     expect(statusOf(log, options)).toBe(REQUEST_TABLE_FULL);
-  });
-
-  it('of forwarders are separate from those of clients', () => {
-    const log = new StateLog().configure();
-    const forwarder = log.apply(encodeRegisterForwarder());
-    for (let count = 0; count < 5; count++) log.apply(encodeRegisterSession(LIMITS));
-    const client = log.index;
-    log.apply(encodeCloseSession(forwarder));
-    expect(statusOf(log, { forwarderId: numbered(client) })).toBe(FORWARDER_UNKNOWN);
-    expect(statusOf(log, { writeId: numbered(forwarder) })).toBe(SESSION_UNKNOWN);
-    expect(log.write(ADD, { forwarderId: numbered(forwarder) })[0]?.value).toBe(1n);
   });
 
   it('that are closed do not evict live ones', () => {

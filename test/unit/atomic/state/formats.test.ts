@@ -60,7 +60,7 @@ describe('format version 2', () => {
       lowestPending: 1,
     });
     const rows = encodeRows([increment('page-views', 9_000), increment(7n), increment('b', 1)]);
-    const batch = { rows, transaction: true, requestId: 'r', writeId: id(2), forwarderId: id(3) };
+    const batch = { rows, transaction: true, requestId: 'r', writeId: id(2) };
     const entries = [
       encodeConfigure(SEED, SETTINGS),
       encodeRegisterSession({ sessionsMax: 3, resultsMax: 60 }),
@@ -75,9 +75,9 @@ describe('format version 2', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      '6213bb596c5d9e80c56af2e669a28d97577adb6594fe2f58b8c408b0396585dc',
-      '3a8b3fd458c7b9c8',
-      '6a1a42bbfcd57235c41298b6105738e7e8c7bd700966cbb08bb385e9b3aa400f',
+      '7e231bd448018010685fbd8755eda6c12fe7275bf009db7e4c392d9ed911e30e',
+      'c764558d2f2bf932',
+      '67f17d7d42061d1e64d3cbf4f9f29f7b7879c192b3b00d93f7c9d0ca1a9b702b',
     ]);
   });
 

@@ -34,7 +34,8 @@ class Member {
     const first = { sequence: 1, lowestPending: 1 };
     const writeId = { ...first, sessionId: log.apply(encodeRegisterSession(LIMITS)) };
     const forwarderId = { ...first, sessionId: log.apply(encodeRegisterForwarder(LIMITS)) };
-    log.write([increment('a name', 500), increment(7n)], { writeId, forwarderId, requestId: 'r' });
+    log.write([increment('a name', 500), increment(7n)], { writeId, requestId: 'r' });
+    log.write([increment(7n)], { writeId: forwarderId });
   }
 }
 

@@ -25,7 +25,6 @@ import type { AtomicServiceCore } from '../../../../atomic/service/service-core.
 import type { Call, CounterPage } from '../../../../atomic/service/counter-service.ts';
 import type { LeadershipTransfer } from '../../../../atomic/forwarding/leadership-transfer.ts';
 import type { WriteBatch } from '../../../../atomic/state/write-batch.ts';
-import type { WriteId } from '../../../../atomic/state/write-id.ts';
 import { checkForwarder, type LeaderService } from '../../../../atomic/forwarding/transport.ts';
 
 /** The part of a group that executes forwarded calls. */
@@ -148,10 +147,13 @@ class ForwardStream {
         succeeded(NO_COLUMNS, node.commitPosition());
         return;
       case ForwardedCall_Kind.KIND_REGISTER_SESSION:
-        service.registerSession({ deadline, seen, succeeded: succeededWithSession, failed });
-        return;
-      case ForwardedCall_Kind.KIND_REGISTER_FORWARDER:
-        service.registerForwarder({ deadline, succeeded: succeededWithSession, failed });
+        service.registerSession({
+          isMember: forwarded.isMember,
+          deadline,
+          seen,
+          succeeded: succeededWithSession,
+          failed,
+        });
         return;
       case ForwardedCall_Kind.KIND_CLOSE_SESSION:
         service.closeSession({
@@ -217,7 +219,7 @@ function unknownGroup(group: string): Failure {
  * would stop every member, so the leader does not rely on that.
  */
 function parseBatch(call: ForwardedCall): WriteBatch | string {
-  const { kind, transaction, writeId, requestId, forwarderId } = call;
+  const { kind, transaction, writeId, requestId } = call;
   try {
     const rows = parseRows(call.operations, 'member');
     if (kind === ForwardedCall_Kind.KIND_READ && rows.hasWrites) return 'a read may have only gets';
@@ -227,16 +229,9 @@ function parseBatch(call: ForwardedCall): WriteBatch | string {
     if (Buffer.byteLength(requestId) > REQUEST_ID_BYTES_MAX) {
       return `request_id: the limit is ${REQUEST_ID_BYTES_MAX} bytes`;
     }
-    if (!isValid(forwarderId, rows.count)) return 'forwarder_id: the sequence numbers are invalid';
-    return { rows, transaction, writeId, requestId: requestId || undefined, forwarderId };
+    return { rows, transaction, writeId, requestId: requestId || undefined };
   } catch (error) {
     if (error instanceof RowError) return error.message;
     throw error;
   }
-}
-
-function isValid(id: WriteId | undefined, operations: number): boolean {
-  if (id === undefined) return true;
-  const { sequence, lowestPending } = id;
-  return sequence >= 1 && lowestPending <= sequence && Number.isSafeInteger(sequence + operations);
 }

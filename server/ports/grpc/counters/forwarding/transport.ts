@@ -26,6 +26,7 @@ import type {
   Call,
   ListCall,
   ReadCall,
+  RegisterCall,
   WriteCall,
 } from '../../../../atomic/service/counter-service.ts';
 import type { ForwardingTransport, LeaderLink } from '../../../../atomic/forwarding/transport.ts';
@@ -82,13 +83,12 @@ class GrpcLeaderLink implements LeaderLink {
   }
 
   write(call: WriteCall): void {
-    const { rows, transaction = false, writeId, requestId = '', forwarderId } = call.batch;
+    const { rows, transaction = false, writeId, requestId = '' } = call.batch;
     const message = this.#enqueue(ForwardedCall_Kind.KIND_WRITE, call, call.succeeded);
     message.operations = rows.bytes;
     message.transaction = transaction;
     message.writeId = writeId;
     message.requestId = requestId;
-    message.forwarderId = forwarderId;
   }
 
   read(call: ReadCall): void {
@@ -121,16 +121,12 @@ class GrpcLeaderLink implements LeaderLink {
     });
   }
 
-  registerSession(call: Call<number>): void {
-    this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_SESSION, call, ({ sessionId }, position) => {
+  registerSession(call: RegisterCall): void {
+    const kind = ForwardedCall_Kind.KIND_REGISTER_SESSION;
+    const message = this.#enqueue(kind, call, ({ sessionId }, position) => {
       call.succeeded(sessionId, position);
     });
-  }
-
-  registerForwarder(call: Call<number>): void {
-    this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_FORWARDER, call, ({ sessionId }, position) => {
-      call.succeeded(sessionId, position);
-    });
+    message.isMember = call.isMember === true;
   }
 
   closeSession(call: Call<void> & { readonly sessionId: number }): void {
@@ -167,7 +163,7 @@ class GrpcLeaderLink implements LeaderLink {
       transaction: false,
       writeId: undefined,
       requestId: '',
-      forwarderId: undefined,
+      isMember: false,
       consistency: 0,
       sessionId: 0,
       list: undefined,

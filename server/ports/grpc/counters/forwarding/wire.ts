@@ -29,7 +29,7 @@ const STATUS_CODES = new Map<number, status>(
 
 const SERVICE_REASONS: Readonly<Record<Exclude<Failure['reason'], RaftErrorCode>, true>> = {
   SESSION_EXPIRED: true,
-  FORWARDER_EXPIRED: true,
+  WINDOW_EXCEEDED: true,
   REQUEST_ID_REUSED: true,
   UPGRADE_PENDING: true,
   HISTORY_LOST: true,
