@@ -105,7 +105,7 @@ module.exports = {
       comment:
         'The encoding of operations is shared by clients and servers and depends on neither.',
       from: COUNTERS,
-      allowed: [],
+      allowed: [MODEL],
     }),
     layer({
       name: 'backup',
@@ -126,7 +126,7 @@ module.exports = {
       comment:
         'Clients and servers share these parts of calling a server, which depend on neither.',
       from: GRPC_CALLS,
-      allowed: [],
+      allowed: [COUNTERS, GENERATED, MODEL],
       packages: ['@grpc/grpc-js'],
     }),
     layer({
@@ -198,8 +198,7 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL, '^server/ports/grpc/counters/'],
-      packages: GRPC_PACKAGES,
+      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL],
     }),
     layer({
       name: 'resp',
@@ -211,7 +210,6 @@ module.exports = {
         MODEL,
         SECURITY,
         '^server/atomic/(?!state/|snapshot/)',
-        '^server/ports/grpc/counters/',
         PORT_PARTS,
       ],
     }),

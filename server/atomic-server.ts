@@ -1,4 +1,3 @@
-import { status } from '@grpc/grpc-js';
 import type { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
@@ -7,7 +6,8 @@ import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
 import { TICK_INTERVAL_MS } from './atomic/forwarding/availability.ts';
-import { grpcErrorOf, notProposed } from './ports/grpc/counters/failure.ts';
+import { grpcErrorOf } from '../proto/grpc/failure.ts';
+import { notProposed } from '../proto/counters/failure.ts';
 import { ForwardingService } from './ports/grpc/counters/forwarding/service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
@@ -148,7 +148,7 @@ export class AtomicServer {
         this.#resources.connectionLimited(reason);
       },
       limitStatus: (message) =>
-        grpcErrorOf(notProposed({ status: status.UNAVAILABLE, reason: 'EAGAIN', message })),
+        grpcErrorOf(notProposed({ code: 'unavailable', reason: 'EAGAIN', message })),
     });
     this.#health = addHealthService(this.#port, { '': 'NOT_SERVING' });
     const failure = Promise.withResolvers<string>();
@@ -286,7 +286,7 @@ export class AtomicServer {
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
       stateHash: (group) => this.#groupOf(group)?.stateMachine.stateHash(),
-      origin: (group) => this.#groupOf(group)?.service.origin.current(),
+      origin: (group) => this.#groupOf(group)?.origin.current(),
       restart: (group, reason) => {
         this.#requestStop(`group ${group}: ${reason}`);
       },

@@ -17,7 +17,8 @@ export function addCounterServices(
   { relay, messageBytesMax }: { readonly relay: AdminRelay; readonly messageBytesMax: number },
 ): void {
   const served = groups.map(
-    ({ group, service, router }) => [group, { core: service, service: router }] as const,
+    ({ group, service, router, origin }) =>
+      [group, { core: service, service: router, origin }] as const,
   );
   addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));

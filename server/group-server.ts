@@ -20,6 +20,7 @@ import { AtomicStateMachine } from './atomic/state-machine.ts';
 import { timedFileSystem } from './observability/disk-timing.ts';
 import type { ServerGroup, ServerOptions } from './config/server-options.ts';
 import { HashClient } from './ports/grpc/counters/hash-client.ts';
+import { OriginMetadata } from './ports/grpc/counters/origin.ts';
 import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './ports/http/recorded-metrics.ts';
 import {
@@ -53,6 +54,8 @@ export type GroupServer = {
   readonly service: AtomicServiceCore;
   /** Serves any call, through `service` or the leader. Close it after the node has stopped. */
   readonly router: ForwardingRouter;
+  /** The lineage, cluster ID and incarnation that are sent with every gRPC response. */
+  readonly origin: OriginMetadata;
   readonly availability: Availability;
   readonly leadershipTransfer: LeadershipTransfer;
   readonly activity: ActivityLog;
@@ -262,6 +265,7 @@ function serve(
     stateMachine,
     service,
     router,
+    origin: new OriginMetadata(() => node.origin()),
     availability,
     leadershipTransfer,
     activity,

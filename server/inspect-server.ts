@@ -1,10 +1,10 @@
-import { status } from '@grpc/grpc-js';
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
 import type { GetReplicaRequest, JoinFreshRequest } from '../proto/gen/raft/v1/cli.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf as counterErrorOf, notProposed } from './ports/grpc/counters/failure.ts';
+import { grpcErrorOf as counterErrorOf } from '../proto/grpc/failure.ts';
+import { notProposed } from '../proto/counters/failure.ts';
 import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart } from './data-dir/fresh-start.ts';
@@ -111,7 +111,7 @@ export class InspectServer {
     const rejection = grpcErrorOf(cause);
     const { message } = cause;
     const counterRejection = counterErrorOf(
-      notProposed({ status: status.UNAVAILABLE, reason: 'EIO', message }),
+      notProposed({ code: 'unavailable', reason: 'EIO', message }),
     );
     const { disableCli: disabled } = this.#options;
     const guarded = guardedBy({ disabled });

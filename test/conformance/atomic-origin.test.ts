@@ -1,3 +1,4 @@
+import { OriginMetadata } from '../../server/ports/grpc/counters/origin.ts';
 import { Metadata, status, type ClientUnaryCall, type StatusObject } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
@@ -82,7 +83,7 @@ describe('the origin metadata of counter responses', () => {
   });
 
   it('is cached while the origin is unchanged', () => {
-    const { origin } = rig.core;
+    const origin = new OriginMetadata(() => rig.node.origin());
     expect(origin.current()).toBe(origin.current());
   });
 });

@@ -1,7 +1,7 @@
 import type { Operation } from '../../proto/counters/operation.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
-import type { WriteBatch } from '../../server/atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import {
   encodeConfigure,
   encodeRegisterForwarder,

@@ -1,10 +1,6 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import {
-  STOPPING,
-  WRITE_TIMED_OUT,
-  exhausted,
-  notLeader,
-} from '../../server/ports/grpc/counters/failure.ts';
+import { STOPPING, exhausted } from '../../proto/counters/failure.ts';
+import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
 import { AtomicGrpc } from '../support/atomic-grpc.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';

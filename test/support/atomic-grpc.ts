@@ -1,4 +1,5 @@
 import { credentials, type ServiceError } from '@grpc/grpc-js';
+import { OriginMetadata } from '../../server/ports/grpc/counters/origin.ts';
 import { setTimeout } from 'node:timers/promises';
 import {
   AtomicServiceClient,
@@ -47,7 +48,10 @@ export class AtomicGrpc implements AsyncDisposable {
   ): Promise<AtomicGrpc> {
     const rig = new AtomicGrpc(port, options);
     const server = rig.#server;
-    const groups = new ServedGroups(new Map([['Atomic', { core: rig.core, service: rig.core }]]));
+    const origin = new OriginMetadata(() => rig.node.origin());
+    const groups = new ServedGroups(
+      new Map([['Atomic', { core: rig.core, service: rig.core, origin }]]),
+    );
     addServedGroups(server, groups, 4 * (1 << 20));
     if (maintained !== undefined) {
       const maintenance = createMaintenanceService(new Map([['Atomic', maintained]]));

@@ -27,7 +27,8 @@ import {
   type GetLeaderResponse,
   type GetStatusResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf, invalid } from '../../server/ports/grpc/counters/failure.ts';
+import { grpcErrorOf } from '../../proto/grpc/failure.ts';
+import { invalid } from '../../proto/counters/failure.ts';
 import { OriginMetadata } from '../../server/ports/grpc/counters/origin.ts';
 import { FakeState } from './fake-state.ts';
 

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { ClusterMetrics } from '../../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../../operator/reconciler/cluster-stores.ts';
 import { createControllerMetrics } from '../../operator/controller/metrics.ts';
-import { STOPPING } from '../../server/ports/grpc/counters/failure.ts';
+import { STOPPING } from '../../proto/counters/failure.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { OperationCounts } from '../../server/atomic/service/operation-counts.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';

@@ -1,14 +1,14 @@
 import { resultAt, type Result, type ResultColumns } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import type { RowOperation } from '../../proto/counters/rows.ts';
-import type { Failure } from '../../server/ports/grpc/counters/failure.ts';
-import type { Call, ReadCall } from '../../server/atomic/service/counter-service.ts';
+import type { Failure } from '../../proto/counters/failure.ts';
+import type { Call, ReadCall } from '../../proto/counters/service.ts';
 import {
   AtomicServiceCore,
   type AtomicServiceOptions,
 } from '../../server/atomic/service/service-core.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
-import type { WriteBatch } from '../../server/atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import { FakeAtomicNode } from './atomic-node.ts';
 import { ManualClock } from './manual-clock.ts';
 

@@ -8,7 +8,7 @@ import { encodeConfigure, encodeTick, encodeWrites } from '../../server/atomic/s
 import { POSITIONS, type PositionRange } from '../../server/atomic/state/key-table.ts';
 import { Results } from '../../server/atomic/state/results.ts';
 import type { Settings } from '../../server/atomic/state/settings.ts';
-import type { WriteBatch } from '../../server/atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import type { Proposal } from '../../server/atomic/proposal.ts';
 import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot/save.ts';
 import { TurnBudget } from '../../server/atomic/turn-budget.ts';

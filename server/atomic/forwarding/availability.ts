@@ -1,11 +1,6 @@
 import type { ProblemKind } from '../../../proto/model/problem.ts';
 import type { Logger, NodeApi, NodeStatus, PeerId, Problems } from '../../raft/index.ts';
-import {
-  STOPPING,
-  notProposed,
-  status as grpcStatus,
-  type Failure,
-} from '../../ports/grpc/counters/failure.ts';
+import { STOPPING, notProposed, type Failure } from '../../../proto/counters/failure.ts';
 import { LeaderProbe, type Ping } from './leader-probe.ts';
 
 /** Time is counted in ticks, so a pause of this process does not make the leader seem absent. */
@@ -186,7 +181,7 @@ export function cutOffMs({ electionTimeoutMs }: NodeStatus): number {
 
 function unavailable(cause: string): Failure {
   const message = `${cause}; connect to another member`;
-  return notProposed({ status: grpcStatus.UNAVAILABLE, reason: 'EAGAIN', message });
+  return notProposed({ code: 'unavailable', reason: 'EAGAIN', message });
 }
 
 /** Returns why the node has left the group, which no election or network repair changes. */

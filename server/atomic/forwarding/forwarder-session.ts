@@ -1,4 +1,4 @@
-import type { WriteId } from '../state/write-id.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 /** The sequence numbers of one batch. They stay reserved until `isReleased` is set. */
 export type Reservation = {

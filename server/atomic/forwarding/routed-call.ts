@@ -1,9 +1,9 @@
 import type { Rows } from '../../../proto/counters/rows.ts';
-import { notProposed, status, type Failure } from '../../ports/grpc/counters/failure.ts';
-import type { Link } from '../linked-list.ts';
+import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import type { Link } from '../../../proto/model/linked-list.ts';
 import type { ActivationPhase } from '../service/activation.ts';
-import type { Call } from '../service/counter-service.ts';
-import type { WriteId } from '../state/write-id.ts';
+import type { Call } from '../../../proto/counters/service.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 import type { Reservation } from './forwarder-session.ts';
 import type { LeaderService } from './transport.ts';
 
@@ -84,13 +84,13 @@ export class RoutedCall {
   failureFor(failure: Failure): Failure {
     if (!this.mayBeApplied || failure.outcome === 'unknown') return failure;
     const message = `the write was sent and may still be applied: ${failure.message}`;
-    return { outcome: 'unknown', status: status.UNKNOWN, reason: failure.reason, message };
+    return { outcome: 'unknown', code: 'unknown', reason: failure.reason, message };
   }
 
   deadlineFailure(): Failure {
     const cause = this.lastFailure?.message ?? 'the group has no leader that is ready';
     return notProposed({
-      status: status.DEADLINE_EXCEEDED,
+      code: 'timeout',
       reason: 'ETIMEDOUT',
       message: `the deadline has passed${this.attempt === undefined ? ` (${cause})` : ''}`,
     });
@@ -110,7 +110,7 @@ export function replyTo<Value>(caller: Call<Value>, attempt: Attempt): Call<Valu
 }
 
 /** Whether a later attempt, possibly at another leader, can succeed without the caller's help. */
-export function isTransient({ outcome, status: code, reason }: Failure): boolean {
-  if (outcome === 'unknown' || code === status.UNAVAILABLE) return true;
+export function isTransient({ outcome, code, reason }: Failure): boolean {
+  if (outcome === 'unknown' || code === 'unavailable') return true;
   return reason === 'EPERM' || reason === 'EBUSY' || reason === 'ETRANSFERLEADERSHIP';
 }

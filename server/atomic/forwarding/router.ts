@@ -7,18 +7,17 @@ import {
   STOPPING,
   exhausted,
   notProposed,
-  status,
   type Failure,
-} from '../../ports/grpc/counters/failure.ts';
+} from '../../../proto/counters/failure.ts';
 import type { ActivationPhase } from '../service/activation.ts';
-import { LinkedList } from '../linked-list.ts';
+import { LinkedList } from '../../../proto/model/linked-list.ts';
 import type {
   Call,
   CounterService,
   ListCall,
   ReadCall,
   WriteCall,
-} from '../service/counter-service.ts';
+} from '../../../proto/counters/service.ts';
 import type { Availability } from './availability.ts';
 import { ForwarderSession } from './forwarder-session.ts';
 import {
@@ -79,19 +78,19 @@ const REGISTRATION_TIMEOUT_MS = 5_000;
 
 const LINK_ABANDONED: Failure = {
   outcome: 'unknown',
-  status: status.UNKNOWN,
+  code: 'unknown',
   reason: 'EHOSTUNREACH',
   message: 'the leader changed or did not respond',
 };
 
 const LINEAGE_LOST: Failure = notProposed({
-  status: status.UNAVAILABLE,
+  code: 'unavailable',
   reason: 'ESTALE',
   message: 'the group has moved to another lineage since the call arrived',
 });
 
 const SESSION_LOST: Failure = notProposed({
-  status: status.UNAVAILABLE,
+  code: 'unavailable',
   reason: 'SESSION_EXPIRED',
   message: "the group no longer stores the results of this member's writes",
 });

@@ -1,6 +1,6 @@
 import { continues, type Origin, type PeerId } from '../../raft/index.ts';
-import { notProposed, status, type Failure } from '../../ports/grpc/counters/failure.ts';
-import type { Call, CounterService } from '../service/counter-service.ts';
+import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import type { Call, CounterService } from '../../../proto/counters/service.ts';
 
 /** The calls that a member forwards. The leader's local service implements them. */
 export type LeaderService = CounterService;
@@ -30,7 +30,7 @@ export type ForwardingTransport = {
 export function checkForwarder(own: Origin, forwarder: Origin): Failure | undefined {
   if (own.lineage === forwarder.lineage && continues(own, forwarder)) return undefined;
   return notProposed({
-    status: status.UNAVAILABLE,
+    code: 'unavailable',
     reason: 'ESTALE',
     message:
       `the leader belongs to lineage ${own.lineage || 'none'} of cluster ` +

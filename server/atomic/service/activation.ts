@@ -1,12 +1,8 @@
 import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { Clock } from '../../raft/index.ts';
-import {
-  notActivated,
-  upgradePending,
-  version3Pending,
-  type Failure,
-} from '../../ports/grpc/counters/failure.ts';
+import { notActivated, upgradePending, version3Pending } from './failures.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import type { ServiceNode } from './service-node.ts';
 

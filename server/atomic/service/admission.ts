@@ -6,9 +6,9 @@ import {
 import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { readInt64 } from '../../../proto/counters/words.ts';
 import type { Counters } from '../state/counters.ts';
-import type { WriteBatch } from '../state/write-batch.ts';
-import type { WriteId } from '../state/write-id.ts';
-import { exhausted, invalid, type Failure } from '../../ports/grpc/counters/failure.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
+import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
 
 /** The most that an entry's header and a batch's header with a write ID take together. */
 const BATCH_HEADER_BYTES = 52;

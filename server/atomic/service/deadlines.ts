@@ -1,5 +1,5 @@
 import type { Clock } from '../../raft/index.ts';
-import { LinkedList, type Link } from '../linked-list.ts';
+import { LinkedList, type Link } from '../../../proto/model/linked-list.ts';
 
 /** Maximum delay before a passed deadline is detected. */
 const SWEEP_INTERVAL_MS = 20;

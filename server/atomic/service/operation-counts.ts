@@ -20,7 +20,7 @@ import {
   type OperationKind,
   type Rows,
 } from '../../../proto/counters/rows.ts';
-import type { Failure } from '../../ports/grpc/counters/failure.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 
 const KIND_NAMES: Readonly<Record<OperationKind, string>> = {
   [GET]: 'get',

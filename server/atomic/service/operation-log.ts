@@ -4,7 +4,7 @@ import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { SATURATE, type RowOperation } from '../../../proto/counters/rows.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Results } from '../state/results.ts';
-import type { WriteBatch } from '../state/write-batch.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
 /**
  * Logs the operations of an applied entry, one line each, in the form that braft's example uses

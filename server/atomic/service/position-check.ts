@@ -1,6 +1,6 @@
 import { positionText, type CommitPosition } from '../../../proto/model/commit-position.ts';
 import type { Clock, Logger, Problems } from '../../raft/index.ts';
-import { notProposed, status, type Failure } from '../../ports/grpc/counters/failure.ts';
+import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** Any client can claim any position, so the log gets at most one line in this time. */
@@ -42,7 +42,7 @@ export class PositionCheck {
       `a client has seen the commit position ${positionText(seen)}, which is not in the history ` +
       `of the group${own === undefined ? '' : ` (now at ${positionText(own)})`}. ${CAUSE_AND_REMEDY}`;
     this.#report(message);
-    return notProposed({ status: status.DATA_LOSS, reason: 'HISTORY_LOST', message });
+    return notProposed({ code: 'dataLoss', reason: 'HISTORY_LOST', message });
   }
 
   #report(message: string): void {

@@ -1,14 +1,10 @@
 import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { Call, ListCall, ReadCall } from './counter-service.ts';
-import type { Link } from '../linked-list.ts';
+import type { Call, ListCall, ReadCall } from '../../../proto/counters/service.ts';
+import type { Link } from '../../../proto/model/linked-list.ts';
 import type { Waiting } from './deadlines.ts';
-import {
-  DEADLINE_PASSED,
-  failureOfRead,
-  notLeader,
-  type Failure,
-} from '../../ports/grpc/counters/failure.ts';
+import { DEADLINE_PASSED, type Failure } from '../../../proto/counters/failure.ts';
+import { failureOfRead, notLeader } from './failures.ts';
 
 /** The group cannot write, so its time stands still and no key expires. */
 const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOSPC']);

@@ -25,25 +25,21 @@ import type {
   ReadCall,
   RegisterCall,
   WriteCall,
-} from './counter-service.ts';
+} from '../../../proto/counters/service.ts';
 import { DeadlineSweep } from './deadlines.ts';
 import { DEFAULT_SETTINGS } from './desired-settings.ts';
 import { Expiry } from './expiry.ts';
 import {
   STOPPING,
   DEADLINE_PASSED,
-  WRITE_TIMED_OUT,
-  failureOfWrite,
   invalid,
-  notActivated,
-  notLeader,
   type Failure,
-} from '../../ports/grpc/counters/failure.ts';
+} from '../../../proto/counters/failure.ts';
+import { WRITE_TIMED_OUT, failureOfWrite, notActivated, notLeader } from './failures.ts';
 import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
 import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
-import { OriginMetadata } from '../../ports/grpc/counters/origin.ts';
 import { ReadBatcher } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
 import { WriteBatcher, columnsOf } from './writes.ts';
@@ -92,8 +88,6 @@ const ACTIVATION_POLL_MS = 10;
  * At the leader, it also proposes the settings and the ticks. It must be closed.
  */
 export class AtomicServiceCore implements CounterService {
-  /** The origin (lineage, cluster ID and incarnation) that is sent with every response. */
-  readonly origin: OriginMetadata;
   readonly counts = new OperationCounts();
   readonly #options: AtomicServiceOptions;
   readonly #activation: Activation;
@@ -111,7 +105,6 @@ export class AtomicServiceCore implements CounterService {
   constructor(options: AtomicServiceOptions) {
     const { node, stateMachine, clock, problems, logger = silentLogger } = options;
     this.#options = options;
-    this.origin = new OriginMetadata(() => node.origin());
     const limits = { ...DEFAULT_SERVICE_LIMITS, ...options.limits };
     this.#deadlines = new DeadlineSweep(clock);
     this.#backpressure = new Backpressure(this.#deadlines);

@@ -10,14 +10,14 @@ import { GET } from '../../../proto/counters/rows.ts';
 import type { CommitPosition, Term } from '../../raft/index.ts';
 import { Results } from '../state/results.ts';
 import { encodeBatch, encodeWrites, type WriteColumns } from '../state/command.ts';
-import type { WriteBatch } from '../state/write-batch.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
 import { withRelativeTimes } from './absolute-times.ts';
 import { batchBytes } from './admission.ts';
 import { BatchPacer, type Load } from './batch-pacer.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { WriteCall } from './counter-service.ts';
-import type { Link } from '../linked-list.ts';
+import type { WriteCall } from '../../../proto/counters/service.ts';
+import type { Link } from '../../../proto/model/linked-list.ts';
 import type { Waiting } from './deadlines.ts';
 import {
   REQUEST_ID_REUSED,
@@ -27,8 +27,8 @@ import {
   WRITE_TIMED_OUT,
   failureOfWrite,
   notLeader,
-  type Failure,
-} from '../../ports/grpc/counters/failure.ts';
+} from './failures.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 
 /** Bytes of batches in one entry. A larger batch is not split; it gets an entry of its own. */
 const ENTRY_BYTES_MAX = 512 * 1024;

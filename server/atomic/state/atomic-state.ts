@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rows } from '../../../proto/counters/rows.ts';
-import type { CounterPage } from '../service/counter-service.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
 import { TableDigest, combinedHash, type StateDigests, type StateScalars } from './digest.ts';
@@ -12,7 +12,7 @@ import { Requests } from './requests.ts';
 import { Results } from './results.ts';
 import { Sessions } from './sessions.ts';
 import type { Settings } from './settings.ts';
-import type { WriteBatch } from './write-batch.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
 const NO_SEED: Seed = { low: 0, high: 0 };
 

@@ -4,8 +4,8 @@ import type { Counters } from './counters.ts';
 import type { Requests } from './requests.ts';
 import type { Results } from './results.ts';
 import { blockAt, type Session, type Sessions } from './sessions.ts';
-import type { WriteBatch } from './write-batch.ts';
-import type { WriteId } from './write-id.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 type Tables = {
   readonly counters: Counters;

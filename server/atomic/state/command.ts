@@ -27,8 +27,8 @@ import {
 import { SEED_BYTES, type Seed } from './hashing.ts';
 import { POSITIONS, type PositionRange } from './key-table.ts';
 import type { Settings } from './settings.ts';
-import type { WriteBatch } from './write-batch.ts';
-import type { WriteId } from './write-id.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 // Command types, the first byte of a log entry's data. An entry in braft's format starts with its
 // `OperationKind` (1 to 3) instead. Never reuse a number.

@@ -3,7 +3,7 @@ import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/c
 import type { SessionLimits } from '../limits.ts';
 import type { Seed } from './hashing.ts';
 import type { Settings } from './settings.ts';
-import type { WriteId } from './write-id.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 // Sequential access to the little-endian fields of log entries and snapshot blocks.
 

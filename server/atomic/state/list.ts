@@ -1,4 +1,4 @@
-import type { CounterPage } from '../service/counter-service.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
 import type { KeyTable } from './key-table.ts';
 import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from './record.ts';
 

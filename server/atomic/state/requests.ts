@@ -19,7 +19,7 @@ import {
 } from './record.ts';
 import type { Results } from './results.ts';
 import type { Settings } from './settings.ts';
-import type { WriteBatch } from './write-batch.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
 // The value of a request's record is its fingerprint and then, for each operation, the status
 // (1 word), the value (2) and the TTL (2).

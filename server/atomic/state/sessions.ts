@@ -1,7 +1,7 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { SessionDigest } from './digest.ts';
-import type { WriteId } from './write-id.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 /** The results of consecutive sequence numbers that were executed together. */
 export type ResultBlock = ResultColumns & { readonly firstSequence: number };

@@ -1,6 +1,6 @@
 import { resultAt, type Result, type ResultColumns } from '../../../proto/counters/results.ts';
 import type { RowOperation } from '../../../proto/counters/rows.ts';
-import type { Failure } from '../grpc/counters/failure.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 import type { OperationsPlan } from './commands/command.ts';
 import { error, utf8Bytes, type Reply } from './protocol/reply.ts';
 

@@ -1,6 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
-import type { Failure } from '../grpc/counters/failure.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 import {
   STALLED_AFTER_MS,
   type MemoryBudget,
@@ -354,11 +354,11 @@ export class Connection implements MemoryHolder {
         this.#needsFence = false;
         proceed();
       },
-      failed: ({ status, reason }) => {
+      failed: ({ code, reason }) => {
         const message =
           'the outcome of an earlier write on this connection is still unknown, because the ' +
           `group does not accept writes (${reason}); try again later, or read on a new connection`;
-        failed({ outcome: 'notProposed', status, reason, message });
+        failed({ outcome: 'notProposed', code, reason, message });
       },
     });
   }

@@ -4,8 +4,8 @@ import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { RowOperation, Rows } from '../../../proto/counters/rows.ts';
 import type { ForwardingRouter } from '../../atomic/forwarding/router.ts';
-import { exhausted } from '../grpc/counters/failure.ts';
-import type { Call, ListCall } from '../../atomic/service/counter-service.ts';
+import { exhausted } from '../../../proto/counters/failure.ts';
+import type { Call, ListCall } from '../../../proto/counters/service.ts';
 import type { Clock } from '../../raft/index.ts';
 import { Lane, type Submission } from './lane.ts';
 

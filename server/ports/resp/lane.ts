@@ -2,9 +2,9 @@ import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { RowOperation, Rows } from '../../../proto/counters/rows.ts';
 import { messageOf } from '../../../proto/model/error.ts';
-import { DEADLINE_PASSED, invalid, type Failure } from '../grpc/counters/failure.ts';
+import { DEADLINE_PASSED, invalid, type Failure } from '../../../proto/counters/failure.ts';
 import { BatchPacer, type Load } from '../../atomic/service/batch-pacer.ts';
-import type { Call } from '../../atomic/service/counter-service.ts';
+import type { Call } from '../../../proto/counters/service.ts';
 import type { Clock } from '../../raft/index.ts';
 
 /** One connection's batch. Either `succeeded` or `failed` is called, exactly once. */

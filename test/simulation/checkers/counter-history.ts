@@ -1,7 +1,7 @@
 import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
 import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
 import { DONE, type Result } from '../../../proto/counters/results.ts';
-import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
 import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
 import { ServiceModel, type Execution } from '../model/service-model.ts';
 import { AtMostOnce } from './at-most-once.ts';

@@ -1,4 +1,4 @@
-import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
 import { ClientLineage } from '../checkers/client-lineage.ts';
 import { type ClientRecord, type Seen } from './client-record.ts';
 import type { CounterOperation, CounterRequest } from './counter-service.ts';

@@ -1,6 +1,6 @@
 import type { WriteNumbers } from '../../../client/pipeline/batch.ts';
 import { WriteNumbering } from '../../../client/pipeline/write-numbering.ts';
-import type { WriteId } from '../../../server/atomic/state/write-id.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 /** The exactly-once session of a client that has at most one write in flight. */
 export class ClientSession {

@@ -1,12 +1,13 @@
 import type { Metadata } from '@grpc/grpc-js';
 import type { OutcomeDetail } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { STOPPING, detailOf } from '../../../server/ports/grpc/counters/failure.ts';
-import type { WriteId } from '../../../server/atomic/state/write-id.ts';
+import { STOPPING } from '../../../proto/counters/failure.ts';
+import { detailOf } from '../../../proto/grpc/failure.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { Result } from '../../../proto/counters/results.ts';
 import type { RowOperation } from '../../../proto/counters/rows.ts';
-import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
 import type { Write } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';

@@ -6,7 +6,7 @@ import type { Attempt, decide, Decision, Failure } from '../../../client/routing
 import { RouteTable } from '../../../client/routing/route-table.ts';
 import { SeenPositions } from '../../../client/routing/seen-positions.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
-import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
 import type { Seen } from './client-record.ts';
 import { ClientSession } from './client-session.ts';
 import {

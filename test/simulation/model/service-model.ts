@@ -2,7 +2,7 @@ import { MEMORY_FULL, type Result } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
 import type { Settings } from '../../../server/atomic/state/settings.ts';
-import type { WriteBatch } from '../../../server/atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import { check } from '../checkers/violation.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { KeysModel } from './keys-model.ts';

@@ -1,4 +1,4 @@
-import type { WriteId } from '../../../server/atomic/state/write-id.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 type Session = { lowestPending: number; readonly executed: Set<number> };
 

@@ -2,7 +2,7 @@ import type { decide } from '../../../client/routing/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
 import type { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
-import type { CounterService } from '../../../server/atomic/service/counter-service.ts';
+import type { CounterService } from '../../../proto/counters/service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/node/clock.ts';
 import type { Lineage } from '../../../proto/model/ids.ts';

@@ -5,7 +5,7 @@ import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { decodeCommand, encodeWrites } from '../../../server/atomic/state/command.ts';
 import { Requests } from '../../../server/atomic/state/requests.ts';
-import type { WriteBatch } from '../../../server/atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';

@@ -1,4 +1,3 @@
-import { status } from '@grpc/grpc-js';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import {
   checkForwarder,
@@ -6,8 +5,8 @@ import {
   type LeaderLink,
   type LeaderService,
 } from '../../../server/atomic/forwarding/transport.ts';
-import { STOPPING, type Failure } from '../../../server/ports/grpc/counters/failure.ts';
-import type { Call } from '../../../server/atomic/service/counter-service.ts';
+import { STOPPING, type Failure } from '../../../proto/counters/failure.ts';
+import type { Call } from '../../../proto/counters/service.ts';
 import type { Clock, NodeApi, Origin } from '../../../server/raft/index.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { SimulatedNetwork } from './network.ts';
@@ -33,7 +32,7 @@ type Route = { readonly leader: PeerId; readonly origin: Origin };
 
 const CONNECTION_LOST: Failure = {
   outcome: 'unknown',
-  status: status.UNAVAILABLE,
+  code: 'unavailable',
   reason: 'EHOSTUNREACH',
   message: 'the connection to the leader was lost',
 };

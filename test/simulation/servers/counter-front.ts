@@ -6,18 +6,16 @@ import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwardin
 import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
 import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
-import { detailOf, type Failure } from '../../../server/ports/grpc/counters/failure.ts';
+import { detailOf } from '../../../proto/grpc/failure.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS, DEFAULT_SESSION_LIMITS } from '../../../server/atomic/limits.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import type {
-  Call,
-  CounterPage,
-  CounterService,
-} from '../../../server/atomic/service/counter-service.ts';
+import type { Call, CounterPage, CounterService } from '../../../proto/counters/service.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { encodeRegisterForwarder } from '../../../server/atomic/state/command.ts';
 import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';
+import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
 import { silentLogger, type Clock, type Problems } from '../../../server/raft/index.ts';
 import type { Node } from '../../../server/raft/node/node.ts';
 import { OpenCalls } from '../checkers/open-calls.ts';
@@ -58,6 +56,7 @@ export type FrontParts = {
 /** The layers of one server above its Raft node: the local service, the router and the self-check. */
 export class CounterFront {
   readonly core: AtomicServiceCore;
+  readonly origin: OriginMetadata;
   /** The local service as the routers see it. */
   readonly local: LocalService;
   readonly #availability: Availability;
@@ -92,6 +91,7 @@ export class CounterFront {
       sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
     });
+    this.origin = new OriginMetadata(() => node.origin());
     const local =
       formatVersionMax === 1 ? replaced(this.core, { activation: () => 'blocked' }) : this.core;
     this.local = bug.local?.(local) ?? local;
@@ -163,7 +163,7 @@ export class CounterFront {
     const usesSession =
       request.type === 'closeSession' ||
       (request.type === 'write' && request.writeId !== undefined);
-    const rejection = this.core.origin.checkCaller(caller, usesSession);
+    const rejection = this.origin.checkCaller(caller, usesSession);
     if (rejection !== undefined) {
       failed(rejection);
       return;

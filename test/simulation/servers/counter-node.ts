@@ -127,7 +127,7 @@ export class CounterNode {
           checkOpen(identity(), 'responds to a client');
         });
       }
-      const server = front.core.origin.current();
+      const server = front.origin.current();
       const position = committed && positionText(committed);
       respond({ body, server, position, leader: this.node.leaderId(), observer: tracker.observer });
     });

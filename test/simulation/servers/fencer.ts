@@ -1,5 +1,5 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
-import type { Call } from '../../../server/atomic/service/counter-service.ts';
+import type { Call } from '../../../proto/counters/service.ts';
 import type { Clock } from '../../../server/raft/index.ts';
 import type { Write } from '../clients/write-identity.ts';
 

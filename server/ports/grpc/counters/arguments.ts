@@ -6,8 +6,8 @@ import {
 } from '../../../../proto/counters/operation.ts';
 import { Consistency, type ListRequest } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { ReadConsistency } from '../../../raft/index.ts';
-import type { ListCall } from '../../../atomic/service/counter-service.ts';
-import type { WriteId } from '../../../atomic/state/write-id.ts';
+import type { ListCall } from '../../../../proto/counters/service.ts';
+import type { WriteId } from '../../../../proto/counters/write-id.ts';
 import { POSITIONS } from '../../../atomic/state/key-table.ts';
 
 const PAGE_SIZE_DEFAULT = 100;

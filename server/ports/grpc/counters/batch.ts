@@ -5,10 +5,10 @@ import { DONE, MEMORY_FULL, type ResultColumns } from '../../../../proto/counter
 import { RowError, parseRows } from '../../../../proto/counters/row-reader.ts';
 import { GET } from '../../../../proto/counters/rows.ts';
 import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { WriteBatch } from '../../../atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
 import { ArgumentError, checkTransactionSize, requestIdOf, writeIdOf } from './arguments.ts';
-import { exhausted, invalid, type Failure } from './failure.ts';
-import { MEMORY_FULL_TEXT } from './operation-failure.ts';
+import { exhausted, invalid, type Failure } from '../../../../proto/counters/failure.ts';
+import { MEMORY_FULL_TEXT } from '../../../../proto/counters/failure.ts';
 
 /** A valid batch. If `isRead` is true, it does not need a log entry. */
 export type ParsedBatch = WriteBatch & { readonly isRead: boolean };

@@ -1,4 +1,3 @@
-import { status } from '@grpc/grpc-js';
 import type { Operation } from '../../../../proto/counters/operation.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
@@ -10,16 +9,13 @@ import type {
   GetRequest,
 } from '../../../../proto/gen/example/atomic.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { invalid, type Failure } from './failure.ts';
+import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { failureOfResult } from './operation-failure.ts';
 
 type BraftOperation = Extract<Operation, { type: 'get' | 'exchange' | 'compareExchange' }> & {
   readonly key: bigint;
 };
-
-/** Status codes that are reported to braft's clients as a redirect to the leader. */
-const REDIRECTS: ReadonlySet<status> = new Set([status.FAILED_PRECONDITION, status.UNAVAILABLE]);
 
 /**
  * Creates the handlers of example.AtomicService, which respond as braft's example does: required
@@ -102,8 +98,8 @@ function responseOf(operation: BraftOperation, success: boolean, oldValue: bigin
   }
 }
 
-function isRedirect({ outcome, status: code }: Failure): boolean {
-  return outcome === 'notProposed' && REDIRECTS.has(code);
+function isRedirect({ outcome, code }: Failure): boolean {
+  return outcome === 'notProposed' && (code === 'precondition' || code === 'unavailable');
 }
 
 function redirectTo(leader: string | undefined): AtomicResponse {

@@ -1,4 +1,4 @@
-import { status, type Metadata, type StatusObject } from '@grpc/grpc-js';
+import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import {
   POSITION_METADATA,
   parsePosition,
@@ -6,16 +6,21 @@ import {
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
 import type { Respond, UnaryCall } from './call.ts';
-import type { Call, CounterService } from '../../../atomic/service/counter-service.ts';
+import type { Call, CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
-import { INVALID_POSITION, grpcErrorOf, notProposed, type Failure } from './failure.ts';
-import type { CallMetadata } from './origin.ts';
+import { grpcErrorOf } from '../../../../proto/grpc/failure.ts';
+import { notProposed, type Failure } from '../../../../proto/counters/failure.ts';
+import { INVALID_POSITION, type CallMetadata, type OriginMetadata } from './origin.ts';
 
 /** Metadata key that selects the group of a call. */
 export const GROUP_METADATA = 'atomic-group';
 
 /** One group. `service` serves calls at any member, and `core` only those that this member can. */
-export type ServedGroup = { readonly core: AtomicServiceCore; readonly service: CounterService };
+export type ServedGroup = {
+  readonly core: AtomicServiceCore;
+  readonly service: CounterService;
+  readonly origin: OriginMetadata;
+};
 
 /** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */
 export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
@@ -64,7 +69,7 @@ export class ServedGroups {
       done(this.#unknownGroup(call.metadata));
       return;
     }
-    const { origin } = group.core;
+    const { origin } = group;
     // The service completes many calls in one loop, which an exception must not interrupt.
     const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position) => {
       call.guard(() => {
@@ -101,7 +106,7 @@ export class ServedGroups {
       call.emit('error', this.#unknownGroup(call.metadata));
       return;
     }
-    const { origin } = group.core;
+    const { origin } = group;
     const rejection = origin.checkCaller(call.metadata, true);
     if (rejection !== undefined) {
       call.emit('error', trailersOnlyError(rejection, group));
@@ -133,7 +138,7 @@ export class ServedGroups {
     const [named = ''] = metadata.get(GROUP_METADATA);
     const known = [...this.#groups.keys()].join(', ');
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
-    return grpcErrorOf(notProposed({ status: status.NOT_FOUND, reason: 'ENOENT', message }));
+    return grpcErrorOf(notProposed({ code: 'notFound', reason: 'ENOENT', message }));
   }
 }
 
@@ -142,8 +147,8 @@ function isFailure(value: object): value is Failure {
 }
 
 /** An error has no response headers, so its trailers carry the origin. */
-function trailersOnlyError(failure: Failure, { core }: ServedGroup): StatusObject {
+function trailersOnlyError(failure: Failure, { origin }: ServedGroup): StatusObject {
   const error = grpcErrorOf(failure);
-  error.metadata.merge(core.origin.current());
+  error.metadata.merge(origin.current());
   return error;
 }

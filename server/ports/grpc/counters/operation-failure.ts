@@ -1,12 +1,11 @@
 // Operation statuses that unary calls report as gRPC errors.
-import { status } from '@grpc/grpc-js';
 import { MEMORY_FULL, OVERFLOW, type Result } from '../../../../proto/counters/results.ts';
-import { exhausted, notProposed, type Failure } from './failure.ts';
-
-/** The cause and the remedy of the status MEMORY_FULL. */
-export const MEMORY_FULL_TEXT =
-  "the key is new and the group's memory budget is used up; delete keys, give them a TTL, or " +
-  'raise the memory budget';
+import {
+  MEMORY_FULL_TEXT,
+  exhausted,
+  notProposed,
+  type Failure,
+} from '../../../../proto/counters/failure.ts';
 
 /**
  * Returns the failure for a result that is an error. Such an operation has changed nothing.
@@ -20,5 +19,5 @@ export function failureOfResult(result: Result, path = ''): Failure | undefined 
   const message =
     `${path}delta: adding it to ${result.value} overflows int64; use a smaller delta, or reset ` +
     'the counter with Exchange';
-  return notProposed({ status: status.OUT_OF_RANGE, reason: 'EINVAL', message });
+  return notProposed({ code: 'outOfRange', reason: 'EINVAL', message });
 }

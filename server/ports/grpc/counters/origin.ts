@@ -1,6 +1,6 @@
-import { Metadata, status } from '@grpc/grpc-js';
+import { Metadata } from '@grpc/grpc-js';
 import { continues, type NodeApi, type Origin } from '../../../raft/index.ts';
-import { notProposed, type Failure } from './failure.ts';
+import { invalid, notProposed, type Failure } from '../../../../proto/counters/failure.ts';
 import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
 
 /**
@@ -23,16 +23,20 @@ export type CallMetadata = Pick<Metadata, 'get'>;
 
 type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
 
+export const INVALID_POSITION: Failure = invalid(
+  'position: the text is not a commit position; send one from a response, unchanged',
+);
+
 /** The group's lineage has changed since the stream was opened. */
 export const LINEAGE_CHANGED: Failure = notProposed({
-  status: status.UNAVAILABLE,
+  code: 'unavailable',
   reason: 'ESTALE',
   message: 'the group has moved to another lineage since this stream was opened: open a new stream',
 });
 
 /** A session ID is a log index, so after a reset the same ID may belong to another client. */
 const SESSIONS_INVALIDATED: Failure = notProposed({
-  status: status.UNAVAILABLE,
+  code: 'unavailable',
   reason: 'ESTALE',
   message:
     'the group has moved to a newer lineage than the client has seen, so old sessions are ' +
@@ -87,7 +91,7 @@ export class OriginMetadata {
     }
     const text = `this server belongs to ${originText(this.#cachedOrigin)}`;
     const message = `${text}, and the caller has seen ${originText(seen)}`;
-    return notProposed({ status: status.FAILED_PRECONDITION, reason: 'ESTALE', message });
+    return notProposed({ code: 'precondition', reason: 'ESTALE', message });
   }
 }
 

@@ -2,10 +2,10 @@ import type { Operation } from '../../../../proto/counters/operation.ts';
 import { resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { CounterPage, CounterService } from '../../../atomic/service/counter-service.ts';
+import type { CounterPage, CounterService } from '../../../../proto/counters/service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { invalid, type Failure } from './failure.ts';
+import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
   ADD,

@@ -13,19 +13,14 @@ import {
   positionText,
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
-import type { CounterService } from '../../../atomic/service/counter-service.ts';
+import type { CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { consistencyOf } from './arguments.ts';
 import { bytesOf, failureOfColumnResults, parseBatch, usesColumns } from './batch.ts';
 import type { ServedGroup } from './groups.ts';
-import {
-  INVALID_POSITION,
-  STOPPING,
-  detailOf,
-  grpcErrorOf,
-  invalid,
-  type Failure,
-} from './failure.ts';
+import { INVALID_POSITION } from './origin.ts';
+import { STOPPING, invalid, type Failure } from '../../../../proto/counters/failure.ts';
+import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
 
@@ -73,11 +68,11 @@ export class SessionStream {
   #closeReason: Failure | undefined;
   #closed = false;
 
-  constructor(call: SessionCall, { core, service }: ServedGroup) {
+  constructor(call: SessionCall, { core, service, origin }: ServedGroup) {
     this.#call = call;
     this.#core = core;
     this.#service = service;
-    const origin = core.origin.current();
+    const opened = origin.current();
     call.on('data', ({ batches, position = '' }: SessionRequest) => {
       if (this.#closed) return;
       if (batches.length > MESSAGE_BATCHES_MAX) {
@@ -86,7 +81,7 @@ export class SessionStream {
       }
       // Batches accepted earlier still get their results, because the new lineage contains their
       // entries.
-      if (core.origin.current() !== origin) this.#closeReason ??= LINEAGE_CHANGED;
+      if (origin.current() !== opened) this.#closeReason ??= LINEAGE_CHANGED;
       const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
       const seen = parsePosition(position);
       const malformed = position !== '' && seen === undefined ? INVALID_POSITION : undefined;

@@ -1,7 +1,7 @@
 import { MEMORY_FULL, type Result } from '../../../../proto/counters/results.ts';
 import { LINKED, type RowOperation } from '../../../../proto/counters/rows.ts';
-import { MEMORY_FULL_TEXT } from '../../grpc/counters/operation-failure.ts';
-import type { CounterPage, ListCall } from '../../../atomic/service/counter-service.ts';
+import { MEMORY_FULL_TEXT } from '../../../../proto/counters/failure.ts';
+import type { CounterPage, ListCall } from '../../../../proto/counters/service.ts';
 import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 

@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { status } from '@grpc/grpc-js';
 import { LogIndex } from '../../../../proto/model/ids.ts';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
 import type { Problem } from '../../../../proto/model/problem.ts';
@@ -71,7 +70,7 @@ class Member {
 
   expectCutOff(cause: string): void {
     expect(this.availability.notReadyReason()).toContain(cause);
-    expect(this.availability.rejection()).toMatchObject({ status: status.UNAVAILABLE });
+    expect(this.availability.rejection()).toMatchObject({ code: 'unavailable' });
     expect(this.problems.list()).toMatchObject([{ kind: 'LeaderUnreachable', active: true }]);
   }
 }

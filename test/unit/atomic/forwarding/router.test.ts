@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { status } from '@grpc/grpc-js';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
 import type { LocalService } from '../../../../server/atomic/forwarding/routed-call.ts';
@@ -10,15 +9,13 @@ import {
 } from '../../../../server/atomic/forwarding/router.ts';
 import {
   SESSION_EXPIRED,
-  STOPPING,
-  exhausted,
   failureOfWrite,
   notLeader,
   upgradePending,
-  type Failure,
-} from '../../../../server/ports/grpc/counters/failure.ts';
-import type { Call } from '../../../../server/atomic/service/counter-service.ts';
-import type { WriteBatch } from '../../../../server/atomic/state/write-batch.ts';
+} from '../../../../server/atomic/service/failures.ts';
+import { STOPPING, exhausted, type Failure } from '../../../../proto/counters/failure.ts';
+import type { Call } from '../../../../proto/counters/service.ts';
+import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
 import { RaftError, type PeerId } from '../../../../server/raft/index.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
@@ -268,7 +265,7 @@ describe('numbering', () => {
     member.next('write').failed(SESSION_EXPIRED);
     await member.clock.advance(RETRY_MS);
     await member.register(9);
-    expect(uncertain.result).toMatchObject({ outcome: 'unknown', status: status.UNKNOWN });
+    expect(uncertain.result).toMatchObject({ outcome: 'unknown', code: 'unknown' });
     const renumbered = member.next('write');
     expect(renumbered.batch?.writeId).toMatchObject({ sessionId: 9, sequence: 1 });
     renumbered.succeed();
@@ -378,7 +375,7 @@ describe('resending', () => {
     member.next('write').failed(STEPPED_DOWN);
     await member.clock.advance(RETRY_MS);
     member.next('write').failed(failure);
-    expect(twice.result).toMatchObject({ outcome: 'unknown', status: status.UNKNOWN });
+    expect(twice.result).toMatchObject({ outcome: 'unknown', code: 'unknown' });
   });
 
   it('forwards the opening and the closing of a session', () => {
@@ -405,7 +402,7 @@ describe('holding', () => {
     expect(sent.result).toMatchObject({ outcome: 'unknown', reason: 'ETIMEDOUT' });
     expect(unsent.result).toMatchObject({
       outcome: 'notProposed',
-      status: status.DEADLINE_EXCEEDED,
+      code: 'timeout',
     });
     expect(member.router.operationsInFlight).toBe(0);
   });

@@ -1,7 +1,6 @@
-import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { DONE, MEMORY_FULL } from '../../../../proto/counters/results.ts';
-import type { CounterPage } from '../../../../server/atomic/service/counter-service.ts';
+import type { CounterPage } from '../../../../proto/counters/service.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/atomic-node.ts';
@@ -22,7 +21,7 @@ describe('while an old member remains', () => {
     const rig = new ServiceRig();
     await rig.clock.advance(1_000);
     expect(await rig.write(operations, options)).toMatchObject({
-      status: status.FAILED_PRECONDITION,
+      code: 'precondition',
       reason: 'UPGRADE_PENDING',
       message: expect.stringContaining(OTHER),
     });
@@ -147,8 +146,8 @@ describe('after activation', () => {
     ]);
     expect(results).toMatchObject([
       [{ value: 1n }],
-      { status: status.INVALID_ARGUMENT, reason: 'REQUEST_ID_REUSED' },
-      { status: status.RESOURCE_EXHAUSTED, reason: 'ENOSPC' },
+      { code: 'invalid', reason: 'REQUEST_ID_REUSED' },
+      { code: 'exhausted', reason: 'ENOSPC' },
       { reason: 'SESSION_EXPIRED' },
       [{ value: 2n }],
     ]);

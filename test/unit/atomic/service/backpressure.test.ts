@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { OriginMetadata } from '../../../../server/ports/grpc/counters/origin.ts';
 import { EventEmitter } from 'node:events';
 import { OperationBatch, type SessionResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { Backpressure } from '../../../../server/atomic/service/backpressure.ts';
@@ -45,7 +46,8 @@ function stream() {
   const limits = { inFlightOperationsMax: 2 };
   const core = new AtomicServiceCore({ node, stateMachine, clock, limits });
   const call = new Call();
-  new SessionStream(call, { core, service: core });
+  const origin = new OriginMetadata(() => ({ clusterId: '', lineage: '', incarnation: '' }));
+  new SessionStream(call, { core, service: core, origin });
   return { node, clock, core, call };
 }
 

@@ -1,7 +1,6 @@
-import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { isTransient } from '../../../../server/atomic/forwarding/routed-call.ts';
-import type { CounterPage } from '../../../../server/atomic/service/counter-service.ts';
+import type { CounterPage } from '../../../../proto/counters/service.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
@@ -12,7 +11,7 @@ describe('a batch that exceeds the limit of bytes in flight by itself', () => {
     const failure = await rig.write(Array.from({ length: 100 }, () => ADD));
     expect(failure).toMatchObject({
       outcome: 'notProposed',
-      status: status.INVALID_ARGUMENT,
+      code: 'invalid',
       message: expect.stringContaining('pending_bytes_max'),
     });
     expect('reason' in failure && isTransient(failure)).toBe(false);
@@ -25,7 +24,7 @@ describe('a batch that exceeds the limit of bytes in flight by itself', () => {
     await unlimited.write([ADD], options);
     const entryBytes = unlimited.node.proposed.at(-1)?.data.length ?? 0;
     const rig = await ServiceRig.activated({ limits: { inFlightBytesMax: entryBytes - 1 } });
-    expect(await rig.write([ADD], options)).toMatchObject({ status: status.INVALID_ARGUMENT });
+    expect(await rig.write([ADD], options)).toMatchObject({ code: 'invalid' });
   });
 });
 

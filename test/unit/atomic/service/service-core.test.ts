@@ -1,11 +1,10 @@
-import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { rowsFromColumns } from '../../../../proto/counters/columns.ts';
 import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { WriteColumns } from '../../../../server/atomic/state/command.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
-import type { Failure } from '../../../../server/ports/grpc/counters/failure.ts';
+import type { Failure } from '../../../../proto/counters/failure.ts';
 import type { ServiceLimits } from '../../../../server/atomic/service/admission.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
@@ -80,9 +79,13 @@ type Row = readonly [
   expected: Partial<Failure>,
   proposals?: number,
 ];
-const rejection = (code: status, reason: Failure['reason'], leader?: string): Partial<Failure> => ({
+const rejection = (
+  code: Failure['code'],
+  reason: Failure['reason'],
+  leader?: string,
+): Partial<Failure> => ({
   outcome: 'notProposed',
-  status: code,
+  code,
   reason,
   ...(leader === undefined ? {} : { leader }),
 });
@@ -93,16 +96,16 @@ const WRITE_ROWS: readonly Row[] = [
       rig.core.close();
       return rig.write(ONE);
     },
-    rejection(status.UNAVAILABLE, 'ESHUTDOWN'),
+    rejection('unavailable', 'ESHUTDOWN'),
   ],
-  ['deadline passed', (rig) => rig.write(ONE, 0), rejection(status.DEADLINE_EXCEEDED, 'ETIMEDOUT')],
+  ['deadline passed', (rig) => rig.write(ONE, 0), rejection('timeout', 'ETIMEDOUT')],
   [
     'no leader',
     (rig) => {
       rig.node.stepDown(undefined);
       return rig.write(ONE);
     },
-    rejection(status.UNAVAILABLE, 'EAGAIN'),
+    rejection('unavailable', 'EAGAIN'),
   ],
   [
     'another leader',
@@ -110,7 +113,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.stepDown(OTHER);
       return rig.write(ONE);
     },
-    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection('precondition', 'EPERM', OTHER),
   ],
   [
     'elected, not ready',
@@ -118,7 +121,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.stepDown(rig.node.peer);
       return rig.write(ONE);
     },
-    rejection(status.UNAVAILABLE, 'EAGAIN'),
+    rejection('unavailable', 'EAGAIN'),
   ],
   [
     'stepped down within the turn',
@@ -127,23 +130,23 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.stepDown(OTHER);
       return w;
     },
-    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection('precondition', 'EPERM', OTHER),
   ],
-  ['empty batch', (rig) => rig.write(writes([])), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
+  ['empty batch', (rig) => rig.write(writes([])), rejection('invalid', 'EINVAL')],
   [
     'sequence 0',
     (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 0, lowestPending: 0 } }),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection('invalid', 'EINVAL'),
   ],
   [
     'lowest pending above sequence',
     (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 2 } }),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection('invalid', 'EINVAL'),
   ],
   [
     'too many operations',
     (rig) => rig.write(writes(Array(5).fill(['exchange', 1n, 1n]) as Write[])),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection('invalid', 'EINVAL'),
   ],
   [
     'too much in flight',
@@ -153,7 +156,7 @@ const WRITE_ROWS: readonly Row[] = [
       void rig.write(FOUR);
       return rig.write(ONE);
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection('exhausted', 'EBUSY'),
   ],
   [
     'too many bytes in flight',
@@ -162,7 +165,7 @@ const WRITE_ROWS: readonly Row[] = [
       for (let held = 0; held < 4; held++) void rig.write(WITH_ID);
       return rig.write(WITH_ID);
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection('exhausted', 'EBUSY'),
   ],
   [
     'map full',
@@ -171,7 +174,7 @@ const WRITE_ROWS: readonly Row[] = [
       await rig.write(writes([['exchange', 9n, 0n]]));
       return rig.write(writes([['exchange', 10n, 0n]]));
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
+    rejection('exhausted', 'ENOSPC'),
     2,
   ],
   [
@@ -186,7 +189,7 @@ const WRITE_ROWS: readonly Row[] = [
         ]),
       );
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
+    rejection('exhausted', 'ENOSPC'),
   ],
   [
     'node rejects: busy',
@@ -194,7 +197,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('EBUSY', 'busy');
       return rig.write(ONE);
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection('exhausted', 'EBUSY'),
   ],
   [
     'node rejects: disk full',
@@ -202,7 +205,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('ENOSPC', 'full');
       return rig.write(ONE);
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
+    rejection('exhausted', 'ENOSPC'),
   ],
   [
     'node rejects: transferring',
@@ -210,7 +213,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('ETRANSFERLEADERSHIP', 'x');
       return rig.write(ONE);
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'ETRANSFERLEADERSHIP'),
+    rejection('exhausted', 'ETRANSFERLEADERSHIP'),
   ],
   [
     'node rejects: read-only',
@@ -218,7 +221,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('EREADONLY', 'x');
       return rig.write(ONE);
     },
-    rejection(status.FAILED_PRECONDITION, 'EREADONLY'),
+    rejection('precondition', 'EREADONLY'),
   ],
   [
     'node rejects: not leader',
@@ -227,7 +230,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.leader = OTHER;
       return rig.write(ONE);
     },
-    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection('precondition', 'EPERM', OTHER),
   ],
   [
     'node rejects: no leader',
@@ -236,7 +239,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.leader = undefined;
       return rig.write(ONE);
     },
-    rejection(status.UNAVAILABLE, 'EPERM'),
+    rejection('unavailable', 'EPERM'),
   ],
   [
     'lost leadership',
@@ -245,7 +248,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.leader = OTHER;
       return rig.write(ONE);
     },
-    { outcome: 'unknown', status: status.UNKNOWN, reason: 'EPERM' },
+    { outcome: 'unknown', code: 'unknown', reason: 'EPERM' },
   ],
   [
     'unexpected error in the node',
@@ -253,7 +256,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new TypeError('x');
       return rig.write(ONE);
     },
-    { outcome: 'unknown', status: status.UNKNOWN, reason: 'INTERNAL' },
+    { outcome: 'unknown', code: 'unknown', reason: 'INTERNAL' },
   ],
   [
     'result lost',
@@ -263,7 +266,7 @@ const WRITE_ROWS: readonly Row[] = [
       };
       return rig.write(ONE);
     },
-    { outcome: 'unknown', status: status.UNKNOWN, reason: 'EIO' },
+    { outcome: 'unknown', code: 'unknown', reason: 'EIO' },
     1,
   ],
   [
@@ -276,13 +279,13 @@ const WRITE_ROWS: readonly Row[] = [
       });
       return w;
     },
-    { outcome: 'unknown', status: status.UNKNOWN, reason: 'ETIMEDOUT' },
+    { outcome: 'unknown', code: 'unknown', reason: 'ETIMEDOUT' },
     1,
   ],
   [
     'session expired',
     (rig) => rig.write({ ...ONE, writeId: { sessionId: 9, sequence: 1, lowestPending: 1 } }),
-    { outcome: 'notProposed', status: status.FAILED_PRECONDITION, reason: 'SESSION_EXPIRED' },
+    { outcome: 'notProposed', code: 'precondition', reason: 'SESSION_EXPIRED' },
     1,
   ],
 ];
@@ -312,16 +315,16 @@ const READ_ROWS: readonly Row[] = [
       rig.core.close();
       return rig.read(ID);
     },
-    rejection(status.UNAVAILABLE, 'ESHUTDOWN'),
+    rejection('unavailable', 'ESHUTDOWN'),
   ],
-  ['deadline passed', (rig) => rig.read(ID, 0), rejection(status.DEADLINE_EXCEEDED, 'ETIMEDOUT')],
+  ['deadline passed', (rig) => rig.read(ID, 0), rejection('timeout', 'ETIMEDOUT')],
   [
     'no leader',
     (rig) => {
       rig.node.stepDown(undefined);
       return rig.read(ID);
     },
-    rejection(status.UNAVAILABLE, 'EAGAIN'),
+    rejection('unavailable', 'EAGAIN'),
   ],
   [
     'another leader',
@@ -329,10 +332,10 @@ const READ_ROWS: readonly Row[] = [
       rig.node.stepDown(OTHER);
       return rig.read(ID);
     },
-    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection('precondition', 'EPERM', OTHER),
   ],
-  ['no ids', (rig) => rig.read(empty), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
-  ['too many', (rig) => rig.read(new Uint8Array(40)), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
+  ['no ids', (rig) => rig.read(empty), rejection('invalid', 'EINVAL')],
+  ['too many', (rig) => rig.read(new Uint8Array(40)), rejection('invalid', 'EINVAL')],
   [
     'too much in flight',
     (rig) => {
@@ -340,7 +343,7 @@ const READ_ROWS: readonly Row[] = [
       void rig.read(FOUR.ids);
       return rig.read(ID);
     },
-    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection('exhausted', 'EBUSY'),
   ],
   [
     'lost leadership',
@@ -348,7 +351,7 @@ const READ_ROWS: readonly Row[] = [
       rig.node.readError = unknownLoss;
       return rig.read(ID);
     },
-    rejection(status.UNAVAILABLE, 'EPERM'),
+    rejection('unavailable', 'EPERM'),
   ],
   [
     'node rejects: not leader',
@@ -358,7 +361,7 @@ const READ_ROWS: readonly Row[] = [
       rig.node.leader = OTHER;
       return r;
     },
-    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection('precondition', 'EPERM', OTHER),
   ],
   [
     'deadline while confirming',
@@ -370,7 +373,7 @@ const READ_ROWS: readonly Row[] = [
       });
       return r;
     },
-    rejection(status.DEADLINE_EXCEEDED, 'ETIMEDOUT'),
+    rejection('timeout', 'ETIMEDOUT'),
   ],
 ];
 

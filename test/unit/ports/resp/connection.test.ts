@@ -4,11 +4,9 @@ import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { Rows } from '../../../../proto/counters/rows.ts';
-import {
-  DEADLINE_PASSED,
-  WRITE_TIMED_OUT,
-} from '../../../../server/ports/grpc/counters/failure.ts';
-import type { Call } from '../../../../server/atomic/service/counter-service.ts';
+import { DEADLINE_PASSED } from '../../../../proto/counters/failure.ts';
+import { WRITE_TIMED_OUT } from '../../../../server/atomic/service/failures.ts';
+import type { Call } from '../../../../proto/counters/service.ts';
 import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import process from 'node:process';
-import { status, Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
+import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
 import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
@@ -20,11 +20,12 @@ import { parsePosition, positionText } from '../../../../../proto/model/commit-p
 import type { CommitPosition, NodeApi } from '../../../../raft/index.ts';
 import { ArgumentError, consistencyOf, listQueryOf } from '../arguments.ts';
 import { RESPONSE_RESULTS_MAX } from '../definition.ts';
-import { detailOf, invalid, notProposed, type Failure } from '../failure.ts';
+import { detailOf } from '../../../../../proto/grpc/failure.ts';
+import { invalid, notProposed, type Failure } from '../../../../../proto/counters/failure.ts';
 import type { AtomicServiceCore } from '../../../../atomic/service/service-core.ts';
-import type { Call, CounterPage } from '../../../../atomic/service/counter-service.ts';
+import type { Call, CounterPage } from '../../../../../proto/counters/service.ts';
 import type { LeadershipTransfer } from '../../../../atomic/forwarding/leadership-transfer.ts';
-import type { WriteBatch } from '../../../../atomic/state/write-batch.ts';
+import type { WriteBatch } from '../../../../../proto/counters/write-batch.ts';
 import { checkForwarder, type LeaderService } from '../../../../atomic/forwarding/transport.ts';
 
 /** The part of a group that executes forwarded calls. */
@@ -211,7 +212,7 @@ class ForwardStream {
 
 function unknownGroup(group: string): Failure {
   const message = `there is no group ${group} on the server that the call was forwarded to`;
-  return notProposed({ status: status.UNAVAILABLE, reason: 'ENOENT', message });
+  return notProposed({ code: 'unavailable', reason: 'ENOENT', message });
 }
 
 /**

@@ -1,10 +1,5 @@
 import process from 'node:process';
-import {
-  status,
-  type ChannelCredentials,
-  type ClientDuplexStream,
-  type StatusObject,
-} from '@grpc/grpc-js';
+import { type ChannelCredentials, type ClientDuplexStream, type StatusObject } from '@grpc/grpc-js';
 import { parsePosition, positionText } from '../../../../../proto/model/commit-position.ts';
 import {
   ForwardedCall_Kind,
@@ -21,16 +16,17 @@ import {
   type Origin,
   type PeerId,
 } from '../../../../raft/index.ts';
-import { notProposed, type Failure } from '../failure.ts';
+import { failureOfDetail } from '../../../../../proto/grpc/failure.ts';
+import { notProposed, type Failure } from '../../../../../proto/counters/failure.ts';
 import type {
   Call,
   ListCall,
   ReadCall,
   RegisterCall,
   WriteCall,
-} from '../../../../atomic/service/counter-service.ts';
+} from '../../../../../proto/counters/service.ts';
 import type { ForwardingTransport, LeaderLink } from '../../../../atomic/forwarding/transport.ts';
-import { WIRE_CONSISTENCY, failureFromWire, type PeerAccess } from './wire.ts';
+import { WIRE_CONSISTENCY, type PeerAccess } from './wire.ts';
 
 /** A message is sent once it has this many bytes of operations or this many calls. */
 const MESSAGE_BYTES = 1 << 20;
@@ -232,7 +228,7 @@ class GrpcLeaderLink implements LeaderLink {
     if (call === undefined) return;
     this.#sent.delete(result.number);
     if (result.failure === undefined) call.succeeded(result, parsePosition(result.position));
-    else call.failed(failureFromWire(result.failure));
+    else call.failed(failureOfDetail(result.failure));
   }
 
   #failAll({ details }: StatusObject): void {
@@ -244,9 +240,9 @@ class GrpcLeaderLink implements LeaderLink {
     this.#isAccepted = false;
     const reason = 'EHOSTUNREACH';
     const message = `cannot forward to the leader ${this.#leader}: ${details}`;
-    const lost: Failure = { outcome: 'unknown', status: status.UNKNOWN, reason, message };
+    const lost: Failure = { outcome: 'unknown', code: 'unknown', reason, message };
     for (const call of sent) call.failed(lost);
-    const unsent = notProposed({ status: status.UNAVAILABLE, reason, message });
+    const unsent = notProposed({ code: 'unavailable', reason, message });
     for (const call of queued) call.failed(unsent);
   }
 }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { OriginMetadata } from '../../../../../server/ports/grpc/counters/origin.ts';
 import { Metadata } from '@grpc/grpc-js';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
@@ -9,13 +10,13 @@ import {
   type SessionRequest,
 } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import type { AtomicServiceCore } from '../../../../../server/atomic/service/service-core.ts';
-import { OUTCOME_TRAILER } from '../../../../../server/ports/grpc/counters/failure.ts';
+import { OUTCOME_TRAILER } from '../../../../../proto/grpc/failure.ts';
 import {
   SessionStream,
   type SessionCall,
 } from '../../../../../server/ports/grpc/counters/session.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/definition.ts';
-import type { WriteCall } from '../../../../../server/atomic/service/counter-service.ts';
+import type { WriteCall } from '../../../../../proto/counters/service.ts';
 
 const write = (count: number): SessionRequest => ({
   batches: Array.from({ length: count }, () => ({
@@ -39,10 +40,9 @@ const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
  * tick.
  */
 function stream() {
-  const origin = new Metadata();
+  const origin = new OriginMetadata(() => ({ clusterId: '', lineage: '', incarnation: '' }));
   const seen = { executed: 0, sent: 0, outcomes: [] as OutcomeDetail_Outcome[] };
   const core = {
-    origin: { current: () => origin },
     onClose: () => () => undefined,
     checkMessage: () => undefined,
     deadlineAfter: () => 1_000,
@@ -60,7 +60,7 @@ function stream() {
     seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
   });
   const service = core as unknown as AtomicServiceCore;
-  new SessionStream(call as unknown as SessionCall, { core: service, service });
+  new SessionStream(call as unknown as SessionCall, { core: service, service, origin });
   return { call, seen };
 }
 

@@ -1,4 +1,4 @@
-import type { Rows } from '../../../proto/counters/rows.ts';
+import type { Rows } from './rows.ts';
 import type { WriteId } from './write-id.ts';
 
 /** One caller's operations that are applied together, in order, within one log entry. */

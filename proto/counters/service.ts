@@ -1,8 +1,11 @@
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import type { Rows } from '../../../proto/counters/rows.ts';
-import type { CommitPosition, ReadConsistency } from '../../raft/index.ts';
-import type { Failure } from '../../ports/grpc/counters/failure.ts';
-import type { WriteBatch } from '../state/write-batch.ts';
+import type { ResultColumns } from './results.ts';
+import type { Rows } from './rows.ts';
+import type { CommitPosition } from '../model/commit-position.ts';
+import type { Failure } from './failure.ts';
+import type { WriteBatch } from './write-batch.ts';
+
+/** How a read is confirmed: by a quorum, by the leader's lease, or by a quorum for any member. */
+export type ReadConsistency = 'linearizable' | 'lease' | 'member';
 
 /** A call in progress. Either `succeeded` or `failed` is called, exactly once. */
 export type Call<Value> = {

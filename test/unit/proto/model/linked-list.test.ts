@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { LinkedList, type Link } from '../../../server/atomic/linked-list.ts';
+import { LinkedList, type Link } from '../../../../proto/model/linked-list.ts';
 
 describe('LinkedList', () => {
   it('behaves like a Set, and a removed link refers to no other', () => {

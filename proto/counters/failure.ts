@@ -1,0 +1,67 @@
+import type { RaftErrorCode } from '../model/rejection.ts';
+
+/** The kind of a failure. Each port translates it to the errors of its protocol. */
+export type FailureCode =
+  | 'invalid' // The request is wrong in any state of the group.
+  | 'outOfRange' // A result would not fit in an int64.
+  | 'notFound' // The server has no such group.
+  | 'denied' // The server does not offer the call to this caller.
+  | 'precondition' // The state of the group or of this member does not allow the request.
+  | 'exhausted' // A limit of the server is reached.
+  | 'unavailable' // Another member, or a later attempt, may succeed.
+  | 'timeout' // The deadline passed before the request was proposed.
+  | 'dataLoss' // The group lacks writes that the caller has seen.
+  | 'unknown'; // A write may have been applied.
+
+/** The reasons of the counter service, in addition to Raft's error codes. */
+export const SERVICE_REASONS = [
+  'SESSION_EXPIRED',
+  'WINDOW_EXCEEDED',
+  'REQUEST_ID_REUSED',
+  'UPGRADE_PENDING',
+  'HISTORY_LOST',
+  'INTERNAL',
+] as const;
+
+/** Describes why a request failed and whether it may have been executed. */
+export type Failure = {
+  readonly outcome: 'notProposed' | 'unknown';
+  readonly code: FailureCode;
+  readonly reason: RaftErrorCode | (typeof SERVICE_REASONS)[number];
+  /** The cause and the remedy. */
+  readonly message: string;
+  /** Peer ID of the leader, if it is known and is not the member that reports the failure. */
+  readonly leader?: string | undefined;
+};
+
+/** Returns the failure of a request that was definitely not proposed. */
+export function notProposed(failure: Omit<Failure, 'outcome'>): Failure {
+  return { outcome: 'notProposed', ...failure };
+}
+
+/** Returns the failure of an invalid request, which retrying cannot fix. */
+export function invalid(message: string): Failure {
+  return notProposed({ code: 'invalid', reason: 'EINVAL', message });
+}
+
+/** Returns the failure of a request that exceeded a server limit; a later retry may succeed. */
+export function exhausted(reason: 'EBUSY' | 'ENOSPC', message: string): Failure {
+  return notProposed({ code: 'exhausted', reason, message });
+}
+
+export const DEADLINE_PASSED: Failure = notProposed({
+  code: 'timeout',
+  reason: 'ETIMEDOUT',
+  message: 'the deadline has passed',
+});
+
+export const STOPPING: Failure = notProposed({
+  code: 'unavailable',
+  reason: 'ESHUTDOWN',
+  message: 'the server is stopping',
+});
+
+/** The cause and the remedy of the status MEMORY_FULL. */
+export const MEMORY_FULL_TEXT =
+  "the key is new and the group's memory budget is used up; delete keys, give them a TTL, or " +
+  'raise the memory budget';

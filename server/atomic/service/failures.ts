@@ -1,0 +1,115 @@
+// The failures that the counter service reports.
+import { exhausted, notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
+
+/**
+ * Returns a failure that redirects the client to `leader`, or asks it to retry if no leader is
+ * known.
+ */
+export function notLeader(leader: string | undefined): Failure {
+  if (leader === undefined) {
+    const message = 'no leader is known now; try again';
+    return notProposed({ code: 'unavailable', reason: 'EAGAIN', message });
+  }
+  const message = `not the leader; the leader is ${leader}`;
+  return notProposed({ code: 'precondition', reason: 'EPERM', message, leader });
+}
+
+export const SESSION_EXPIRED: Failure = notProposed({
+  code: 'precondition',
+  reason: 'SESSION_EXPIRED',
+  message:
+    'the session is unknown or no longer holds the result for this sequence number: register a ' +
+    'new session',
+});
+
+export const REQUEST_ID_REUSED: Failure = notProposed({
+  code: 'invalid',
+  reason: 'REQUEST_ID_REUSED',
+  message: 'request_id: already used with different arguments; use a new ID for each request',
+});
+
+export const REQUEST_TABLE_FULL: Failure = exhausted(
+  'ENOSPC',
+  'request_id: the request table is full; retry later, or raise request_capacity_mib or lower ' +
+    'request_window_s at the servers',
+);
+
+/** Returns the failure of a request that needs format version 2 before it is active. */
+export function upgradePending(oldMembers: readonly string[]): Failure {
+  const remedy = upgradeRemedy(oldMembers);
+  return notActivated(`every member has confirmed that it supports them: ${remedy}`);
+}
+
+/** Returns the failure of a request that needs format version 3 before all members support it. */
+export function version3Pending(oldMembers: readonly string[]): Failure {
+  return notProposed({
+    code: 'precondition',
+    reason: 'UPGRADE_PENDING',
+    message:
+      'this command needs format version 3, which is enabled only after every member has ' +
+      `confirmed that it supports it: ${upgradeRemedy(oldMembers)}`,
+  });
+}
+
+function upgradeRemedy(oldMembers: readonly string[]): string {
+  if (oldMembers.length === 0) return 'try again shortly';
+  return `upgrade, start or remove ${oldMembers.join(', ')}`;
+}
+
+/** Returns the failure of a request that needs format version 2, which waits for `condition`. */
+export function notActivated(condition: string): Failure {
+  return notProposed({
+    code: 'precondition',
+    reason: 'UPGRADE_PENDING',
+    message: `add, delete, expiry, names, transactions and request IDs are enabled only after ${condition}`,
+  });
+}
+
+export const WRITE_TIMED_OUT: Failure = {
+  outcome: 'unknown',
+  code: 'unknown',
+  reason: 'ETIMEDOUT',
+  message: 'the deadline passed after the write was proposed: it may still be applied',
+};
+
+/** The node reported an entry as applied, but the state machine did not fill in its results. */
+export const RESULT_LOST: Failure = {
+  outcome: 'unknown',
+  code: 'unknown',
+  reason: 'EIO',
+  message: 'the write was committed but its result is lost',
+};
+
+const EXHAUSTED: ReadonlySet<RaftErrorCode> = new Set(['EBUSY', 'ENOSPC', 'ETRANSFERLEADERSHIP']);
+
+/**
+ * Converts the error of a failed proposal. Any error other than a RaftError has an unknown outcome.
+ */
+export function failureOfWrite(error: unknown, leader: string | undefined): Failure {
+  if (!(error instanceof RaftError)) {
+    const message = 'internal error';
+    return { outcome: 'unknown', code: 'unknown', reason: 'INTERNAL', message };
+  }
+  const { code: reason, message } = error;
+  if (error.outcome === 'unknown') {
+    return { outcome: 'unknown', code: 'unknown', reason, message, leader };
+  }
+  if (EXHAUSTED.has(reason)) {
+    return notProposed({ code: 'exhausted', reason, message });
+  }
+  if (reason === 'EREADONLY') {
+    return notProposed({ code: 'precondition', reason, message });
+  }
+  if (reason === 'EPERM' && leader !== undefined) {
+    return notProposed({ code: 'precondition', reason, message, leader });
+  }
+  return notProposed({ code: 'unavailable', reason, message });
+}
+
+/** Converts the error of a failed read. Reads change nothing, so they are always safe to retry. */
+export function failureOfRead(error: unknown, leader: string | undefined): Failure {
+  const failure = failureOfWrite(error, leader);
+  if (failure.outcome === 'notProposed') return failure;
+  return { ...failure, outcome: 'notProposed', code: 'unavailable' };
+}
