@@ -55,6 +55,18 @@ function onlyIn(pattern, users) {
   };
 }
 
+/** Allows the package in `folder` to reach only the dependencies in its manifest. */
+function library(folder) {
+  const { name, dependencies } = require(`./${folder}/package.json`);
+  const declared = Object.keys(dependencies).map((dependency) => `node_modules/${dependency}/`);
+  return forbid(
+    `dependencies-of-${name}`,
+    `${name} is installed with only the dependencies in ${folder}/package.json.`,
+    { path: `^${folder}/index\\.ts$` },
+    { path: 'node_modules/', pathNot: declared, reachable: true },
+  );
+}
+
 function forbid(name, comment, from, to) {
   return { name, comment, severity: 'error', from, to };
 }
@@ -228,12 +240,8 @@ module.exports = {
       from: '^client/',
       allowed: [COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, 'node_modules/'],
     }),
-    forbid(
-      'client-package-is-small',
-      'The client package depends only on the packages in client/package.json.',
-      { path: '^client/index\\.ts$' },
-      { path: 'node_modules/', pathNot: GRPC_PACKAGES, reachable: true },
-    ),
+    library('client'),
+    library('server/library'),
     layer({
       name: 'controller-runtime',
       comment: 'The controller runtime does not depend on the resources of this operator.',
@@ -303,7 +311,9 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: ['node_modules', '^proto/gen/'] },
-    exclude: { path: ['^(client/)?dist/', '^runtime/', '^coverage/', '^\\.cache/'] },
+    exclude: {
+      path: ['^(client/|server/library/)?dist/', '^runtime/', '^coverage/', '^\\.cache/'],
+    },
     moduleSystems: ['es6'],
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },

@@ -95,6 +95,7 @@ export default {
   modulePathIgnorePatterns: [
     '<rootDir>/dist/',
     '<rootDir>/client/dist/',
+    '<rootDir>/server/library/dist/',
     '<rootDir>/runtime/',
     '<rootDir>/.cache/',
   ],

@@ -14,7 +14,7 @@ if [ $# -ne 2 ]; then
 fi
 readonly TAG=$1 REPOSITORY=$2 PLACEHOLDER=registry.invalid/atomicraft
 
-# The tests check that the charts, the client and the Dockerfile have this version too.
+# The tests check that the charts, the libraries and the Dockerfile have this version too.
 version=$(node --print 'require("./package.json").version')
 if [ "$TAG" != "v$version" ]; then
   echo "the tag is $TAG, but package.json has version $version; change the version or use the tag v$version" >&2
@@ -27,8 +27,9 @@ trap 'rm -rf "$work"' EXIT
 release=$work/release
 mkdir "$release"
 
-npm pack --silent --pack-destination "$release"
-(cd client && npm pack --silent --pack-destination "$release")
+for folder in . client server/library; do
+  (cd "$folder" && npm pack --silent --pack-destination "$release")
+done
 npm run --silent build:plugin
 cp dist/kubectl-atomic "$release"
 npm run --silent build:image-files

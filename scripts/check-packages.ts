@@ -1,4 +1,4 @@
-// Packs both packages and checks the tarballs with publint (manifest) and attw (type resolution).
+// Packs the packages and checks the tarballs with publint (manifest) and attw (type resolution).
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,8 @@ import { join } from 'node:path';
 const PACKAGES = [
   { folder: '.', attwProfile: 'esm-only' },
   { folder: 'client', attwProfile: 'strict' },
+  // Module resolution older than Node 16 cannot find the subpath `./core`.
+  { folder: 'server/library', attwProfile: 'node16' },
 ];
 
 function passes(program: string, args: readonly string[]): boolean {

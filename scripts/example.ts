@@ -4,7 +4,7 @@ import { registerHooks } from 'node:module';
 
 const SOURCES = new Map([
   ['atomicraft/client', '../client/index.ts'],
-  ['atomicraft/raft', '../server/library/index.ts'],
+  ['atomicraft-raft', '../server/library/index.ts'],
 ]);
 const EXIT_USAGE = 64;
 

@@ -45,7 +45,8 @@ import { newRespStats } from './ports/resp/stats.ts';
 import { MemoryBudget } from './ports/resources/memory-budget.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
 import type { ServerTls } from './ports/tls/tls-acceptor.ts';
-import { dialingTls, serverTls } from './config/tls.ts';
+import { dialingTls } from './config/credentials.ts';
+import { serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const RESP_LIMITS_INTERVAL_MS = 250;

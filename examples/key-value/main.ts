@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { startNode, type StateMachine } from 'atomicraft/raft';
+import { startNode, type StateMachine } from 'atomicraft-raft';
 
 type Entry = [key: string, value: string];
 const voters = ['127.0.0.1:7101', '127.0.0.1:7102', '127.0.0.1:7103'];

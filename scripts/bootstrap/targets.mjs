@@ -12,7 +12,7 @@ const TARGETS = {
   fix: { program: 'node', args: ['scripts/fix.ts'] },
   generate: { program: 'node', args: ['scripts/generate.ts'] },
   build: { program: 'node', args: ['scripts/build.ts'] },
-  'build:client': { program: 'node', args: ['scripts/build-client.ts'] },
+  'build:library': { program: 'node', args: ['scripts/build-library.ts'] },
   'build:image-files': { program: 'node', args: ['scripts/build-image-files.ts'] },
   'build:plugin': { program: 'node', args: ['scripts/build-plugin.ts'] },
   mutants: { program: 'node', args: ['test/simulation/mutants/main.ts'] },

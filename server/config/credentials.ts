@@ -1,5 +1,6 @@
 import type { NameRule } from '../../proto/security/name-rule.ts';
 import { SecretFile } from '../../proto/security/secret-file.ts';
+import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import { tlsFromFolder, validateCertificate } from '../../proto/security/tls-identity.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 import { systemClock, type Logger } from '../raft/index.ts';
@@ -42,4 +43,9 @@ export function loadSecret(file: string, logger: Logger): SecretFile {
       logger.error('cannot reload the secret file; the previous secrets remain active', { reason });
     },
   });
+}
+
+/** Returns the TLS settings for outgoing connections to other servers. */
+export function dialingTls(tls: ServerTls | undefined): DialingTls | undefined {
+  return tls && { identity: tls.identity, mode: tls.mode, serverNames: tls.rules.peers };
 }

@@ -4,7 +4,6 @@ import { isLoopback } from './loopback.ts';
 import type { RawServerFlags } from './server-flags.ts';
 import { RaftError, type Logger } from '../raft/index.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
-import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 
 /** The TLS configuration from the flags. */
@@ -85,9 +84,4 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
     if (!(error instanceof RaftError)) throw error;
     throw new UsageError(`--tls_path: ${error.message}`);
   }
-}
-
-/** Returns the TLS settings for outgoing connections to other servers. */
-export function dialingTls(tls: ServerTls | undefined): DialingTls | undefined {
-  return tls && { identity: tls.identity, mode: tls.mode, serverNames: tls.rules.peers };
 }

@@ -1,9 +1,8 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { NameRule } from '../../proto/security/name-rule.ts';
-import { loadCertificates, loadSecret } from '../config/credentials.ts';
+import { dialingTls, loadCertificates, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';
-import { dialingTls } from '../config/tls.ts';
 import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
 import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';

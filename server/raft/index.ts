@@ -1,4 +1,4 @@
-// The API of the Raft library. server/library publishes it as `atomicraft/raft`.
+// The API of the Raft library. server/library publishes it as `atomicraft-raft`.
 export { RaftError, type RaftErrorCode } from '../../proto/model/error.ts';
 export { unreachable } from './core/assert.ts';
 export type { ReadConsistency } from './core/event.ts';

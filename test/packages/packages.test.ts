@@ -1,4 +1,4 @@
-// Packs both packages, installs each alone into an empty project, and uses them as documented.
+// Packs the packages, installs each alone into an empty project, and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,6 +15,7 @@ import { oldestNodeVersion, Project } from './project.ts';
 import { snippetsOf } from './snippets.ts';
 
 const CLIENT_BYTES_MAX = 20_000_000;
+const RAFT_BYTES_MAX = 25_000_000;
 const FIRST_PORT = 28_400;
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
 const OLDEST_NODE = oldestNodeVersion('package.json');
@@ -23,16 +24,18 @@ const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
 
 const root = new Project();
 const client = new Project();
+const raft = new Project();
 const oldNode = new Project();
 
 beforeAll(async () => {
   await root.installPacked('.');
   await client.installPacked('client');
+  await raft.installPacked('server/library');
   if (process.platform === 'linux') await oldNode.installNode(OLDEST_NODE);
 });
 
 afterAll(() => {
-  for (const project of [root, client, oldNode]) project.remove();
+  for (const project of [root, client, raft, oldNode]) project.remove();
 });
 
 /** Starts a new group of three servers from the installed package for the duration of `test`. */
@@ -60,19 +63,26 @@ async function withServers(
 describe('the installed packages', () => {
   it('add their programs, but no `node` that would replace the Node of npm scripts', () => {
     expect(root.bins()).toEqual(expect.arrayContaining(PROGRAMS));
-    expect([...root.bins(), ...client.bins()]).not.toContain('node');
+    expect([...root.bins(), ...client.bins(), ...raft.bins()]).not.toContain('node');
   });
 
   it('keep the client within 20 MB', () => {
     expect(client.installedBytes()).toBeLessThanOrEqual(CLIENT_BYTES_MAX);
   });
 
-  it('agree on the version, the supported Node and the versions of shared dependencies', () => {
-    const read = (file: string) =>
-      JSON.parse(readFileSync(file, 'utf8')) as Record<string, unknown>;
-    const { version, engines, dependencies } = read('client/package.json');
-    expect(read('package.json')).toMatchObject({ version, engines, dependencies });
+  it('keep the Raft library within 25 MB', () => {
+    expect(raft.installedBytes()).toBeLessThanOrEqual(RAFT_BYTES_MAX);
   });
+
+  it.each(['client', 'server/library'])(
+    'have the same version, Node and dependency versions in %s',
+    (folder) => {
+      const read = (file: string) =>
+        JSON.parse(readFileSync(file, 'utf8')) as Record<string, unknown>;
+      const { version, engines, dependencies } = read(`${folder}/package.json`);
+      expect(read('package.json')).toMatchObject({ version, engines, dependencies });
+    },
+  );
 
   it('have client types for both import and require', async () => {
     const code = `
@@ -84,6 +94,17 @@ describe('the installed packages', () => {
     client.write('types.mts', code);
     client.write('types.cts', code);
     await client.compile('types.mts', 'types.cts');
+  });
+
+  it('have Raft types for both import and require', async () => {
+    const code = `
+      import { startNode } from 'atomicraft-raft';
+      export { step } from 'atomicraft-raft/core';
+      // @ts-expect-error A node needs a state machine.
+      void startNode({ dataPath: 'data', peer: '127.0.0.1:1' });`;
+    raft.write('types.mts', code);
+    raft.write('types.cts', code);
+    await raft.compile('types.mts', 'types.cts');
   });
 
   it('are documented by at least one snippet in each README', () => {
@@ -107,6 +128,21 @@ describe.each([
       });`,
     );
     expect(await client.run(node, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
+  });
+
+  test('import and require of the Raft library return the same values', async () => {
+    raft.write(
+      'both.cjs',
+      `const assert = require('node:assert');
+      for (const [entry, main] of [['atomicraft-raft', 'startNode'], ['atomicraft-raft/core', 'step']]) {
+        const required = require(entry);
+        import(entry).then((imported) => {
+          for (const name of Object.keys(required)) assert.equal(imported[name], required[name], name);
+          assert.equal(typeof imported[main], 'function');
+        });
+      }`,
+    );
+    expect(await raft.run(node, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
   });
 
   test('every entry point of the root package loads', async () => {
@@ -181,11 +217,11 @@ describe.each([
   });
 
   test('the key-value example runs, and recovers its data in a second run', async () => {
-    rmSync(join(root.folder, 'data'), { recursive: true, force: true });
-    root.write('main.ts', readFileSync('examples/key-value/main.ts', 'utf8'));
-    await root.compile('--noEmit', 'main.ts');
+    rmSync(join(raft.folder, 'data'), { recursive: true, force: true });
+    raft.write('main.ts', readFileSync('examples/key-value/main.ts', 'utf8'));
+    await raft.compile('--noEmit', 'main.ts');
     for (const runs of ['runs=1', 'runs=2']) {
-      const { stdout } = await root.run(node, 'main.ts');
+      const { stdout } = await raft.run(node, 'main.ts');
       expect(stdout.match(/runs=.*/g)).toEqual([runs, runs, runs]);
     }
   });

@@ -36,7 +36,7 @@ const WRITING =
 
 describe('one flipped bit in the data directory of a member', () => {
   it('is tested for every module that writes files', () => {
-    const writers = globSync('server/**/*.ts').filter((file) => {
+    const writers = globSync('server/**/*.ts', { exclude: ['**/dist'] }).filter((file) => {
       return WRITING.test(readFileSync(file, 'utf8'));
     });
     expect(writers.sort()).toEqual([...WRITERS].sort());

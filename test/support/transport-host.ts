@@ -19,7 +19,7 @@ import type {
   Receiver,
   SnapshotCopySource,
 } from '../../server/raft/transport/transport.ts';
-import { dialingTls } from '../../server/config/tls.ts';
+import { dialingTls } from '../../server/config/credentials.ts';
 import { IDLE_HEARTBEAT_FIELDS } from './core-cluster.ts';
 
 const HANG_GUARD_MS = 20_000;

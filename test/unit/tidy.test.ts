@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 
-const SOURCES_ONLY = { exclude: ['client/dist'] };
+const SOURCES_ONLY = { exclude: ['**/dist'] };
 const CODE = globSync('{client,operator,scripts,server,test}/**/*.{ts,mjs,js}', SOURCES_ONLY);
 const TEXT = globSync(
   [
