@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../../../operator/api/atomic-backup.ts';
-import type { KubernetesApi } from '../../../../operator/controller/api-client.ts';
-import { JOBS } from '../../../../operator/resources/resource-types.ts';
-import { BackupRig } from '../../../support/operator/backup-rig.ts';
+import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../operator/api/atomic-backup.ts';
+import type { KubernetesApi } from '../../operator/controller/api-client.ts';
+import { JOBS } from '../../operator/resources/resource-types.ts';
+import { BackupRig } from '../support/operator/backup-rig.ts';
 
 type Scenario = (rig: BackupRig) => Promise<void>;
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { copiedDisk } from '../../../../../support/operator/fake-restore-jobs.ts';
-import { RestoreRun } from '../../../../../support/operator/restore-run.ts';
+import { copiedDisk } from '../support/operator/fake-restore-jobs.ts';
+import { RestoreRun } from '../support/operator/restore-run.ts';
 
 const DISKS = [copiedDisk(0), copiedDisk(1, { lastLog: { term: 3, index: 9 } }), copiedDisk(2)];
 

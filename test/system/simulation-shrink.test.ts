@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { mutantOf } from './mutants/all-mutants.ts';
-import { MUTANT_SETTINGS } from './mutants/mutant.ts';
-import { shrink } from './shrink.ts';
-import { simulate } from './simulation.ts';
+import { mutantOf } from '../simulation/mutants/all-mutants.ts';
+import { MUTANT_SETTINGS } from '../simulation/mutants/mutant.ts';
+import { shrink } from '../simulation/shrink.ts';
+import { simulate } from '../simulation/simulation.ts';
 
 const SEEDS_MAX = 20;
 
