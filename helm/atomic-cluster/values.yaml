@@ -6,7 +6,7 @@
 # storage:
 #   size: 10Gi
 #
-# A port for Redis clients; see docs/guides/redis.md. Create the Secret first, or omit passwordSecret.
+# A port for Redis clients; see docs/guides/kubernetes-clients.md. Create the Secret first, or omit passwordSecret.
 #
 # resp:
 #   enabled: true

@@ -49,7 +49,7 @@ export function conflictText({ name, namespace }: Observed, conflict: HistoryCon
   return (
     `acknowledged writes may be lost: ${evidence.join('; ')}. Delete no volume, because it may ` +
     'hold the only copy; the operator replaces no member until you decide. Back up both ' +
-    'histories first (docs/runbooks/alerts.md#atomichistoryconflict). To continue with the ' +
+    'histories first (docs/runbooks/history-conflict.md). To continue with the ' +
     `leader's history and give up the other, run kubectl annotate ac/${name} -n ${namespace} ` +
     `--overwrite ${ANNOTATIONS.acceptHistory}=${id}`
   );

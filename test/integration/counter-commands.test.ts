@@ -45,7 +45,9 @@ describe('the documents', () => {
   it.each(['README.md', 'docs/guides/counters.md'])(
     '%s shows what its commands print',
     async (file) => {
-      const examples = readFileSync(file, 'utf8').matchAll(/^\$ atomic (.*)\n((?:[^$`].*\n)*)/gm);
+      const examples = readFileSync(file, 'utf8').matchAll(
+        /^\$ (?:atomic|npm run -s atomic --) (.*)\n((?:[^$`].*\n)*)/gm,
+      );
       let count = 0;
       for (const [, line = '', output] of examples) {
         const words = line.replace(/ #.*/, '').match(/'[^']*'|\S+/g) ?? [];

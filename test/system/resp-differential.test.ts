@@ -210,10 +210,11 @@ requires('valkey')(
 );
 
 describe('the differences from Valkey', () => {
-  it('are the ones that docs/guides/redis.md lists', () => {
+  it('are the ones that docs/reference/redis-commands.md lists', () => {
     const [, section = ''] =
-      /## Differences from Valkey(.*?)\n## /s.exec(readFileSync('docs/guides/redis.md', 'utf8')) ??
-      [];
+      /## Differences from Valkey(.*?)\n## /s.exec(
+        readFileSync('docs/reference/redis-commands.md', 'utf8'),
+      ) ?? [];
     const examples = Array.from(section.matchAll(/^\| `(.*?)` +\|/gm), ([, example]) => example);
     expect(examples).toEqual(DIFFERENCES.map(({ example }) => example));
   });

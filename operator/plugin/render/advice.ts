@@ -22,7 +22,7 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     'remove a disk: the one that differs may hold the only copy of its data',
   HistoryConflict: () =>
     'stop the writers and delete no volume; back up both histories, then choose one as ' +
-    'docs/runbooks/alerts.md#atomichistoryconflict describes',
+    'docs/runbooks/history-conflict.md describes',
   RolloutFailed: ({ namespace, name }) =>
     `correct spec.version or the other changed fields: kubectl edit ac/${name} -n ${namespace}`,
   PodFailing: ({ namespace, name }) =>

@@ -34,7 +34,7 @@ export function conflictMessage({ leader, term, entry }: Conflict): string {
     'which this member holds: the group has continued with another history, for example from an ' +
     'older copy of a disk. This disk may hold the only copy of acknowledged writes, so the member ' +
     'keeps it and serves no requests. Back it up offline, then choose one history: see ' +
-    'docs/runbooks/alerts.md#atomichistoryconflict'
+    'docs/runbooks/history-conflict.md'
   );
 }
 

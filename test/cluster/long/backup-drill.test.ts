@@ -1,4 +1,4 @@
-// The drill of docs/guides/backup.md, with a million counters. The guide quotes its output.
+// The drill of docs/guides/backup.md, with a million counters. The guide quotes its times.
 import { describe, expect } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import {

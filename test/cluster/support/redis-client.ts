@@ -22,7 +22,7 @@ export const SECURED_RESP = {
   resp: { enabled: true, passwordSecret: { name: PASSWORD_SECRET } },
 };
 
-/** A stock Redis client in the load pod, which is set up as docs/guides/redis.md describes. */
+/** A stock Redis client in the load pod, which is set up as docs/guides/kubernetes-clients.md describes. */
 export class RedisClient {
   readonly #cluster: ClusterUnderTest;
   readonly #host: string;

@@ -14,7 +14,7 @@ type Difference = {
 /** More than a test takes, and less than the step between two generated expiry times. */
 const TTL_TOLERANCE_SECONDS = 300;
 
-/** All differences from Valkey. A test checks that docs/guides/redis.md lists the same examples. */
+/** All differences from Valkey. A test checks that docs/reference/redis-commands.md lists the same examples. */
 export const DIFFERENCES: readonly Difference[] = [
   { example: 'SET k text' },
   { example: 'GET ""' },
