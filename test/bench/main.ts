@@ -4,7 +4,6 @@ import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
 import { COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
 import { PARTS, type Part } from './comparison/workloads.ts';
-import { measureChecks } from './modes/checks.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
 import { measureChurn, measureNames, measureRequestIds } from './modes/key-memory.ts';
@@ -15,7 +14,6 @@ import type { ModeOptions, Outcome } from './modes/mode.ts';
 import { measureOverload } from './modes/overload.ts';
 import { measureRestart } from './modes/restart.ts';
 import { DIMENSIONS, measureScale, type Dimension } from './modes/scale.ts';
-import { measureSoak } from './modes/soak.ts';
 import { svgOf } from './report/chart.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
 
@@ -32,19 +30,16 @@ type Flags = {
   readonly churn?: number;
   readonly requestIds?: number;
   readonly snapshot?: number;
-  readonly checks?: number;
   readonly scale?: readonly number[];
   readonly of: Dimension;
   readonly overload?: number;
   readonly goals?: true;
-  readonly soak?: number;
   readonly counters: number;
   readonly servers: number;
   readonly rounds: number;
   readonly slotSeconds: number;
   readonly warmUpSeconds: number;
   readonly port: number;
-  readonly sync: boolean;
   readonly json?: string;
   readonly markdown?: string;
   readonly svg?: string;
@@ -92,10 +87,8 @@ const MODES = [
   'churn',
   'requestIds',
   'snapshot',
-  'checks',
   'scale',
   'overload',
-  'soak',
 ] as const;
 /** Modes that have no equivalent for etcd. */
 const OWN_MODES: readonly string[] = [
@@ -103,10 +96,8 @@ const OWN_MODES: readonly string[] = [
   'churn',
   'requestIds',
   'snapshot',
-  'checks',
   'scale',
   'overload',
-  'soak',
 ];
 /** The comparison with Valkey has a fixed workload. */
 const NOT_WITH_VALKEY: readonly string[] = [...MODES, 'inFlight', 'operations', 'servers'];
@@ -156,10 +147,6 @@ function modeOptions(): readonly Option[] {
       'measure event loop delay during table growth, snapshot creation and snapshot installation',
     ).argParser(counters),
     new Option(
-      '--checks <counters>',
-      'measure the throughput relative to a build without self-checks of memory and disk',
-    ).argParser(counters),
-    new Option(
       '--scale <list>',
       'measure throughput at each size of the --of dimension, such as 1000,1000000',
     ).argParser(numbers(COUNTERS_MAX)),
@@ -167,9 +154,6 @@ function modeOptions(): readonly Option[] {
       '--overload <times>',
       'measure goodput when the offered load is this multiple of the peak',
     ).argParser(wholeNumber(1, 100)),
-    new Option('--soak <minutes>', 'measure throughput in each tenth of a long run').argParser(
-      wholeNumber(1, 100_000),
-    ),
   ].map((option) => {
     const name = option.attributeName();
     const others = MODES.filter((mode) => mode !== name);
@@ -179,7 +163,7 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Benchmark real servers on this machine, with every write synced to disk. Reports throughput, latency and CPU time as medians over rounds in which the workloads alternate. Each flag from --goals to --soak selects a different measurement.',
+    'Benchmark real servers on this machine, with every write synced to disk. Reports throughput, latency and CPU time as medians over rounds in which the workloads alternate. Each flag from --goals to --overload selects a different measurement.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
@@ -210,12 +194,7 @@ function commandLine(): Command {
         .default('SIGKILL'),
     )
     .addOption(
-      new Option(
-        '--of <what>',
-        'dimension that --scale varies (snapshots: counters, with snapshots enabled; batch: writes per log entry)',
-      )
-        .choices(DIMENSIONS)
-        .default('counters'),
+      new Option('--of <what>', 'what --scale varies').choices(DIMENSIONS).default('counters'),
     )
     .option(
       '--counters <n>',
@@ -243,12 +222,6 @@ function commandLine(): Command {
       2,
     )
     .option('--port <n>', 'first port of the servers', wholeNumber(1, 65_000), 29_400)
-    .addOption(
-      new Option(
-        '--no-sync',
-        'do not sync the log, to show the cost of syncing; acknowledged writes may be lost',
-      ).conflicts([...MODES, 'peer']),
-    )
     .option('--json <file>', 'write the results to this file')
     .option('--markdown <file>', 'write the tables to this file')
     .addOption(
@@ -301,19 +274,17 @@ function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outc
 }
 
 function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
-  const { failover, restart, memory, snapshot, scale, overload, soak, counters } = flags;
+  const { failover, restart, memory, snapshot, scale, overload, counters } = flags;
   if (flags.goals === true) return measureGoals(options);
   if (failover !== undefined)
     return measureFailover({ ...options, signal: flags.signal, times: failover });
   if (restart !== undefined) return measureRestart({ ...options, times: restart, counters });
   if (memory !== undefined) return measureMemory({ ...options, counters: memory });
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
-  if (flags.checks !== undefined) return measureChecks({ ...options, counters: flags.checks });
   if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
   if (overload !== undefined) return measureOverload({ ...options, times: overload });
-  if (soak !== undefined) return measureSoak({ ...options, minutes: soak });
-  const { inFlight, operations, sync } = flags;
-  return measureLoad({ ...options, inFlight, operations, sync });
+  const { inFlight, operations } = flags;
+  return measureLoad({ ...options, inFlight, operations });
 }
 
 async function main(): Promise<void> {

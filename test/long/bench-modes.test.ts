@@ -87,9 +87,6 @@ it.each([
   ],
   // Each write is one entry, and the group adds a few internal entries.
   ['--scale=5000 --of=entries', { steps: [{ logEntries: expect.closeTo(5_000, -2) }] }],
-  ['--scale=1,2 --of=servers', { steps: [{ cpuUsPerOp: { followers: 0 } }, { size: 2 }] }],
-  ['--scale=16 --of=batch', { steps: [{ size: 16, failures: 0 }] }],
-  ['--checks=1000', { builds: [{ ratio: 1 }, { build: 'this build', failures: 0 }] }],
   ['--overload=2 --servers=1', { overloads: [{ failures: 0 }], elections: 0 }],
 ])('%s measures real servers as well', async (mode, data) => {
   const json = join(folder, 'mode.json');

@@ -3,7 +3,7 @@ import { expect, it } from '@jest/globals';
 import { runProgram } from '../support/cluster-process.ts';
 
 it('rejects two measurement modes in one run', async () => {
-  const { code, stderr } = await runProgram('test/bench/main.ts', ['--restart=1', '--soak=1']);
+  const { code, stderr } = await runProgram('test/bench/main.ts', ['--restart=1', '--overload=1']);
   expect(code).toBe(1);
   expect(stderr).toContain('cannot be used with');
 });
@@ -28,12 +28,6 @@ it.each([
   const { code, stderr } = await runProgram('test/bench/main.ts', flags);
   expect(code).toBe(1);
   expect(stderr).toContain(message);
-});
-
-it('rejects a size that is out of range', async () => {
-  const { code, stderr } = await runProgram('test/bench/main.ts', ['--scale=3,9', '--of=servers']);
-  expect(code).toBe(1);
-  expect(stderr).toContain('expected sizes from 1 to 7 with --of servers');
 });
 
 it('rejects a list with a non-integer element', async () => {

@@ -84,7 +84,6 @@ async function speed(options: ModeOptions): Promise<Part> {
   const selected = [...compared, ...compared.map(atEtcd), cas(64), cas(512)];
   const outcome = await measureLoad({
     ...options,
-    sync: true,
     inFlight: [64, 256, 512],
     operations: ['cas', 'get'],
     isSelected: (kind) => selected.some((one) => isSame(one, kind)),

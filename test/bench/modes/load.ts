@@ -25,7 +25,6 @@ export type LoadModeOptions = ModeOptions & {
   readonly operations: readonly LoadKind[];
   /** Selects the combinations of system, operation and concurrency to measure. Default: all. */
   readonly isSelected?: (kind: SlotKind) => boolean;
-  readonly sync: boolean;
 };
 
 /**
@@ -57,8 +56,7 @@ async function startAll(
   running: AsyncDisposableStack,
   options: LoadModeOptions,
 ): Promise<readonly Target[]> {
-  const flags = [`--raft_sync=${String(options.sync)}`];
-  const [own, ...peers] = await startTargets(running, options, flags);
+  const [own, ...peers] = await startTargets(running, options);
   if (peers.length === 0) return [own];
   const program = await buildPeers(options.print);
   return [own, atomicraftUnary(running, program, own.servers), ...peers];

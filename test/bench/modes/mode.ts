@@ -36,7 +36,7 @@ export type Outcome<Data = Readonly<Record<string, unknown>>> = {
 export const NO_SNAPSHOTS = ['--snapshot_interval=0', '--snapshot_log_bytes=0'] as const;
 
 /** Server flag that puts each client batch in its own log entry. */
-export const ENTRY_PER_BATCH = '--entry_operations_max=1';
+const ENTRY_PER_BATCH = '--entry_operations_max=1';
 
 /**
  * Starts our group and writes `entries` log entries of one write each, cycling through the
@@ -64,12 +64,11 @@ export async function startPeers(
   return [await etcd(running, await buildPeers(options.print), options)];
 }
 
-/** Starts our group with `flags`, and the comparison system if one was requested. */
+/** Starts our group, and the comparison system if one was requested. */
 export async function startTargets(
   running: AsyncDisposableStack,
   options: ModeOptions,
-  flags: readonly string[] = [],
 ): Promise<readonly [AtomicraftTarget, ...FillableTarget[]]> {
-  const own = await atomicraft(running, { ...options, flags });
+  const own = await atomicraft(running, options);
   return [own, ...(await startPeers(running, options))];
 }

@@ -1,45 +1,29 @@
 import type { LoadTarget } from '../../../client/testing/load.ts';
 import { ratioOf, resultOf, type Result } from '../report/results.ts';
 import { table } from '../report/table.ts';
-import { fillBy, loadBy, benchClient } from '../systems/atomicraft-client.ts';
+import { fillBy, loadBy } from '../systems/atomicraft-client.ts';
 import { failuresOf, measureSlot, type Slot, type SlotKind } from '../systems/slot.ts';
 import { QUICK_FILL_IN_FLIGHT, type Target } from '../systems/target.ts';
 import { atomicraft } from '../systems/targets.ts';
-import {
-  ENTRY_PER_BATCH,
-  NO_SNAPSHOTS,
-  startWithLog,
-  type ModeOptions,
-  type Outcome,
-} from './mode.ts';
+import { NO_SNAPSHOTS, startWithLog, type ModeOptions, type Outcome } from './mode.ts';
 import { orderIn } from './turns.ts';
 
-/**
- * Dimensions to vary: counters (without or with snapshots), log entries, servers, or writes per log
- * entry.
- */
-export const DIMENSIONS = ['counters', 'snapshots', 'entries', 'servers', 'batch'] as const;
+/** What to vary: the number of counters or of log entries. */
+export const DIMENSIONS = ['counters', 'entries'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
 /**
  * Uses exchange, because a compare-exchange on a random counter would mismatch and store nothing.
  */
-export const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
-const SIZE_MAX = {
-  counters: Infinity,
-  snapshots: Infinity,
-  entries: Infinity,
-  servers: 7,
-  batch: LOAD.inFlight,
-};
+const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
 /** All groups must fit in the 100 ports below the status page ports. */
-export const PORTS_PER_GROUP = 10;
+const PORTS_PER_GROUP = 10;
 const STEPS_MAX = 10;
 /**
  * Length of the initial warm-up, as a multiple of a slot's warm-up. Filling warms up a large group,
  * but not a small one.
  */
-export const COLD_WARM_UPS = 4;
+const COLD_WARM_UPS = 4;
 
 export type ScaleOptions = ModeOptions & {
   readonly of: Dimension;
@@ -56,16 +40,15 @@ type Step = Result & {
 
 /**
  * Measures the cost of operations as one dimension grows. Starts a group for each size and applies
- * the same load to each in turn. Snapshots are enabled only for `snapshots`, where a slot should be
- * long enough to include several.
+ * the same load to each in turn. Snapshots are disabled.
  *
- * @throws Error if there are too many sizes or one is too large.
+ * @throws Error if there are too many sizes.
  */
 export async function measureScale(
   options: ScaleOptions,
 ): Promise<Outcome<{ of: Dimension; steps: readonly Step[] }>> {
   const { of, sizes, rounds, length, stop, print } = options;
-  checkSizes(options);
+  if (sizes.length > STEPS_MAX) throw new Error(`--scale: expected at most ${STEPS_MAX} sizes`);
   await using running = new AsyncDisposableStack();
   const groups: { size: number; logEntries: number; target: Target; slots: Slot[] }[] = [];
   for (const [at, size] of sizes.entries()) {
@@ -92,45 +75,27 @@ export async function measureScale(
   return { table: tableOf(of, steps), data: { of, steps }, failures: failuresOf(steps) };
 }
 
-function checkSizes({ of, sizes }: ScaleOptions): void {
-  if (sizes.length > STEPS_MAX) throw new Error(`--scale: expected at most ${STEPS_MAX} sizes`);
-  if (Math.max(...sizes) <= SIZE_MAX[of]) return;
-  throw new Error(`--scale: expected sizes from 1 to ${SIZE_MAX[of]} with --of ${of}`);
-}
-
 async function startOfSize(
   running: AsyncDisposableStack,
   options: ScaleOptions,
   size: number,
 ): Promise<Target> {
-  const { stop } = options;
   switch (options.of) {
     case 'counters':
-      return startWithCounters(running, { ...options, flags: NO_SNAPSHOTS }, size);
-    case 'snapshots':
       return startWithCounters(running, options, size);
     case 'entries':
       return startWithLog(running, options, { entries: size, counters: LOAD.inFlight });
-    case 'servers':
-      return atomicraft(running, { ...options, servers: size, flags: NO_SNAPSHOTS });
-    case 'batch': {
-      const flags = [...NO_SNAPSHOTS, ENTRY_PER_BATCH];
-      const own = await atomicraft(running, { ...options, flags });
-      const { conf } = own.servers.cluster;
-      const client = running.use(benchClient(conf, { operationsPerBatchMax: size }));
-      return { ...own, load: (plan) => loadBy(client, plan, stop) };
-    }
   }
 }
 
 /** Starts a group with this many counters, whose load is spread over all of them. */
-export async function startWithCounters(
+async function startWithCounters(
   running: AsyncDisposableStack,
-  options: ModeOptions & { readonly flags?: readonly string[]; readonly program?: string },
+  options: ModeOptions,
   counters: number,
 ): Promise<Target> {
   const { stop, print } = options;
-  const own = await atomicraft(running, options);
+  const own = await atomicraft(running, { ...options, flags: NO_SNAPSHOTS });
   print(`${own.system}: writing ${counters} counters`);
   await fillBy(own.client, { counters, inFlight: QUICK_FILL_IN_FLIGHT, stop });
   const client = spreadOver(own.client, counters);
