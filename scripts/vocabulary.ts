@@ -30,7 +30,7 @@ const REPLACEMENTS: readonly (readonly [pattern: string, replacement: string])[]
 
 /** Terms of other software, and a key in existing data directories. */
 const ALLOWED =
-  /connections? (is |was )?refused|refused_stream|session tickets?|SSL_OP_NO_TICKET|loyalMs/gi;
+  /connections? (is |was )?refused|refused_stream|session tickets?|SSL_OP_NO_TICKET/gi;
 
 const RULES = REPLACEMENTS.map(([pattern, replacement]) => ({
   pattern: new RegExp(`\\b(${pattern})\\b`, 'i'),

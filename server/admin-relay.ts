@@ -117,12 +117,6 @@ export class AdminRelay {
     serveLocally: (call: StreamCall) => void,
   ): Promise<void> {
     const target = this.#targetOf(call);
-    if (call.metadata.get(RELAY_METADATA).length > 0) {
-      // An older server ignores the key and would send its own data, so the caller checks for this.
-      const headers = new Metadata();
-      headers.set(RELAY_METADATA, 'accepted');
-      call.sendMetadata(headers);
-    }
     if (target === undefined) {
       serveLocally(call);
       return;

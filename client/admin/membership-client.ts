@@ -21,7 +21,7 @@ import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../routing/retry.ts';
 import { dialingFrom, type ClientTls } from '../connection/tls.ts';
 import { leaderAmong } from './leader-reports.ts';
-import { findRelay, relayedBackup } from './relay.ts';
+import { findRelay } from './relay.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 export type MembershipClientOptions = {
@@ -256,7 +256,7 @@ export class MembershipClient implements AsyncDisposable {
     };
     signal?.addEventListener('abort', cancel);
     try {
-      yield* relay === undefined ? stream : relayedBackup(stream, relay, address);
+      yield* stream as AsyncIterable<BackupResponse>;
     } catch (error) {
       throw isServiceError(error) ? errorOf(error, address) : error;
     } finally {

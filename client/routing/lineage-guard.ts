@@ -127,10 +127,7 @@ export class LineageGuard {
     return continues(this.#seen, { ...reported, lineage });
   }
 
-  /**
-   * Older server versions report no origin. After a reset, such a server may be in the old
-   * majority.
-   */
+  /** After a reset, a server that names no lineage cannot be told from the old majority. */
   #isUnreported({ lineage, clusterId }: Origin): boolean {
     const required = this.#required;
     if (required.clusterId !== '' && clusterId === '') return true;

@@ -651,11 +651,7 @@ export const atomicClusterStatusSchema = z
       .object({
         term: z.int().meta({ description: 'Term.' }),
         commitIndex: z.int().meta({ description: 'All entries up to this index were committed.' }),
-        lineage: z
-          .string()
-          .max(1024)
-          .optional()
-          .meta({ description: 'Lineage of the index; not recorded by older operators.' }),
+        lineage: z.string().max(1024).meta({ description: 'Lineage of the index.' }),
         position: z.string().max(4096).optional().meta({
           description:
             'Commit position of that entry, which the operator asks the leader to verify.',

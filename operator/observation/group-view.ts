@@ -56,7 +56,6 @@ function voterView(cluster: ClusterName, status: ReplicaStatus, peer: string): V
   if (ordinal === undefined) {
     throw new RangeError(`voter ${peer} of the group is not a pod of this cluster`);
   }
-  // Older servers list no unavailable voters, so the follower's progress is checked as well.
   const isAvailable = !status.unavailableVoters.includes(peer);
   if (peer === status.peerId) {
     const { incarnation, lastIndex } = status;
@@ -66,6 +65,7 @@ function voterView(cluster: ClusterName, status: ReplicaStatus, peer: string): V
   if (follower === undefined)
     return { ordinal, incarnation: '', matchIndex: 0, participating: false };
   const { incarnation, matchIndex } = follower;
+  // The leader's verdict depends on its election timeout, so the operator applies its own limits too.
   const participating = isAvailable && participates(follower, status.committedIndex);
   return { ordinal, incarnation, matchIndex, participating };
 }

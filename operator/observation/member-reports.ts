@@ -59,8 +59,7 @@ const sharedFields = {
   configurationIndex: count,
   fence: count,
   version: textOf(128),
-  // The output of older images has no problems.
-  problems: listOf(problem, PROBLEMS_MAX).default([]),
+  problems: listOf(problem, PROBLEMS_MAX),
 };
 
 const follower = z.object({

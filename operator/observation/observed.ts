@@ -219,7 +219,7 @@ export type GroupView = {
   /** Ordinal of the leader; undefined if it is not one of this cluster's pods. */
   readonly leader: number | undefined;
   readonly commitIndex: number;
-  /** Identifies the entry at the commit index. Older servers do not report it. */
+  /** Identifies the entry at the commit index. Absent while a reset can be rolled back. */
   readonly commitPosition?: string | undefined;
   /** True if the log has another entry, or none, at the position of the recorded watermark. */
   readonly lacksWatermark?: boolean | undefined;

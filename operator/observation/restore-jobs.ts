@@ -1,28 +1,18 @@
 import { z } from 'zod';
+import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { CONTAINERS, LABELS, type ClusterName } from '../resources/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
 import { RESTORE_COMPONENT } from '../resources/restore-job.ts';
 import { observeJob, type JobOutcome } from './job-outcome.ts';
-import { containerStatusOf } from './kubernetes-objects.ts';
+import { containerStatusOf, type ContainerExit } from './kubernetes-objects.ts';
+import { diskSchema } from './member-reports.ts';
 
 /** Matches the error of `atomic admin inspect`, as opposed to that of a process that was killed. */
 const INSPECT_ERROR = /Fail to inspect : (.*)/;
 
-/** The part of the output of `atomic admin inspect --json` that selects a copied volume. */
-const diskSchema = z.object({
-  peerId: z.string(),
-  clusterId: z.string(),
-  lineage: z.string(),
-  supersededBy: z.string(),
-  lastLog: z.object({ term: z.int(), index: z.int() }).default({ term: 0, index: 0 }),
-  peers: z.array(z.string()),
-  outgoingPeers: z.array(z.string()),
-  corruption: z.string(),
-  problems: z.array(z.object({ kind: z.string(), active: z.boolean() })).default([]),
-});
-
-export type CopiedDisk = z.output<typeof diskSchema>;
+/** The output of `atomic admin inspect --json` for a copied volume. */
+export type CopiedDisk = GetReplicaResponse;
 
 /** What the Job that inspected a copied volume found. */
 export type CopyReading = { readonly disk: CopiedDisk } | { readonly error: string };
@@ -62,13 +52,7 @@ export async function observeRestoreJobs(
   return views;
 }
 
-function readingOf({
-  exitCode,
-  message = '',
-}: {
-  readonly exitCode: number;
-  readonly message?: string;
-}): CopyReading | undefined {
+function readingOf({ exitCode, message = '' }: ContainerExit): CopyReading | undefined {
   if (exitCode !== 0) {
     const error = INSPECT_ERROR.exec(message)?.[1];
     return error === undefined ? undefined : { error };

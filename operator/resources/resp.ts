@@ -24,10 +24,7 @@ export function passwordSecretOf({ enabled, passwordSecret }: RespSpec): SecretK
   return enabled ? passwordSecret : undefined;
 }
 
-/**
- * Returns what the Redis protocol port adds to a pod. A disabled port adds nothing, not even a flag,
- * because older servers would reject it.
- */
+/** Returns what the Redis protocol port adds to a pod. A disabled port adds nothing. */
 export function respSettings(resp: RespSpec): RespSettings {
   if (!resp.enabled) return { flags: [], ports: [], mounts: [], volumes: [] };
   const portFlag = `--resp_port=${PORTS.resp}`;

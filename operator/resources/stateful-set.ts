@@ -295,7 +295,7 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
   ];
 }
 
-/** Omits a flag that the spec does not set, because older servers would reject it. */
+/** Omits a flag that the spec does not set, so that the server chooses the value. */
 function optionalFlag(name: string, value: number | undefined): readonly string[] {
   return value === undefined ? [] : [`--${name}=${value}`];
 }

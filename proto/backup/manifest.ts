@@ -24,11 +24,8 @@ const fileSchema = z.object({
   size: z.int().nonnegative(),
   /** CRC-32C of the file in lower-case hex. */
   crc32c: z.string().regex(/^[0-9a-f]{8}$/),
-  /** In lower-case hex. Absent in the backups of earlier builds. */
-  sha256: z
-    .string()
-    .regex(/^[0-9a-f]{64}$/)
-    .optional(),
+  /** In lower-case hex. */
+  sha256: z.string().regex(/^[0-9a-f]{64}$/),
 });
 
 /** The content of `MANIFEST_FILE`, which is stored with `sealedJson`. */
@@ -40,17 +37,17 @@ export const manifestSchema = z.object({
   /** When the backup began, by the clock of the command (RFC 3339). */
   startedAt: z.iso.datetime().optional(),
   /** Number of counters in the files. */
-  counters: z.int().nonnegative().optional(),
+  counters: z.int().nonnegative(),
   /** Index of the last log entry that the backup includes. */
   lastIncludedIndex: z.int().positive(),
   lastIncludedTerm: z.int().positive(),
   /**
-   * Which writes the backup includes. Absent in the backups of earlier builds, which may be stale.
+   * Which writes the backup includes.
    * - `linearizable`: every write that was acknowledged before the backup began.
    * - `offline`: every entry in the data directory of one stopped member.
    * - `stale`: the state of a member that may be arbitrarily far behind its group.
    */
-  consistency: z.enum(['linearizable', 'offline', 'stale']).optional(),
+  consistency: z.enum(['linearizable', 'offline', 'stale']),
   /** The entries from this index to `lastIncludedIndex` were not known to be committed. */
   firstUnconfirmedIndex: z.int().positive().optional(),
   /** The member's durable mark was lost, so entries may be missing from the end of its log. */
@@ -58,11 +55,11 @@ export const manifestSchema = z.object({
   files: z.array(fileSchema).min(1),
 });
 
-/** The content of `RESTORE_REQUEST_FILE`. Earlier builds wrote no restore ID. */
+/** The content of `RESTORE_REQUEST_FILE`.  */
 export const restoreRequestSchema = manifestSchema.extend({
-  restoreId: z.string().regex(RESTORE_ID_PATTERN).optional(),
+  restoreId: z.string().regex(RESTORE_ID_PATTERN),
   /** The location or the data directory from which the files were copied. */
-  source: z.string().optional(),
+  source: z.string(),
   /** What the command found while it selected that backup. */
   warnings: z.array(z.string()).optional(),
   /** The peer IDs of the new voters, separated by commas. Default: the server's `--conf`. */

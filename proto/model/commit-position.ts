@@ -8,7 +8,7 @@ export type CommitPosition = {
   readonly lineage: string;
   readonly term: number;
   readonly index: number;
-  /** The random ID of the term's election. Undefined if a leader of an older version won it. */
+  /** The random ID of the term's election. Undefined if the group's log does not list it. */
   readonly electionId?: number | undefined;
 };
 

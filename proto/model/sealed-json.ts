@@ -7,7 +7,7 @@ export function sealedJson(content: object): Uint8Array {
 }
 
 /** Returns the checksum of `content` as compact JSON, with the fields in their given order. */
-export function jsonChecksum(content: object): string {
+function jsonChecksum(content: object): string {
   return checksumText(crc32c(new TextEncoder().encode(JSON.stringify(content))));
 }
 

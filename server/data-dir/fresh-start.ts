@@ -5,7 +5,6 @@ import { DIRECTORY_MODE } from '../../proto/model/file-modes.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { RaftError, type Incarnation, type Logger } from '../raft/index.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
-import { JOURNAL_ID_FILE } from '../raft/storage/legacy-journal.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { corruptFile, isOutOfSpace } from '../raft/storage/storage-error.ts';
@@ -21,7 +20,7 @@ const QUARANTINE_FOLDER = 'quarantine';
 const QUARANTINES_MAX = 2;
 const IDENTITY_FILE = 'identity.json';
 /** The Raft state that is quarantined together with the identity file. */
-const DATA = ['raft_meta', 'log', 'snapshot', JOURNAL_ID_FILE, RESTORE_RECORD_FILE];
+const DATA = ['raft_meta', 'log', 'snapshot', RESTORE_RECORD_FILE];
 
 const incarnationSchema = z.string().regex(/^[A-Za-z0-9_-]{1,100}$/);
 const requestSchema = z.object({ format: z.literal(1), oldIncarnation: incarnationSchema });

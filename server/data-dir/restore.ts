@@ -36,8 +36,7 @@ const PREPARE_AGAIN = 'prepare a new directory with: atomic admin restore';
  *
  * The request is renamed last, so the next start repeats the restore after a crash.
  *
- * @throws RaftError EINVAL if the request does not match the flags or has no restore ID; EIO if a
- * file is corrupt.
+ * @throws RaftError EINVAL if the request does not match the flags ; EIO if a file is corrupt.
  */
 export async function restoreIfRequested(
   group: ServerGroup,
@@ -52,7 +51,7 @@ export async function restoreIfRequested(
   }
   const options = withRequestedIdentity(request, group, flags);
   checkMatchesFlags(request, group, options);
-  const lineage = lineageOf(request, group, options);
+  const lineage = lineageOf(request, options);
   const unlock = await lockDirectory(dataPath);
   try {
     await checkStagedFiles(dataPath, request);
@@ -71,7 +70,7 @@ export async function restoreIfRequested(
     group: group.name,
     index: request.lastIncludedIndex,
     term: request.lastIncludedTerm,
-    consistency: request.consistency ?? 'unknown',
+    consistency: request.consistency,
     lineage,
   });
 }
@@ -220,17 +219,9 @@ async function writeInitialState(
   }
 }
 
-/**
- * Returns `ID-HASH`. The restore ID is readable, so that the log shows why two members do not match.
- *
- * @throws RaftError EINVAL if the request has no restore ID.
- */
-function lineageOf(request: RestoreRequest, group: ServerGroup, options: ServerOptions): Lineage {
+/** Returns `ID-HASH`. The restore ID is readable, so that the log shows why two members do not match. */
+function lineageOf(request: RestoreRequest, options: ServerOptions): Lineage {
   const { restoreId } = request;
-  if (restoreId === undefined) {
-    const text = `an earlier build prepared ${group.dataPath} without a restore ID`;
-    throw new RaftError('EINVAL', `${text}; ${PREPARE_AGAIN} --restore-id=ID`);
-  }
   const content = request.files.map((file) => `${file.name} ${file.crc32c}`).join('\n');
   const position = `${request.lastIncludedIndex} ${request.lastIncludedTerm}`;
   const text = `${request.group}\n${position}\n${content}\n${peersText(options.conf)}`;

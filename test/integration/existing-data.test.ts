@@ -4,8 +4,6 @@ import { afterAll, expect, it } from '@jest/globals';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../client/index.ts';
-import { readIdentity } from '../../server/raft/storage/meta/identity-file.ts';
-import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 
 const FIXTURE = join(import.meta.dirname, '../fixtures/data-directory-format-1');
@@ -17,11 +15,6 @@ const cluster: ClusterProcess = new ClusterProcess({
 });
 
 afterAll(() => cluster.stop());
-
-it('reads the follower lease that an earlier build stored as loyalMs', async () => {
-  const identity = await readIdentity(nodeFileSystem, FIXTURE);
-  expect(identity?.followerLeaseMs).toBe(6_000);
-});
 
 it('serves the snapshot and the log of a data directory from an earlier build', async () => {
   cpSync(FIXTURE, join(cluster.folder, 'data'), { recursive: true });

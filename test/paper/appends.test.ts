@@ -139,7 +139,8 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
     cluster.start('b', { disk: diskWith([1, 2, 2]) });
     for (const commitIndex of [1, commit].map(LogIndex)) {
       const beat = { type: 'heartbeatRequest', term: Term(3), ...endpoints('a', 'b') } as const;
-      cluster.receive({ ...beat, commitIndex, round: 1, transferId: 0 });
+      const commitTerm = Term(commitIndex === 1 ? 1 : 2);
+      cluster.receive({ ...beat, commitIndex, commitTerm, round: 1, transferId: 0 });
     }
     expect(cluster.state('b').commitIndex).toBe(committed);
   });
@@ -153,7 +154,13 @@ it.each([
   const cluster = new CoreCluster('abc');
   cluster.start('b', { disk: diskWith([1, 2, 2]) });
   const sent = { term: Term(3), ...endpoints('a', 'b'), commitIndex: LogIndex(3) };
-  cluster.receive({ type: 'heartbeatRequest', ...sent, round: 1, transferId: 0 });
+  cluster.receive({
+    type: 'heartbeatRequest',
+    ...sent,
+    commitTerm: Term(2),
+    round: 1,
+    transferId: 0,
+  });
   cluster.messages.length = 0;
   const previous = { index: LogIndex(1), term: Term(1) };
   cluster.receive({ type: 'appendRequest', ...sent, previous, entries: after(1, terms) });

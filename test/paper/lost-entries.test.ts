@@ -207,21 +207,24 @@ describe('the intact member, after an older copy has formed a majority with a la
     expect(cluster.node('a').disk.entries).toEqual(before);
   });
 
-  it.each(['entries', 'a snapshot'])('rejects %s from a leader of an older version', (means) => {
-    const [cluster, restartIntact] = forked();
-    cluster.write('b', 20);
-    if (means === 'a snapshot') cluster.compact('b');
-    restartIntact();
-    const before = [...cluster.node('a').disk.entries];
-    cluster.deliver = (message) => {
-      // An older version does not read this field.
-      if (message.type === 'heartbeatResponse') Reflect.deleteProperty(message, 'committed');
-      return true;
-    };
-    cluster.run(500);
-    expect(cluster.alarms).toEqual(['a historyConflict']);
-    expect(cluster.node('a').disk.entries).toEqual(before);
-  });
+  it.each(['entries', 'a snapshot'])(
+    'rejects %s from a leader that has not noticed the conflict',
+    (means) => {
+      const [cluster, restartIntact] = forked();
+      cluster.write('b', 20);
+      if (means === 'a snapshot') cluster.compact('b');
+      restartIntact();
+      const before = [...cluster.node('a').disk.entries];
+      cluster.deliver = (message) => {
+        // The leader would find the conflict in this field, and only the follower's check is tested.
+        if (message.type === 'heartbeatResponse') Reflect.deleteProperty(message, 'committed');
+        return true;
+      };
+      cluster.run(500);
+      expect(cluster.alarms).toEqual(['a historyConflict']);
+      expect(cluster.node('a').disk.entries).toEqual(before);
+    },
+  );
 });
 
 describe('a member that is left over from before its group was created again', () => {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { Term } from '../../proto/model/ids.ts';
 import { LogIndex, Term, type Message } from '../../server/raft/core/index.ts';
 import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
 
@@ -35,7 +36,14 @@ const messages = (cluster: CoreCluster, of: number): readonly Message[] => {
       entries: [],
       commitIndex: LogIndex(0),
     },
-    { ...common, type: 'heartbeatRequest', commitIndex: LogIndex(0), round: 1, transferId: 0 },
+    {
+      ...common,
+      type: 'heartbeatRequest',
+      commitIndex: LogIndex(0),
+      commitTerm: Term(0),
+      round: 1,
+      transferId: 0,
+    },
   ];
 };
 

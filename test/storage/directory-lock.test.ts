@@ -102,7 +102,7 @@ it('fails if the directory does not exist', async () => {
   );
 });
 
-it('ignores a leftover lock file of an earlier layout', async () => {
+it('ignores the content of a corrupt lock file', async () => {
   const leaveBehind = (): void => {
     writeFileSync(join(directory, 'lock'), '4711 1234567\n');
   };

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
 import { RaftError } from '../../proto/model/error.ts';
+import { sealedJson } from '../../proto/model/sealed-json.ts';
 import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
 import type { Identity } from '../../server/raft/storage/meta/identity-storage.ts';
 import { peer } from '../support/core-cluster.ts';
@@ -18,12 +19,15 @@ const IDENTITY: Identity = {
   reset: undefined,
   supersededBy: undefined,
   prepared: undefined,
-  formatVersion: 1,
 };
 
-/** A planned reset in the format that had no phases. */
 const GOAL = { voters: ['a:1:0:0'], term: 7 };
-const PLANNED = { planHash: 'h', from: 'first', lastLog: { term: 6, index: 9 } };
+const PLANNED = {
+  planHash: 'h',
+  from: 'first',
+  lastLog: { term: 6, index: 9 },
+  phase: 'committed',
+};
 
 async function open(disk: SimulatedDisk): Promise<Identity> {
   const { group, peer } = IDENTITY;
@@ -56,7 +60,7 @@ async function written(): Promise<SimulatedDisk> {
 
 function planted(content: object): SimulatedDisk {
   const disk = new SimulatedDisk();
-  disk.plant(PATH, new TextEncoder().encode(JSON.stringify(content)));
+  disk.plant(PATH, sealedJson({ formatVersion: 3, ...content }));
   return disk;
 }
 
@@ -65,7 +69,7 @@ describe('the identity file', () => {
     expect(await open(await written())).toEqual(IDENTITY);
   });
 
-  it('stores a peer reset in a format version that older programs reject', async () => {
+  it('stores a peer reset', async () => {
     const disk = await written();
     const { group, peer: own } = IDENTITY;
     const storage = await openIdentity(disk, '/d', {
@@ -79,13 +83,13 @@ describe('the identity file', () => {
     const lastLog = { term: Term(6), index: LogIndex(9) };
     const prepared = { ...goal, planHash: 'h', lineage: Lineage('second'), lastLog };
     await storage.update({ prepared });
-    expect(await open(disk)).toEqual({ ...IDENTITY, prepared, formatVersion: 2 });
+    expect(await open(disk)).toEqual({ ...IDENTITY, prepared });
     const reset = {
       ...goal,
       planned: { planHash: 'h', from: Lineage('first'), lastLog, phase: 'committed' as const },
     };
     await storage.update({ reset, prepared: undefined });
-    expect(await open(disk)).toEqual({ ...IDENTITY, reset, formatVersion: 2 });
+    expect(await open(disk)).toEqual({ ...IDENTITY, reset });
   });
 
   it.each([
@@ -100,11 +104,6 @@ describe('the identity file', () => {
     await expect(open(planted({ ...IDENTITY, reset }))).rejects.toThrow(
       '"reset" is missing or invalid',
     );
-  });
-
-  it('treats a reset without a phase as committed', async () => {
-    const { reset } = await open(planted({ ...IDENTITY, reset: { ...GOAL, planned: PLANNED } }));
-    expect(reset).toEqual({ ...GOAL, planned: { ...PLANNED, phase: 'committed' } });
   });
 
   it('keeps the lineage that superseded it', async () => {
@@ -149,18 +148,11 @@ describe('the identity file', () => {
   });
 
   it('reports corruption with the file, the cause and the remedy', async () => {
-    const disk = planted({ ...IDENTITY, crc32c: '00000000' });
+    const disk = new SimulatedDisk();
+    disk.plant(PATH, new TextEncoder().encode(JSON.stringify({ ...IDENTITY, formatVersion: 3 })));
     await expect(open(disk)).rejects.toThrow(
-      /^\/d\/identity.json is corrupt: its checksum does not match; keep this disk.*; if the other members have a leader.*another, empty directory/,
+      /^\/d\/identity.json is corrupt: the checksum does not match; keep this disk.*; if the other members have a leader.*another, empty directory/,
     );
-  });
-
-  it('accepts the older layout without a checksum', async () => {
-    expect(await open(planted(IDENTITY))).toEqual(IDENTITY);
-    expect(await open(planted({ ...IDENTITY, lineage: undefined }))).toEqual({
-      ...IDENTITY,
-      lineage: undefined,
-    });
   });
 
   it.each([
@@ -169,9 +161,9 @@ describe('the identity file', () => {
     ['a string of the wrong type', { group: 7 }, /"group" is missing or invalid/],
     ['no format version', { formatVersion: undefined }, /"formatVersion" is missing or invalid/],
     ['an incomplete prepared reset', { prepared: {} }, /"prepared" is missing or invalid/],
-    ['an unknown field', { crc32d: '00000000' }, /"crc32d" is an unknown field/],
-    ['a newer format', { formatVersion: 3 }, /format version 3, which this program cannot read/],
-  ])('is rejected if it has no checksum and %s', async (_, change, message) => {
+    ['the format of a development build', { formatVersion: 2 }, /a development build wrote it/],
+    ['a newer format', { formatVersion: 4 }, /format version 4, .* cannot read; upgrade it/],
+  ])('is rejected if it has %s', async (_, change, message) => {
     await expect(open(planted({ ...IDENTITY, ...change }))).rejects.toThrow(message);
   });
 });

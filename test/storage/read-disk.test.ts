@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
+import { sealedJson } from '../../proto/model/sealed-json.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
 import type { ConfigurationRecord } from '../../server/raft/core/membership.ts';
@@ -228,7 +229,7 @@ describe('readDisk', () => {
 
   it('rejects a newer format version', async () => {
     const copy = disk.durableCopy();
-    copy.plant('/data/identity.json', new TextEncoder().encode('{"formatVersion":99}'));
+    copy.plant('/data/identity.json', sealedJson({ formatVersion: 99 }));
     await expect(readDisk(copy, '/data')).rejects.toThrow(/format version 99.* upgrade it/);
   });
 

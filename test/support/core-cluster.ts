@@ -1,3 +1,4 @@
+import { LogIndex, Term } from '../../proto/model/ids.ts';
 import {
   checkState,
   CORE_DEFAULTS,
@@ -32,6 +33,7 @@ const FIRST_TERM = { term: Term(1), votedFor: undefined, votedIncarnation: undef
 
 /** The fields of a heartbeat response that acknowledges no round and reports nothing unusual. */
 export const IDLE_HEARTBEAT_FIELDS = {
+  lastLog: { term: Term(0), index: LogIndex(0) },
   round: 0,
   transferId: 0,
   readonly: false,

@@ -30,7 +30,7 @@ export async function save(to: string, text = '1 2\n'): Promise<BackupManifest> 
 export const verify = (from: string) => verifyBackup(directoryReader(from), validate);
 
 export async function stage(from: string, dataPath: string): Promise<void> {
-  const request = { ...(await verify(from)), restoreId: 'first' };
+  const request = { ...(await verify(from)), restoreId: 'first', source: from };
   await using writer = await stagingWriter(dataPath, lockDirectory);
   await stageBackup(directoryReader(from), writer, request);
 }

@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
-import type { LogId, PeerId } from '../../proto/model/ids.ts';
+import {
+  Incarnation,
+  Lineage,
+  LogIndex,
+  Term,
+  type LogId,
+  type PeerId,
+} from '../../proto/model/ids.ts';
 import type { ConfigurationRecord } from '../../server/raft/core/membership.ts';
 import type { AppendRequest, Message, SnapshotMeta } from '../../server/raft/core/message.ts';
 import type { AddressedMessage } from '../../server/raft/transport/transport.ts';
@@ -125,7 +131,7 @@ export const messagesByType = {
     'heartbeatRequest',
     fc.record(
       { commitIndex: index, round: number, transferId: number, commitTerm: term, conflict: logId },
-      { requiredKeys: ['commitIndex', 'round', 'transferId'] },
+      { requiredKeys: ['commitIndex', 'commitTerm', 'round', 'transferId'] },
     ),
   ),
   heartbeatResponse: kind(
@@ -153,6 +159,7 @@ export const messagesByType = {
           'installing',
           'followerLeaseMs',
           'hasSpace',
+          'lastLog',
         ],
       },
     ),

@@ -43,7 +43,7 @@ export async function operatorText(): Promise<string> {
     metadata,
     status: {
       readyReplicas: 3,
-      watermark: { term: 1, commitIndex: 1, observedAt },
+      watermark: { term: 1, commitIndex: 1, lineage: 'l', observedAt },
       backup: {
         lastComplete: { name: 'first', location: {}, index: 1, counters: 1, startedAt: observedAt },
       },

@@ -1,5 +1,4 @@
-import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term, type PeerId } from '../../proto/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
 import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { systemClock, type Clock } from '../../server/raft/node/clock.ts';
@@ -182,7 +181,7 @@ function endsOf(from: PeerId, to: PeerId) {
 }
 
 export function heartbeat(from: PeerId, to: PeerId, round = 1): Message {
-  const fields = { commitIndex: LogIndex(0), round, transferId: 0 };
+  const fields = { commitIndex: LogIndex(0), commitTerm: Term(0), round, transferId: 0 };
   return { type: 'heartbeatRequest', ...endsOf(from, to), ...fields };
 }
 

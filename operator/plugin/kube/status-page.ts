@@ -12,13 +12,10 @@ const statusSchema = z.object({
   committedIndex: z.number(),
   appliedIndex: z.number(),
   lastIndex: z.number(),
-  // Older servers report neither of these.
-  problems: z
-    .array(
-      z.object({ kind: z.string(), peer: z.string(), message: z.string(), active: z.boolean() }),
-    )
-    .optional(),
-  unavailableVoters: z.array(z.string()).optional(),
+  problems: z.array(
+    z.object({ kind: z.string(), peer: z.string(), message: z.string(), active: z.boolean() }),
+  ),
+  unavailableVoters: z.array(z.string()),
 });
 
 const memberSchema = z.object({

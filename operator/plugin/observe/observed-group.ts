@@ -139,7 +139,7 @@ class ObservedGroup {
   #healthOf(ordinal: number): Pick<ReplicaStatus, 'problems' | 'unavailableVoters'> {
     const live = this.#live(ordinal)?.status;
     if (live !== undefined) {
-      const { problems = [], unavailableVoters = [] } = live;
+      const { problems, unavailableVoters } = live;
       return { problems, unavailableVoters };
     }
     const { problems = [], state } = this.#recorded(ordinal) ?? {};

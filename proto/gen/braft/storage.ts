@@ -40,7 +40,7 @@ export interface ConfigurationExtension {
   fence: number;
   operations: MembershipOperation[];
   formatVersion: number;
-  /** Oldest first. A server of an older version drops them. */
+  /** Oldest first. */
   elections: Election[];
 }
 

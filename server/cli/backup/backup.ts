@@ -32,9 +32,6 @@ export type ValidateContent = (
   read: BackupReader['read'],
 ) => Promise<number>;
 
-/** The manifest of a backup whose files have been validated. */
-export type VerifiedManifest = BackupManifest & { readonly counters: number };
-
 /**
  * Writes a backup, reads it back and validates it, and only then stores its manifest. On failure,
  * removes what it has written.
@@ -43,8 +40,8 @@ export function saveBackup(
   source: BackupSource,
   writer: BackupWriter,
   validate: ValidateContent,
-): Promise<VerifiedManifest> {
-  return committing(writer, async (): Promise<VerifiedManifest> => {
+): Promise<BackupManifest> {
+  return committing(writer, async (): Promise<BackupManifest> => {
     const files: BackupFile[] = [];
     for await (const { name, bytes } of source.files) {
       const digest = new Digest();
@@ -66,7 +63,7 @@ export function saveBackup(
 export async function verifyBackup(
   reader: BackupReader,
   validate: ValidateContent,
-): Promise<VerifiedManifest> {
+): Promise<BackupManifest> {
   const manifest = await readManifest(reader);
   try {
     return { ...manifest, counters: await verifyFiles(reader, manifest.files, validate) };
@@ -95,8 +92,7 @@ export async function stageBackup(
 /** Returns a warning for each reason why the backup may differ from the acknowledged writes. */
 export function warningsOf(manifest: BackupManifest): string[] {
   const { consistency, firstUnconfirmedIndex: first, lastIncludedIndex: last } = manifest;
-  const warnings: string[] =
-    consistency === 'linearizable' ? [] : [WARNINGS[consistency ?? 'unknown']];
+  const warnings: string[] = consistency === 'linearizable' ? [] : [WARNINGS[consistency]];
   if (manifest.logEndUnverified === true) warnings.push(WARNINGS.logEndUnverified);
   if (first === undefined) return warnings;
   const entries = `the backup includes entries ${first} to ${last}, which were not known to be committed`;
@@ -111,7 +107,6 @@ const WARNINGS = {
   logEndUnverified:
     "the end of the member's log cannot be verified, because log/durable was missing or invalid: " +
     'the backup may lack writes that this member acknowledged; prefer a backup of another member',
-  unknown: 'an earlier build made the backup, without checking whether it is stale',
 } as const;
 
 /** Commits the manifest that `write` returns, or discards the files if anything fails. */
@@ -201,9 +196,7 @@ async function* checkedBytes(reader: BackupReader, file: BackupFile): AsyncGener
   const found = digest.finish();
   if (found.size !== file.size) throw corrupt(`it has ${found.size} bytes, not ${file.size}`);
   if (found.crc32c !== file.crc32c) throw corrupt('the checksum does not match');
-  if (file.sha256 !== undefined && found.sha256 !== file.sha256) {
-    throw corrupt('the SHA-256 digest does not match');
-  }
+  if (found.sha256 !== file.sha256) throw corrupt('the SHA-256 digest does not match');
 }
 
 /** The size and checksums of the bytes that have passed through. */

@@ -3,12 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { isPlainName, MANIFEST_FILE, type BackupManifest } from '../../../proto/backup/manifest.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
-import {
-  readManifest,
-  verifyBackup,
-  type ValidateContent,
-  type VerifiedManifest,
-} from './backup.ts';
+import { readManifest, verifyBackup, type ValidateContent } from './backup.ts';
 import type { BackupFolder } from './store.ts';
 
 const NAME_PATTERN = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-[0-9a-z]+$/;
@@ -31,7 +26,7 @@ export type CatalogEntry = {
 /** A backup whose files have been verified. */
 export type FoundBackup = {
   readonly folder: BackupFolder;
-  readonly manifest: VerifiedManifest;
+  readonly manifest: BackupManifest;
   /** About newer backups that were passed over. */
   readonly warnings: readonly string[];
 };

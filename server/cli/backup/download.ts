@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises';
-import { isPlainName, type BackupManifest } from '../../../proto/backup/manifest.ts';
+import { isPlainName } from '../../../proto/backup/manifest.ts';
 import type { BackupResponse } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
 import { messageOf } from '../../../proto/model/error.ts';
@@ -72,20 +72,25 @@ async function download(
   peer: PeerId,
   options: DownloadOptions,
 ): Promise<Download> {
-  const open = () =>
-    Transfer.open(peer, client.backup(peer, options), options.signal).catch((error: unknown) => {
-      throw withFullVolumeRemedy(error, peer);
-    });
-  const first = await open();
-  if (first.isLinearizable) return first.as(options.group, 'linearizable');
-  if (options.allowStale) return first.as(options.group, 'stale');
-  // Only a server of an earlier build sends an unconfirmed snapshot without being asked to.
-  await first[Symbol.asyncDispose]();
-  const appliedIndex = await confirmedIndexOf(client, peer);
-  const second = await open();
-  if (second.lastIncludedIndex >= appliedIndex) return second.as(options.group, 'linearizable');
-  await second[Symbol.asyncDispose]();
-  throw new Error(`${peer} sent a snapshot that is older than its state; try again`);
+  const responses = client.backup(peer, options);
+  const first = await nextOf(responses).catch((error: unknown) => {
+    throw withFullVolumeRemedy(error, peer);
+  });
+  const { clusterId, lastIncludedIndex, lastIncludedTerm, linearizable } = first;
+  return {
+    peer,
+    description: {
+      group: options.group,
+      ...(clusterId !== '' && { clusterId }),
+      lastIncludedIndex,
+      lastIncludedTerm,
+      consistency: linearizable ? 'linearizable' : 'stale',
+    },
+    files: new Transfer(peer, responses, first, options.signal).files(),
+    [Symbol.asyncDispose]: async () => {
+      await responses.return(undefined);
+    },
+  };
 }
 
 /** A member saves a snapshot on its own volume before it sends it. */
@@ -98,33 +103,15 @@ function withFullVolumeRemedy(error: unknown, peer: PeerId): unknown {
   return new Error(`${cause}; ${remedy}`, { cause: error });
 }
 
-/** Returns a leader's applied index after a quorum has confirmed it. */
-async function confirmedIndexOf(client: MembershipClient, peer: PeerId): Promise<number> {
-  try {
-    return (await client.getStatus(peer, { linearizable: true })).knownAppliedIndex;
-  } catch (cause) {
-    throw new Error(
-      `${peer} runs an earlier build, and its status does not confirm that it is up to date ` +
-        `(${messageOf(cause)}); back up the leader, with --auth-secret-file if it has a secret, ` +
-        'or accept a stale backup with --allow-stale',
-      { cause },
-    );
-  }
-}
-
 /** Splits the responses of a Backup call into files and checks that they are complete. */
-class Transfer implements AsyncDisposable {
-  readonly isLinearizable: boolean;
-  readonly lastIncludedIndex: number;
-  readonly #lastIncludedTerm: number;
-  readonly #clusterId: string;
+class Transfer {
   readonly #peer: PeerId;
   readonly #responses: AsyncGenerator<BackupResponse>;
   readonly #signal: AbortSignal;
   /** The next chunk to consume. Undefined after the last one. */
   #chunk: BackupResponse | undefined;
 
-  private constructor(
+  constructor(
     peer: PeerId,
     responses: AsyncGenerator<BackupResponse>,
     first: BackupResponse,
@@ -134,43 +121,9 @@ class Transfer implements AsyncDisposable {
     this.#peer = peer;
     this.#responses = responses;
     this.#chunk = first;
-    this.isLinearizable = first.linearizable;
-    this.lastIncludedIndex = first.lastIncludedIndex;
-    this.#lastIncludedTerm = first.lastIncludedTerm;
-    this.#clusterId = first.clusterId;
   }
 
-  static async open(
-    peer: PeerId,
-    responses: AsyncGenerator<BackupResponse>,
-    signal: AbortSignal,
-  ): Promise<Transfer> {
-    return new Transfer(peer, responses, await nextOf(responses), signal);
-  }
-
-  as(group: string, consistency: BackupManifest['consistency']): Download {
-    const { lastIncludedIndex } = this;
-    const lastIncludedTerm = this.#lastIncludedTerm;
-    const clusterId = this.#clusterId;
-    return {
-      peer: this.#peer,
-      description: {
-        group,
-        ...(clusterId !== '' && { clusterId }),
-        lastIncludedIndex,
-        lastIncludedTerm,
-        consistency,
-      },
-      files: this.#files(),
-      [Symbol.asyncDispose]: () => this[Symbol.asyncDispose](),
-    };
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#responses.return(undefined);
-  }
-
-  *#files(): Generator<SourceFile> {
+  *files(): Generator<SourceFile> {
     while (this.#chunk !== undefined) {
       const { file: name } = this.#chunk;
       if (!isPlainName(name)) throw new Error(`the server sent an invalid file name: ${name}`);

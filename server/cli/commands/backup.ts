@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { isPlainName } from '../../../proto/backup/manifest.ts';
+import { isPlainName, type BackupManifest } from '../../../proto/backup/manifest.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { parsePeerId, peerAddress } from '../../../proto/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
@@ -9,7 +9,6 @@ import {
   warningsOf,
   type BackupSource,
   type ValidateContent,
-  type VerifiedManifest,
 } from '../backup/backup.ts';
 import { newBackupName } from '../backup/catalog.ts';
 import { startDownload } from '../backup/download.ts';
@@ -167,7 +166,7 @@ function savePaced(
   source: BackupSource,
   writer: BackupWriter,
   { flags: { mibPerSecond }, deps: { validateContent } }: BackupRun,
-): Promise<VerifiedManifest> {
+): Promise<BackupManifest> {
   if (mibPerSecond === undefined) return saveBackup(source, writer, validateContent);
   const pace = paceAt(mibPerSecond);
   const paced = { ...source, files: pacedFiles(source.files, pace) };
@@ -182,7 +181,7 @@ function checkedClusterId({ name, description }: OpenSource, expected: string | 
   }
   if (isPlainName(clusterId)) return clusterId;
   const problem = `${name} reports no cluster ID that can name a folder ("${clusterId}")`;
-  throw new Error(`${problem}; update the servers, give them a --cluster_id, or use --to`);
+  throw new Error(`${problem}; give the servers a --cluster_id, or use --to`);
 }
 
 async function openSource(run: BackupRun): Promise<OpenSource> {

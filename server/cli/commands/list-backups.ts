@@ -38,6 +38,6 @@ async function entriesOf(flags: ListFlags): Promise<CatalogEntry[]> {
 }
 
 function lineOf(backup: BackupManifest & { readonly location: string }): string {
-  const { location, counters = 'unknown', lastIncludedIndex, consistency = 'unknown' } = backup;
+  const { location, counters, lastIncludedIndex, consistency } = backup;
   return `${location}: ${counters} counters, ${sizeOf(backup)} bytes, up to log index ${lastIncludedIndex}, ${consistency}`;
 }

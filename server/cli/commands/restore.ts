@@ -41,7 +41,7 @@ type RestoreRun = {
 };
 
 type StagedBackup = BackupOutcome & {
-  readonly request: RestoreRequest;
+  readonly manifest: RestoreRequest;
   /** True if the directory already had this restore. */
   readonly isRepeated: boolean;
 };
@@ -82,7 +82,7 @@ export function restoreCommand(terminal: Terminal, deps: RestoreDependencies): C
         restore({ flags, newGroup: newGroupOf(flags), deps, signal: terminal.stopSignal() }),
       ),
     );
-    const { location, request, warnings, isRepeated } = staged;
+    const { location, manifest: request, warnings, isRepeated } = staged;
     for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
     const state = isRepeated ? 'unchanged; this restore ID already restored' : 'ready to start';
     terminal.print(
@@ -96,11 +96,10 @@ export function restoreCommand(terminal: Terminal, deps: RestoreDependencies): C
 async function restore(run: RestoreRun): Promise<StagedBackup> {
   const previous = await repeatedRestore(run);
   const request = previous ?? (await stage(run));
-  const { source: location = '', counters = 0, warnings = [] } = request;
+  const { source: location, warnings = [] } = request;
   return {
     location,
-    manifest: { ...request, counters },
-    request,
+    manifest: request,
     warnings: [...warnings, ...warningsOf(request)],
     isRepeated: previous !== undefined,
   };
@@ -184,7 +183,7 @@ function votersOf(conf: string): string {
   return peersText(parsed.peers);
 }
 
-function checkRestoreId(restoreId: string | undefined): void {
+function checkRestoreId(restoreId: string | undefined): asserts restoreId is string {
   if (restoreId !== undefined && RESTORE_ID_PATTERN.test(restoreId)) return;
   const problem =
     restoreId === undefined ? 'is required' : 'must have 1 to 64 letters, digits, "-" or "_"';

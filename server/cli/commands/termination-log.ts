@@ -1,10 +1,11 @@
 import { writeFile } from 'node:fs/promises';
 import { Option } from 'commander';
 import type { JobResult } from '../../../proto/backup/job-result.ts';
+import type { BackupManifest } from '../../../proto/backup/manifest.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { shortened } from '../../../proto/model/shortened.ts';
 import { reasonOf } from '../backup/backup-error.ts';
-import { sizeOf, type VerifiedManifest } from '../backup/backup.ts';
+import { sizeOf } from '../backup/backup.ts';
 
 /** Kubernetes truncates a longer termination message, which would no longer be JSON. */
 const RESULT_BYTES_MAX = 4_095;
@@ -13,7 +14,7 @@ const WARNINGS_MAX = 5;
 /** A backup that was saved or restored. */
 export type BackupOutcome = {
   readonly location: string;
-  readonly manifest: VerifiedManifest;
+  readonly manifest: BackupManifest;
   readonly warnings: readonly string[];
   readonly oldestKept?: string;
 };

@@ -121,7 +121,7 @@ function contradicts({ log }: RaftState, committed: LogId, theirs: LogId): boole
 export function detectOwnRegression(
   state: RaftState,
   out: Outbox,
-  { commitIndex: index, commitTerm = UNKNOWN_TERM }: HeartbeatRequest,
+  { commitIndex: index, commitTerm }: HeartbeatRequest,
 ): boolean {
   if (index <= state.commitIndex) return false;
   const isTermKnown = commitTerm !== UNKNOWN_TERM;
@@ -153,19 +153,14 @@ export function checkFollowerLog(
   }
 }
 
-function startRepair(
-  out: Outbox,
-  leader: Leader,
-  progress: Progress,
-  lastLog: LogId | undefined,
-): void {
+function startRepair(out: Outbox, leader: Leader, progress: Progress, lastLog: LogId): void {
   const { peer, matchIndex } = progress;
   if (!isRegressed(progress)) out.add({ type: 'logRegressed', peer, acknowledged: matchIndex });
   const lost = LogIndex(Math.max(matchIndex, progress.regression?.matchIndex ?? 0));
   progress.regression = { matchIndex: lost, round: leader.round };
   progress.matchIndex = LogIndex(0);
   becomeProbe(progress);
-  progress.nextIndex = next(LogIndex(Math.min(lastLog?.index ?? matchIndex, matchIndex)));
+  progress.nextIndex = next(LogIndex(Math.min(lastLog.index, matchIndex)));
 }
 
 function foreignEntry(state: RaftState, report: LogReport): LogId | undefined {
@@ -178,7 +173,7 @@ function foreignEntry(state: RaftState, report: LogReport): LogId | undefined {
   }
   // A disk that forgot its vote can elect a second leader of a term. Replication cannot tell the
   // entries of the two leaders apart, so it cannot replace them even if they are uncommitted.
-  return lastLog !== undefined && isFromOtherLeader(lastLog, lastElectionId) ? lastLog : undefined;
+  return isFromOtherLeader(lastLog, lastElectionId) ? lastLog : undefined;
 }
 
 /** Whether this node's history provably lacks `id`. The terms of very old entries are unknown. */

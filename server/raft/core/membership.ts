@@ -28,7 +28,7 @@ export type ConfigurationRecord = {
   readonly formatVersion: number;
   /**
    * The latest terms of the log, oldest first and without gaps. They identify compacted entries. A
-   * reset or a leader of an older version drops the list.
+   * reset drops the list.
    */
   readonly elections?: readonly Election[];
 };

@@ -81,16 +81,13 @@ export type AppendOutcome =
       readonly hint: LogId;
     };
 
-/**
- * Maintains leadership, confirms reads and carries the commit index.
- * The optional fields of both heartbeat messages are absent if an older version sent them.
- */
+/** Maintains leadership, confirms reads and carries the commit index. */
 export type HeartbeatRequest = Envelope & {
   readonly type: 'heartbeatRequest';
   /** Never above the follower's match index. */
   readonly commitIndex: LogIndex;
   /** The term of the entry at `commitIndex`, or 0 if the leader has compacted it. */
-  readonly commitTerm?: Term;
+  readonly commitTerm: Term;
   /** An entry that the follower reported and that is not part of the leader's history. */
   readonly conflict?: LogId;
   /** Id of the latest read round, never reused within a term (dissertation §6.4). */
@@ -114,7 +111,7 @@ export type HeartbeatResponse = Envelope & {
   readonly regressed?: boolean;
   /** The follower's disk is full or stalled, or its state machine is stalled. */
   readonly impaired?: boolean;
-  readonly lastLog?: LogId;
+  readonly lastLog: LogId;
   /** The last entry that the follower knows to be committed. */
   readonly committed?: LogId;
   /** The `Election.id` of the terms of `lastLog` and `committed`, if the follower knows it. */

@@ -1,7 +1,7 @@
 import { Term } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Identity, IdentityStorage } from '../storage/meta/identity-storage.ts';
-import { firstLineage, soleFounderLineage } from './lineage.ts';
+import { soleFounderLineage } from './lineage.ts';
 import type { NodeEngine } from './node-engine.ts';
 
 const CLUSTER_ID_LENGTH_MAX = 200;
@@ -60,19 +60,16 @@ async function createGroup<Context>(
 /** @throws RaftError unless the disk is empty or holds an interrupted bootstrap of this cluster. */
 function checkEmpty<Context>(
   engine: NodeEngine<Context>,
-  { group, incarnation, clusterId, lineage, joined }: Identity,
+  { incarnation, clusterId, lineage, joined }: Identity,
   requestedClusterId: string,
 ): void {
-  const { id } = engine.state.options;
   const advice = 'use another, empty directory, or pass the cluster that this disk belongs to';
   if (clusterId !== '' && clusterId !== requestedClusterId) {
     const text = `this disk belongs to cluster ${clusterId}, not ${requestedClusterId}; ${advice}`;
     throw new RaftError('EEXIST', text);
   }
-  // Older versions derived the lineage from the address.
-  const ownLineages = [soleFounderLineage(incarnation), firstLineage(group, new Set([id]))];
   const interrupted =
-    joined && clusterId === requestedClusterId && ownLineages.some((own) => own === lineage);
+    joined && clusterId === requestedClusterId && lineage === soleFounderLineage(incarnation);
   const unused = !joined && lineage === undefined;
   const { log, snapshot, configurations } = engine.state;
   if ((!unused && !interrupted) || log.lastId().index > 0 || snapshot !== undefined) {

@@ -15,8 +15,7 @@ export type DiskContent = {
   readonly snapshot: SnapshotMeta | undefined;
   /**
    * The last entry of the log or the snapshot that is known to be committed. It is exact after a
-   * clean stop and a lower bound otherwise. Directories of braft and of older versions record only
-   * the snapshot's index.
+   * clean stop and a lower bound otherwise. Directories of braft record only the snapshot's index.
    */
   readonly committedIndex: LogIndex;
   /** Describes the first problem that prevents a server from starting. Empty if there is none. */

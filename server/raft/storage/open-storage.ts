@@ -1,6 +1,5 @@
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
-import { rejectJournaledLog } from './legacy-journal.ts';
 import { hasLostDurableMark, LOST_MARK_MESSAGE } from './lost-mark.ts';
 import type { StorageScrub } from './storage-scrub.ts';
 import { storageError } from './storage-error.ts';
@@ -44,7 +43,7 @@ export type OpenStorage = Required<NodeStorage>;
  * Opens a data directory, which may be new, written by this program or written by braft.
  *
  * @throws RaftError EBUSY if it is in use; EINVAL if it belongs to another group, peer or cluster
- * or has a newer format; EIO if it is corrupt or unreadable.
+ * or has another format; EIO if it is corrupt or unreadable.
  */
 export async function openStorage(
   fileSystem: FileSystem,
@@ -55,7 +54,6 @@ export async function openStorage(
   const unlock = await options.lock?.(dataPath);
   let opened: LogStorage | undefined;
   try {
-    await rejectJournaledLog(fileSystem, dataPath);
     for (const name of RESERVED_FILES) await settleExchange(fileSystem, `${dataPath}/${name}`);
     // Check the identity first, so that another member's directory is never modified.
     const isKnown = (await fileSystem.stat(`${dataPath}/identity.json`)) !== undefined;

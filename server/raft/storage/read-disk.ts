@@ -5,7 +5,6 @@ import type { FileSystem } from './fs/file-system.ts';
 import { firstIdentity, readIdentity } from './meta/identity-file.ts';
 import { readLog } from './log/log-recovery.ts';
 import { readRaftMeta } from './meta/raft-meta-file.ts';
-import { rejectJournaledLog } from './legacy-journal.ts';
 import { readSnapshot, type ValidateSnapshot } from './snapshot/content.ts';
 
 const UNKNOWN_MEMBER = { group: '', peer: '', clusterId: '', generateIncarnation: () => '' };
@@ -14,7 +13,7 @@ const UNKNOWN_MEMBER = { group: '', peer: '', clusterId: '', generateIncarnation
  * Reads a member's data directory and verifies every checksum, without modifying anything. No
  * server may write to the directory meanwhile.
  *
- * @throws RaftError EINVAL if a newer version wrote the directory.
+ * @throws RaftError EINVAL if the directory has another format.
  */
 export async function readDisk(
   fileSystem: FileSystem,
@@ -33,7 +32,6 @@ export async function readDisk(
     }
   };
   // Read in the order that a server uses, so that the first problem is the one it would report.
-  await unlessCorrupt(rejectJournaledLog(fileSystem, dataPath));
   const identity = await unlessCorrupt(readIdentity(fileSystem, dataPath));
   const isMember = identity?.joined === true;
   const { log, corruption: logProblem } = await readLog(fileSystem, `${dataPath}/log`, isMember);

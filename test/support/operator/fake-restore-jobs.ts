@@ -4,6 +4,7 @@ import type { JobObject } from '../../../operator/observation/job-outcome.ts';
 import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
 import { CONTAINERS, ordinalOfPeer } from '../../../operator/resources/names.ts';
 import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
+import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';
 
 export const RESTORED_CLUSTER = { namespace: 'demo', name: 'c0' };
@@ -31,6 +32,7 @@ type Exit = { readonly exitCode: number; readonly message: string };
 export function copiedDisk(ordinal: number, changes: Partial<CopiedDisk> = {}): CopiedDisk {
   const peer = (number: number): string => `old-${String(number)}.elsewhere.svc:8100:0:0`;
   return {
+    ...GetReplicaResponse.create(),
     peerId: peer(ordinal),
     clusterId: 'old-id',
     lineage: 'old',
@@ -134,7 +136,7 @@ export class FakeRestoreJobs {
       this.staged.set(target, location);
       this.#kubernetes.members.restoreDisk(RESTORED_CLUSTER, ordinal ?? 0, flag('cluster-id'));
     }
-    const index = disk?.lastLog.index ?? 42;
+    const index = disk?.lastLog?.index ?? 42;
     return exitWith({ ok: true, location, sizeBytes: 100, index, counters: 7, warnings: [] });
   }
 }

@@ -560,24 +560,6 @@ describe('backup and restore', () => {
     expect(exit.stderr).toContain('no cluster ID that can name a folder');
   });
 
-  it('accept the backup of an earlier build only if its status confirms it', async () => {
-    server.backup = [{ ...first, linearizable: false }, second];
-    const backUp = () => atomic('admin', 'backup', CONF, `--to=${folder}/earlier`, '--json');
-    const status = (knownAppliedIndex: number) => {
-      server.adminReplies.set('getStatus', () => ({
-        response: GetStatusResponse.fromPartial({ knownAppliedIndex }),
-      }));
-    };
-    server.adminReplies.set('getStatus', () => ({
-      error: { code: 'EPERM', number: 1, message: 'is not leader' },
-    }));
-    expect((await backUp()).stderr).toContain('does not confirm that it is up to date');
-    status(13);
-    expect((await backUp()).stderr).toContain('older than its state');
-    status(12);
-    expect(JSON.parse((await backUp()).stdout)).toMatchObject({ consistency: 'linearizable' });
-  });
-
   it.each([
     ['a target that is not empty', ['backup', CONF, '--to=test'], 'test is not empty'],
     ['a file as the target', ['backup', CONF, '--to=package.json/x'], 'is not a directory'],

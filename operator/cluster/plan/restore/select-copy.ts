@@ -46,15 +46,15 @@ function unusableReason(reading: CopyReading): string | undefined {
   if ('error' in reading) return reading.error;
   const { corruption, lastLog } = reading.disk;
   if (corruption !== '') return corruption;
-  return lastLog.index === 0 ? 'it is empty' : undefined;
+  return (lastLog?.index ?? 0) === 0 ? 'it is empty' : undefined;
 }
 
 /** Sorts the newest lineage first, then the most up-to-date log, then voters. */
 function byRecency({ disk: a }: Readable, { disk: b }: Readable): number {
   return (
     Number(supersedes(b.lineage, a.lineage)) - Number(supersedes(a.lineage, b.lineage)) ||
-    b.lastLog.term - a.lastLog.term ||
-    b.lastLog.index - a.lastLog.index ||
+    (b.lastLog?.term ?? 0) - (a.lastLog?.term ?? 0) ||
+    (b.lastLog?.index ?? 0) - (a.lastLog?.index ?? 0) ||
     Number(isVoter(b)) - Number(isVoter(a))
   );
 }

@@ -491,12 +491,9 @@ export interface BackupResponse {
   lastIncludedTerm: number;
   /** True in the very last chunk. */
   last: boolean;
-  /**
-   * The snapshot includes every write acknowledged before the call. Set only in the first chunk, and
-   * never by earlier builds.
-   */
+  /** The snapshot includes every write acknowledged before the call. Set only in the first chunk. */
   linearizable: boolean;
-  /** Set only in the first chunk. Empty if the cluster has no ID, and from earlier builds. */
+  /** Set only in the first chunk. Empty if the cluster has no ID. */
   clusterId: string;
 }
 

@@ -143,9 +143,7 @@ export interface HeartbeatRequest {
   round: number;
   transferId: number;
   /** The term of the entry at commit_index, or 0 if the leader has compacted it. */
-  commitTerm?:
-    | number
-    | undefined;
+  commitTerm: number;
   /** An entry that the follower reported and that is not part of the leader's history. */
   conflict?: LogId | undefined;
 }
@@ -165,7 +163,7 @@ export interface HeartbeatResponse {
     | undefined;
   /** The follower's disk is full or stalled, or its state machine is stalled. */
   impaired?: boolean | undefined;
-  lastLog?:
+  lastLog:
     | LogId
     | undefined;
   /** The last entry that the follower knows to be committed. */
@@ -1526,7 +1524,7 @@ export const AppendResponse: MessageFns<AppendResponse> = {
 };
 
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return { commitIndex: 0, round: 0, transferId: 0, commitTerm: undefined, conflict: undefined };
+  return { commitIndex: 0, round: 0, transferId: 0, commitTerm: 0, conflict: undefined };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -1540,7 +1538,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.transferId !== 0) {
       writer.uint32(24).int64(message.transferId);
     }
-    if (message.commitTerm !== undefined) {
+    if (message.commitTerm !== 0) {
       writer.uint32(32).int64(message.commitTerm);
     }
     if (message.conflict !== undefined) {
@@ -1622,7 +1620,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.commitIndex = object.commitIndex ?? 0;
     message.round = object.round ?? 0;
     message.transferId = object.transferId ?? 0;
-    message.commitTerm = object.commitTerm ?? undefined;
+    message.commitTerm = object.commitTerm ?? 0;
     message.conflict = (object.conflict !== undefined && object.conflict !== null)
       ? LogId.fromPartial(object.conflict)
       : undefined;

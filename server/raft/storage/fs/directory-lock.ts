@@ -56,7 +56,7 @@ export async function lockHolder(directory: string): Promise<string | undefined>
       lock.close();
     }
   } catch (error) {
-    // Any other error means that the lock file is missing or has the old format: not locked.
+    // Any other error means that the lock file is missing or corrupt: not locked.
     if (hasResult(error, BUSY)) return describeHolder(directory);
   }
   return undefined;
@@ -71,7 +71,8 @@ async function acquire(path: string): Promise<DatabaseSync> {
     return await openExclusively(path);
   } catch (error) {
     if (!hasResult(error, NOT_A_DATABASE)) throw error;
-    // Earlier builds stored text in this file. Truncating keeps the inode, and so any lock on it.
+    // A corrupt lock file must not keep the server from starting. Truncating
+    // keeps the inode, and so any lock on it.
     await truncate(path);
     return openExclusively(path);
   }

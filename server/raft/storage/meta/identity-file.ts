@@ -5,7 +5,7 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { isIntact } from '../fs/is-intact.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';
 import type { Identity, IdentityStorage } from './identity-storage.ts';
-import { decodeIdentity, encodeIdentity, formatVersionFor } from './identity-format.ts';
+import { decodeIdentity, encodeIdentity } from './identity-format.ts';
 import { replaceFile } from './meta-file.ts';
 import { keepReserve } from './reserve.ts';
 
@@ -16,7 +16,7 @@ export type FreshIdentity = {
   /** If empty, the cluster ID is adopted from the first leader. */
   readonly clusterId: string;
   readonly generateIncarnation: () => string;
-  /** The directory already holds data, written by braft or by a build without identity files. */
+  /** The directory already holds data, written by braft. */
   readonly hasData: boolean;
 };
 
@@ -46,9 +46,7 @@ export async function openIdentity(
   let tail: Promise<void> = Promise.resolve();
   const update: IdentityStorage['update'] = (changes) => {
     tail = tail.then(async () => {
-      const merged = { ...current, ...changes };
-      const formatVersion = Math.max(merged.formatVersion, formatVersionFor(merged));
-      const changed = { ...merged, formatVersion };
+      const changed = { ...current, ...changes };
       await save(changed);
       current = changed;
     });
@@ -56,12 +54,9 @@ export async function openIdentity(
   };
   const path = pathIn(directory);
   const matches = async (): Promise<boolean> => {
-    const bytes = await fileSystem.readFile(path);
-    // An older version may have encoded the same identity differently.
-    return (
-      Buffer.compare(bytes, encodeIdentity(current)) === 0 ||
-      isDeepStrictEqual(decodeIdentity(path, bytes), current)
-    );
+    // The file may have its fields in another order than the identity in memory.
+    const stored = decodeIdentity(path, await fileSystem.readFile(path));
+    return isDeepStrictEqual(stored, decodeIdentity(path, encodeIdentity(current)));
   };
   const repair: IdentityFile['repair'] = (onCorrupt) => {
     const done = tail.then(async () => {
@@ -81,7 +76,7 @@ export async function openIdentity(
 /**
  * Reads a directory's identity, or returns undefined if it has none.
  *
- * @throws RaftError EIO if the file is corrupt; EINVAL if its format is too new.
+ * @throws RaftError EIO if the file is corrupt; EINVAL if it has another format.
  */
 export async function readIdentity(
   fileSystem: FileSystem,
@@ -113,7 +108,6 @@ export function firstIdentity({
     reset: undefined,
     supersededBy: undefined,
     prepared: undefined,
-    formatVersion: 1,
   };
 }
 

@@ -1,13 +1,14 @@
 // The JSON format of identity.json.
 import * as z from 'zod';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError, messageOf } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
-import { jsonChecksum, sealedJson } from '../../../../proto/model/sealed-json.ts';
+import { sealedJson, unsealedJson } from '../../../../proto/model/sealed-json.ts';
 import { corruptFile } from '../storage-error.ts';
 import type { Identity } from './identity-storage.ts';
 
-const FORMAT_VERSION_MAX = 2;
+/** Development builds wrote versions 1 and 2. */
+const FORMAT_VERSION = 3;
 
 const term = z.int().nonnegative().transform(Term);
 const lineage = z.string().min(1).transform(Lineage);
@@ -21,8 +22,7 @@ const voters = z.array(
     return z.NEVER;
   }),
 );
-// Files from before resets had phases describe a committed reset.
-const phase = z.enum(['committed', 'closed', 'undoing', 'reopened']).default('committed');
+const phase = z.enum(['committed', 'closed', 'undoing', 'reopened']);
 const planned = z.object({ planHash, from: lineage, lastLog, phase });
 
 const fileSchema = z.object({
@@ -37,66 +37,45 @@ const fileSchema = z.object({
   supersededBy: z.string().transform(Lineage).optional(),
   prepared: z.object({ voters, term, planHash, lineage, lastLog }).optional(),
   conflict: z.object({ leader: z.string(), term, entry: lastLog }).exactOptional(),
-  // The follower lease in milliseconds. Existing files use this key.
-  loyalMs: z.number().optional(),
-  formatVersion: z.number(),
+  followerLeaseMs: z.number().exactOptional(),
 });
 
 /** Encodes an identity as JSON with a checksum. */
-export function encodeIdentity({ followerLeaseMs, ...fields }: Identity): Uint8Array {
-  return sealedJson({ ...fields, loyalMs: followerLeaseMs });
+export function encodeIdentity(identity: Identity): Uint8Array {
+  return sealedJson({ formatVersion: FORMAT_VERSION, ...identity });
 }
 
 /**
  * Decodes the contents of the identity file at `path`.
  *
- * @throws RaftError EIO if the file is corrupt; EINVAL if a newer version wrote it.
+ * @throws RaftError EIO if the file is corrupt; EINVAL if it has another format.
  */
 export function decodeIdentity(path: string, bytes: Uint8Array): Identity {
-  const { crc32c: checksum, ...content } = parseObject(path, bytes);
-  if (checksum !== undefined && checksum !== jsonChecksum(content)) {
-    throw corruptFile(path, 'its checksum does not match');
+  const content = unsealed(path, bytes);
+  const { formatVersion } = parsed(path, z.object({ formatVersion: z.int() }), content);
+  if (formatVersion !== FORMAT_VERSION) {
+    const text = `${path} has format version ${formatVersion}, which this program cannot read`;
+    const remedy =
+      formatVersion > FORMAT_VERSION
+        ? 'upgrade it'
+        : 'a development build wrote it, so start with an empty data directory';
+    throw new RaftError('EINVAL', `${text}; ${remedy}`);
   }
-  checkFormatVersion(path, content['formatVersion']);
-  // The earliest files have no checksum. There an unknown key may be a corrupt "crc32c".
-  const unknown = Object.keys(content).find((name) => !Object.hasOwn(fileSchema.shape, name));
-  if (checksum === undefined && unknown !== undefined) {
-    throw corruptFile(path, `"${unknown}" is an unknown field`);
-  }
-  const parsed = fileSchema.safeParse(content);
-  if (!parsed.success) {
-    const field = String(parsed.error.issues[0]?.path[0]);
-    throw corruptFile(path, `"${field}" is missing or invalid`, parsed.error);
-  }
-  const { loyalMs, lineage, reset, supersededBy, prepared, ...required } = parsed.data;
-  return {
-    ...required,
-    lineage,
-    reset,
-    supersededBy,
-    prepared,
-    ...(loyalMs !== undefined && { followerLeaseMs: loyalMs }),
-  };
+  const { lineage, reset, supersededBy, prepared, ...required } = parsed(path, fileSchema, content);
+  return { ...required, lineage, reset, supersededBy, prepared };
 }
 
-/** Reset state needs format 2: a version that ignored it would use the old configuration. */
-export function formatVersionFor({ reset, prepared, supersededBy }: Identity): number {
-  const isPlain = [reset, prepared, supersededBy].every((one) => one === undefined);
-  return isPlain ? 1 : FORMAT_VERSION_MAX;
-}
-
-function parseObject(path: string, bytes: Uint8Array): Record<string, unknown> {
+function unsealed(path: string, bytes: Uint8Array): unknown {
   try {
-    return z.looseObject({}).parse(JSON.parse(new TextDecoder().decode(bytes)));
+    return unsealedJson(new TextDecoder().decode(bytes));
   } catch (cause) {
-    throw corruptFile(path, 'it is not JSON', cause);
+    const reason = cause instanceof SyntaxError ? 'it is not JSON' : messageOf(cause);
+    throw corruptFile(path, reason, cause);
   }
 }
 
-function checkFormatVersion(path: string, formatVersion: unknown): void {
-  if (typeof formatVersion !== 'number' || formatVersion <= FORMAT_VERSION_MAX) return;
-  throw new RaftError(
-    'EINVAL',
-    `${path} has format version ${formatVersion}, which this program cannot read; upgrade it`,
-  );
+function parsed<Content>(path: string, schema: z.ZodType<Content>, content: unknown): Content {
+  const { success, data, error } = schema.safeParse(content);
+  if (success) return data;
+  throw corruptFile(path, `"${String(error.issues[0]?.path[0])}" is missing or invalid`, error);
 }

@@ -71,8 +71,6 @@ export type Identity = {
   readonly conflict?: Conflict | undefined;
   /** The longest follower lease granted to a leader, in milliseconds (follower-lease.ts). */
   readonly followerLeaseMs?: number;
-  /** Newest format version this directory has been written with. */
-  readonly formatVersion: number;
 };
 
 export type IdentityStorage = {

@@ -2,8 +2,14 @@ import type { SnapshotMeta as WireSnapshotMeta } from '../../../../proto/gen/bra
 import type * as wire from '../../../../proto/gen/raft/v1/raft.ts';
 import { unreachable } from '../../core/assert.ts';
 import type { LogEntry } from '../../core/entry.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
-import type { LogId, PeerId } from '../../../../proto/model/ids.ts';
+import {
+  Incarnation,
+  Lineage,
+  LogIndex,
+  Term,
+  type LogId,
+  type PeerId,
+} from '../../../../proto/model/ids.ts';
 import type {
   AppendOutcome,
   AppendRequest,
@@ -243,7 +249,7 @@ function heartbeatRequest(header: Header, request: wire.HeartbeatRequest): Heart
     commitIndex: LogIndex(request.commitIndex),
     round: counter(request.round),
     transferId: counter(request.transferId),
-    ...(commitTerm !== undefined && { commitTerm: Term(commitTerm) }),
+    commitTerm: Term(commitTerm),
     ...(conflict !== undefined && { conflict: logId(conflict, 'conflicting entry') }),
   };
 }
@@ -262,7 +268,7 @@ function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): He
     hasSpace: response.hasSpace,
     ...(regressed !== undefined && { regressed }),
     ...(impaired !== undefined && { impaired }),
-    ...(lastLog !== undefined && { lastLog: logId(lastLog, 'last entry') }),
+    lastLog: logId(lastLog, 'last entry'),
     ...(committed !== undefined && { committed: logId(committed, 'committed entry') }),
     ...(lastElectionId !== undefined && { lastElectionId }),
     ...(committedElectionId !== undefined && { committedElectionId }),

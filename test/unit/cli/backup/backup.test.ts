@@ -5,10 +5,9 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { saveBackup, warningsOf } from '../../../../server/cli/backup/backup.ts';
 import { directoryWriter } from '../../../../server/cli/backup/directory-store.ts';
-import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import { sealedJson } from '../../../../proto/model/sealed-json.ts';
 import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
-import { POSITION, save, sourceOf, stage, verify } from '../../../support/directory-backups.ts';
+import { save, sourceOf, stage, verify } from '../../../support/directory-backups.ts';
 
 let folder: string;
 
@@ -17,14 +16,6 @@ beforeEach(async () => {
 });
 
 afterEach(() => rm(folder, { recursive: true }));
-
-/** Writes a backup as earlier builds did, without validating its content. */
-async function writeEarlierBackup(text: string): Promise<void> {
-  const data = Buffer.from(text);
-  const files = [{ name: 'data', size: data.length, crc32c: checksumText(crc32c(data)) }];
-  await writeFile(join(folder, 'data'), data);
-  await writeFile(join(folder, 'manifest.json'), sealedJson({ format: 1, ...POSITION, files }));
-}
 
 describe('saving a backup', () => {
   it('creates missing parent directories', async () => {
@@ -78,13 +69,8 @@ describe('verifying a backup', () => {
     await expect(verify(folder)).rejects.toThrow(/the checksum does not match/);
   });
 
-  it('accepts the backup of an earlier build with a warning', async () => {
-    await writeEarlierBackup('1 2\n');
-    expect(warningsOf(await verify(folder))).toEqual([expect.stringContaining('earlier build')]);
-  });
-
   it('fails if the checksums match but the content is invalid', async () => {
-    await writeEarlierBackup('1 x\n');
+    await saveBackup(sourceOf('1 x\n'), await directoryWriter(folder), () => Promise.resolve(1));
     await expect(verify(folder)).rejects.toThrow(/content of .* is invalid/);
   });
 });

@@ -194,7 +194,13 @@ it('asks the leader whether it has the entry at the watermark', async () => {
     const lacksPosition = position === 'l:3:120';
     return Promise.resolve(GetStatusResponse.fromPartial({ ...leader, lacksPosition }));
   };
-  const watermark = { term: 3, commitIndex: 120, position: 'l:3:120', observedAt: '' };
+  const watermark = {
+    term: 3,
+    commitIndex: 120,
+    lineage: 'l',
+    position: 'l:3:120',
+    observedAt: '',
+  };
   const objects = { ...NOTHING, cluster: { metadata: CLUSTER, status: { watermark } } };
   const { group } = await observeWith(() => ({ status }) as Replica, 1, objects);
   expect(group).toMatchObject({ lacksWatermark: true, commitPosition: 'l:9:500' });

@@ -11,7 +11,7 @@ const COUNTERS: AtomicClusterObject = {
   spec: { replicas: 5 },
   status: {
     readyReplicas: 4,
-    watermark: { term: 3, commitIndex: 90, observedAt: '2026-01-01T00:00:10Z' },
+    watermark: { term: 3, commitIndex: 90, lineage: 'l', observedAt: '2026-01-01T00:00:10Z' },
     backup: {
       lastComplete: {
         name: 'first',

@@ -110,6 +110,7 @@ describe('a read on a member that is not the leader', () => {
       to,
       toIncarnation,
       commitIndex: state.commitIndex,
+      commitTerm: state.log.termAt(state.commitIndex) ?? Term(0),
       round: 1,
       transferId: 0,
     });

@@ -28,6 +28,7 @@ describe('text formatting', () => {
       {
         ...common,
         type: 'heartbeatResponse',
+        lastLog: { term: Term(0), index: LogIndex(0) },
         round: 4,
         transferId: 0,
         readonly: true,

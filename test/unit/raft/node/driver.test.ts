@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { setTimeout } from 'node:timers/promises';
+import { Term, LogIndex, MonotonicMs } from '../../../../proto/model/ids.ts';
 import type { Effect } from '../../../../server/raft/core/effect.ts';
 import type { Event } from '../../../../server/raft/core/event.ts';
-import { LogIndex, MonotonicMs, Term } from '../../../../proto/model/ids.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
 import { CORE_DEFAULTS } from '../../../../server/raft/core/options.ts';
 import { createState, type RaftState } from '../../../../server/raft/core/state.ts';
@@ -22,6 +22,7 @@ const message = (round: number): Message => ({
   to: peer('b'),
   toIncarnation: undefined,
   commitIndex: LogIndex(0),
+  commitTerm: Term(0),
   round,
   transferId: 0,
 });

@@ -53,7 +53,6 @@ async function start(
     reset: undefined,
     supersededBy: undefined,
     prepared: undefined,
-    formatVersion: 1,
     ...disk.identity,
   };
   const options: NodeOptions<string> = {

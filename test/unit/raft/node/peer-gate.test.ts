@@ -18,7 +18,6 @@ const identity: Identity = {
   reset: undefined,
   supersededBy: undefined,
   prepared: undefined,
-  formatVersion: 1,
 };
 const fresh: Identity = {
   ...identity,
@@ -38,6 +37,7 @@ const append = (to: Incarnation | undefined = own): Message => ({
   ...ends(to),
   type: 'heartbeatRequest',
   commitIndex: LogIndex(0),
+  commitTerm: Term(0),
   round: 1,
   transferId: 0,
 });

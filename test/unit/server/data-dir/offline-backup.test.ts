@@ -77,15 +77,15 @@ describe('an offline backup', () => {
   it('warns, as inspect does, if the durable mark was lost', async () => {
     await adopt('127.0.0.1:1:0:0');
     const { description } = await replay(folder, { allowStale: true });
-    const warnings = warningsOf({ format: 1, ...description, files: [] });
+    const warnings = warningsOf({ format: 1, ...description, counters: 0, files: [] });
     expect(warnings).toContainEqual(expect.stringContaining('log cannot be verified'));
     const { replica } = await inspectDirectory(folder);
     expect(replicaText(replica)).toMatch(/verdict +NOT FULLY VERIFIED: log\/durable/);
   });
 
   it('of a corrupt snapshot fails even with the flag', async () => {
-    await cp('test/fixtures/data-directory-format-1', folder, { recursive: true });
-    await flipByte(join(folder, 'snapshot/snapshot_00000000000000000002/counters.bin'), 20);
+    await cp('test/fixtures/braft-data/snapshot-and-log', folder, { recursive: true });
+    await writeFile(join(folder, 'snapshot/snapshot_00000000000000000015/data'), 'x');
     await expect(replay(folder, { allowStale: true })).rejects.toThrow(/cannot load the snapshot/);
   });
 

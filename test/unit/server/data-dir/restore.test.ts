@@ -56,12 +56,6 @@ describe('a restore', () => {
     expect(await restore(await stage('e', 'first'), '--conf=127.0.0.1:8100')).not.toBe(lineage);
   });
 
-  it('is rejected without a restore ID, as an earlier build prepared it', async () => {
-    const dataPath = await stage('a', undefined);
-    await expect(restore(dataPath)).rejects.toThrow(/without a restore ID.*--restore-id/);
-    expect((await readdir(dataPath)).sort()).toEqual(['restore', 'restore.json']);
-  });
-
   it.each([
     [{ voters: '127.0.0.1:8100:0:0' }, [], /--conf differs/],
     [{ newClusterId: 'a' }, ['--cluster_id=b'], /--cluster_id differs/],

@@ -77,11 +77,6 @@ describe('the watermark', () => {
     const seen = { lineage: 'lineage.0123', commitIndex: 900, term: 9 };
     expect(watermarkAfter(3_600, { seen })).toEqual(OLD);
   });
-
-  it('gets a lineage if an older operator recorded it without one', () => {
-    const before = { term: 3, commitIndex: 100, observedAt: AT };
-    expect(watermarkAfter(1, { seen: {}, before })?.lineage).toBe('lineage');
-  });
 });
 
 describe('the recorded membership', () => {

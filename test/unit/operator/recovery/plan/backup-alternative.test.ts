@@ -3,7 +3,7 @@ import { backupAlternative } from '../../../../../operator/recovery/plan/backup-
 
 const STATUS = {
   lineage: { id: 'a', sequence: 0 },
-  watermark: { term: 2, commitIndex: 130, observedAt: '2026-01-01T04:00:00Z' },
+  watermark: { term: 2, commitIndex: 130, lineage: 'a', observedAt: '2026-01-01T04:00:00Z' },
   backup: {
     lastComplete: {
       name: 'nightly',

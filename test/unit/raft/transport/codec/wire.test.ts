@@ -90,7 +90,7 @@ function pairOf({ group, message }: AddressedMessage): string {
   return `${group} ${message.from} ${message.to}`;
 }
 
-const HEARTBEAT = { commitIndex: 0, round: 1, transferId: 0 };
+const HEARTBEAT = { commitTerm: 1, commitIndex: 0, round: 1, transferId: 0 };
 const ENVELOPE = {
   group: 'g',
   clusterId: 'c',

@@ -14,7 +14,7 @@ function select(disks: Changes, allowStale = false) {
 }
 
 const at = (term: number, index: number) => ({ lastLog: { term, index } });
-const problem = (kind: string) => ({ problems: [{ kind, active: true }] });
+const problem = (kind: string) => ({ problems: [{ kind, peer: '', message: '', active: true }] });
 const CORRUPT = { corruption: 'a checksum differs' };
 
 describe('selectCopy', () => {
