@@ -256,8 +256,8 @@ module.exports = {
       allowed: [
         BACKUP,
         GENERATED,
-        '^proto/model/(commit-position|lineage-path|printable|problem|shortened)\\.ts$',
-        '^server/(version|log-output|log-transport|process-output)\\.ts$',
+        '^proto/model/(commit-position|error|host-port|lineage-path|printable|problem|shortened)\\.ts$',
+        '^server/(version|node-version|log-output|log-transport|process-output)\\.ts$',
         CLIENT,
         'node_modules/',
       ],
@@ -275,8 +275,8 @@ module.exports = {
       allowed: [
         GENERATED,
         CLIENT,
-        '^proto/model/printable\\.ts$',
-        '^server/(version|process-output)\\.ts$',
+        '^proto/model/(error|printable)\\.ts$',
+        '^server/(version|node-version|process-output)\\.ts$',
         '^operator/(api|resources|observation)/',
         '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { messageOf } from '../proto/model/error.ts';
 import { runOperator } from './atomic-operator.ts';
 import { parseOperatorFlags } from './flags.ts';
 import { createOperatorLogger } from './logging.ts';
@@ -34,7 +35,7 @@ try {
   process.exit(0);
 } catch (error) {
   logger.error('the operator failed, exiting', {
-    error: error instanceof Error ? error.message : String(error),
+    error: messageOf(error),
   });
   process.exit(1);
 }

@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import {
   Client,
   Metadata,
-  connectivityState,
   type ChannelCredentials,
   type MethodDefinition,
   type ServerUnaryCall,
@@ -12,8 +11,8 @@ import {
   type UntypedServiceImplementation,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import { isServiceError } from '../proto/grpc/service-error.ts';
-import { RELAY_METADATA } from '../proto/model/relay.ts';
+import { connects } from '../proto/grpc/channel-pool.ts';
+import { isServiceError, RELAY_METADATA } from '../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../proto/security/secret-file.ts';
 import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
 import { membersOf } from './raft/core/configuration.ts';
@@ -165,26 +164,11 @@ export class AdminRelay {
     const client =
       this.#clients.get(address) ?? new Client(address, credentials, channelOptions(address));
     this.#clients.set(address, client);
-    if (await connects(client)) return client;
+    if (await connects(client.getChannel(), CONNECT_TIMEOUT_MS)) return client;
     // The next call resolves the name again and does not wait for a backoff.
     if (this.#clients.get(address) === client) this.#clients.delete(address);
     client.close();
     throw new RaftError('EHOSTDOWN', `${address} cannot be reached from the relaying member`);
-  }
-}
-
-async function connects(client: Client): Promise<boolean> {
-  const channel = client.getChannel();
-  const deadline = Date.now() + CONNECT_TIMEOUT_MS;
-  for (;;) {
-    const state = channel.getConnectivityState(true);
-    if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) {
-      return state === connectivityState.READY;
-    }
-    const timeout = await new Promise((resolve) => {
-      channel.watchConnectivityState(state, deadline, resolve);
-    });
-    if (timeout !== undefined) return false;
   }
 }
 

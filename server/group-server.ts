@@ -32,7 +32,6 @@ import {
   type SnapshotReader,
 } from './raft/index.ts';
 import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
-import { nodeFileSystem } from './raft/storage/fs/node-file-system.ts';
 import { openStorage } from './raft/storage/open-storage.ts';
 import { newCopyId } from './raft/transport/snapshot/copy-id.ts';
 import { corruptFile } from './raft/storage/storage-error.ts';
@@ -108,7 +107,7 @@ export async function startGroup(
     },
   });
   await restoreIfRequested(group, options, logger);
-  const fileSystem = timedFileSystem(nodeFileSystem, {
+  const fileSystem = timedFileSystem({
     directory: `${dataPath}/log`,
     onSync: (durationMs) => {
       deps.recorder.recordLogSync(group.name, durationMs);

@@ -1,3 +1,4 @@
+import { joinHostPort } from '../proto/model/host-port.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { monitoringConnectionsMax } from './ports/resources/descriptors.ts';
 import type { MemoryBudget } from './ports/resources/memory-budget.ts';
@@ -24,7 +25,7 @@ export async function openHttpPort(
     await http.listen(httpPort, httpAddress);
   } catch (cause) {
     const reason = messageOf(cause);
-    const where = `${httpAddress}:${httpPort}`;
+    const where = joinHostPort(httpAddress, httpPort);
     const advice = 'choose another port with --http_port, or 0 for none';
     throw new RaftError('EBUSY', `cannot listen at ${where}: ${reason}; ${advice}`, { cause });
   }

@@ -142,7 +142,7 @@ function watchParent(parent: number, stop: (reason: string, exitCode: number) =>
 }
 
 async function main(): Promise<void> {
-  checkNodeVersion();
+  checkNodeVersion('atomic-server', EXIT.failed);
   tuneEngine();
   const commandLine = parseServerFlags(process.argv.slice(2), packageVersion());
   if (commandLine.type === 'print') {

@@ -1,4 +1,5 @@
 import { messageOf, systemErrorCode } from '../proto/model/error.ts';
+import { joinHostPort } from '../proto/model/host-port.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
 import { CONNECTION_BYTES, withinMemory } from './ports/resources/connection-memory.ts';
@@ -66,9 +67,8 @@ export async function openRespPort(
   } catch (cause) {
     const reason =
       systemErrorCode(cause) === 'EADDRINUSE' ? 'the port is in use' : messageOf(cause);
-    const host = listenAddress.includes(':') ? `[${listenAddress}]` : listenAddress;
     const advice = 'choose another port with --resp_port, or 0 for none';
-    const message = `cannot listen at ${host}:${respPort}: ${reason}; ${advice}`;
+    const message = `cannot listen at ${joinHostPort(listenAddress, respPort)}: ${reason}; ${advice}`;
     throw new RaftError('EBUSY', message, { cause });
   }
   return port;

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { systemErrorCode } from '../proto/model/error.ts';
 
 /** Returns the version from package.json, both in the source tree and in the compiled package. */
 export function packageVersion(): string {
@@ -16,7 +17,7 @@ function versionIn(file: URL): string | undefined {
     const { name, version } = content as { readonly name?: unknown; readonly version?: unknown };
     return name === 'atomicraft' && typeof version === 'string' ? version : undefined;
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+    if (systemErrorCode(error) === 'ENOENT') return undefined;
     throw error;
   }
 }

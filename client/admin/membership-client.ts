@@ -1,19 +1,22 @@
 import { performance } from 'node:perf_hooks';
-import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
+import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
-import type {
-  BootstrapResponse,
-  ChangeGuard,
-  CliServiceClient,
-  GetLeaderResponse,
-  GetReplicaResponse,
-  GetStatusResponse,
-  ListPeersResponse,
+import {
+  CliServiceService as CLI,
+  type GetReplicaResponse,
+  type GetStatusResponse,
+  type ListPeersResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
-import { isServiceError } from '../../proto/grpc/service-error.ts';
+import {
+  isServiceError,
+  unaryCall,
+  RELAY_METADATA,
+  type UnaryMethod,
+} from '../../proto/grpc/unary-call.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../proto/model/peer-id.ts';
-import { RELAY_METADATA } from '../../proto/model/relay.ts';
+import { RAFT_ERROR_NUMBERS } from '../../proto/model/rejection.ts';
 import { SECRET_METADATA, SecretFile } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
@@ -21,7 +24,6 @@ import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../routing/retry.ts';
 import { dialingFrom, type ClientTls } from '../connection/tls.ts';
 import { leaderAmong } from './leader-reports.ts';
-import { findRelay } from './relay.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 export type MembershipClientOptions = {
@@ -63,24 +65,13 @@ export type Guard = {
 export type MemberStatus = GetStatusResponse;
 export type MemberList = ListPeersResponse;
 
-type Callback<T> = (error: ServiceError | null, response: T) => void;
-/** The arguments that follow the request in a call of the generated client. */
-type Rest<T> = [metadata: Metadata, options: { deadline?: number }, callback: Callback<T>];
-type Call<T> = (cli: CliServiceClient, ...rest: Rest<T>) => ClientUnaryCall;
 /** The address to call, and the member to which it must relay the call, if any. */
 type Route = { readonly address: string; readonly relayTo?: string };
-/** The fields that all requests to the leader share. */
-type ToLeader = { groupId: string; leaderId: string; guard: ChangeGuard | undefined };
-
-const ERRORS = {
-  EAGAIN: 11,
-  EINVAL: 22,
-  ETIMEDOUT: 110,
-  EHOSTDOWN: 112,
-} as const;
 
 /** Timeout of a GetLeader call to one member if the client has no timeout. */
 const GET_LEADER_TIMEOUT_MS = 10_000;
+/** A member that takes longer to connect is called through another one. */
+const PROBE_TIMEOUT_MS = 1_000;
 
 /**
  * Administers one group. Offers braft's CLI functions (add_peer, change_peers, ...), plus learners,
@@ -115,41 +106,34 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   async addPeer(peer: string, guard?: Guard): Promise<MembershipChange> {
-    const peerId = peerOf('peer', peer);
-    return this.#change(guard, (cli, to, ...rest) => cli.addPeer({ ...to, peerId }, ...rest));
+    return this.#callLeader(CLI.addPeer, { peerId: peerOf('peer', peer), guard });
   }
 
   async removePeer(peer: string, guard?: Guard): Promise<MembershipChange> {
-    const peerId = peerOf('peer', peer);
-    return this.#change(guard, (cli, to, ...rest) => cli.removePeer({ ...to, peerId }, ...rest));
+    return this.#callLeader(CLI.removePeer, { peerId: peerOf('peer', peer), guard });
   }
 
   /** Replaces the voters with `newPeers` (comma-separated), using joint consensus. */
   async changePeers(newPeers: string, guard?: Guard): Promise<MembershipChange> {
     const peers = nonEmptyPeersOf('new_peers', newPeers);
-    return this.#change(guard, (cli, to, ...rest) =>
-      cli.changePeers({ ...to, newPeers: peers }, ...rest),
-    );
+    return this.#callLeader(CLI.changePeers, { newPeers: peers, guard });
   }
 
   async addLearner(peer: string, guard?: Guard): Promise<void> {
-    const peerId = peerOf('peer', peer);
-    await this.#change(guard, (cli, to, ...rest) => cli.addLearner({ ...to, peerId }, ...rest));
+    await this.#callLeader(CLI.addLearner, { peerId: peerOf('peer', peer), guard });
   }
 
   async removeLearner(peer: string, guard?: Guard): Promise<void> {
-    const peerId = peerOf('peer', peer);
-    await this.#change(guard, (cli, to, ...rest) => cli.removeLearner({ ...to, peerId }, ...rest));
+    await this.#callLeader(CLI.removeLearner, { peerId: peerOf('peer', peer), guard });
   }
 
   async promoteLearner(peer: string, guard?: Guard): Promise<void> {
-    const peerId = peerOf('peer', peer);
-    await this.#change(guard, (cli, to, ...rest) => cli.promoteLearner({ ...to, peerId }, ...rest));
+    await this.#callLeader(CLI.promoteLearner, { peerId: peerOf('peer', peer), guard });
   }
 
   /** Commits a new fencing token. Later calls with a lower token are rejected. */
   async claimOperator(guard: Guard): Promise<void> {
-    await this.#change(guard, (cli, to, ...rest) => cli.claimOperator(to, ...rest));
+    await this.#callLeader(CLI.claimOperator, { guard });
   }
 
   /**
@@ -157,10 +141,7 @@ export class MembershipClient implements AsyncDisposable {
    * transfer has started.
    */
   async transferLeader(peer: string = ANY_PEER): Promise<void> {
-    const peerId = peerOf('peer', peer);
-    await this.#change(undefined, (cli, { groupId, leaderId }, ...rest) =>
-      cli.transferLeader({ groupId, leaderId, peerId }, ...rest),
-    );
+    await this.#callLeader(CLI.transferLeader, { peerId: peerOf('peer', peer) });
   }
 
   /**
@@ -173,31 +154,22 @@ export class MembershipClient implements AsyncDisposable {
     newPeers: string,
     { allowEmpty = false }: { readonly allowEmpty?: boolean } = {},
   ): Promise<void> {
-    const peerId = peerOf('peer', peer);
     const peers = nonEmptyPeersOf('new_peers', newPeers);
-    await this.#callAt(peerId, (cli, ...rest) => {
-      const request = { groupId: this.#group, peerId, oldPeers: [], newPeers: peers, allowEmpty };
-      return cli.resetPeer(request, ...rest);
-    });
+    await this.#callAt(peer, CLI.resetPeer, { oldPeers: [], newPeers: peers, allowEmpty });
   }
 
   /** Takes a snapshot on one member. Resolves when the snapshot is complete. */
   async snapshot(peer: string): Promise<void> {
-    const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, ...rest) => cli.snapshot(at, ...rest));
+    await this.#callAt(peer, CLI.snapshot, {});
   }
 
   /** Makes one member start an election now, even if the leader is healthy (braft vote). */
   async vote(peer: string, electionTimeoutMs = 0): Promise<void> {
-    const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, ...rest) =>
-      cli.campaign({ ...at, electionTimeoutMs }, ...rest),
-    );
+    await this.#callAt(peer, CLI.campaign, { electionTimeoutMs });
   }
 
   async setReadonly(peer: string, readonly: boolean): Promise<void> {
-    const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, ...rest) => cli.setReadonly({ ...at, readonly }, ...rest));
+    await this.#callAt(peer, CLI.setReadonly, { readonly });
   }
 
   /**
@@ -208,10 +180,7 @@ export class MembershipClient implements AsyncDisposable {
     peer: string,
     { linearizable = false }: { readonly linearizable?: boolean } = {},
   ): Promise<MemberStatus> {
-    const at = this.#at(peer);
-    return this.#callAt(at.peerId, (cli, ...rest) =>
-      cli.getStatus({ ...at, linearizable }, ...rest),
-    );
+    return this.#callAt(peer, CLI.getStatus, { linearizable });
   }
 
   /**
@@ -222,7 +191,7 @@ export class MembershipClient implements AsyncDisposable {
     const request = { groupId: this.#group, linearizable: false };
     const route = { address: peerAddress(peerOf('address', address)) };
     this.#pool.dropIfFailed(route.address);
-    return this.#send(route, this.#timeoutMs, (cli, ...rest) => cli.getStatus(request, ...rest));
+    return this.#send(route, CLI.getStatus, request);
   }
 
   /**
@@ -267,10 +236,7 @@ export class MembershipClient implements AsyncDisposable {
 
   /** Verifies the log and snapshot of a member in any state and returns a summary of its disk. */
   async getReplica(peer: string): Promise<GetReplicaResponse> {
-    const at = this.#at(peer);
-    return this.#callAt(at.peerId, (cli, ...rest) =>
-      cli.getReplica({ ...at, verify: true }, ...rest),
-    );
+    return this.#callAt(peer, CLI.getReplica, { verify: true });
   }
 
   /**
@@ -278,11 +244,7 @@ export class MembershipClient implements AsyncDisposable {
    * incarnation. Idempotent for the same cluster ID.
    */
   async bootstrap(peer: string, clusterId: string): Promise<string> {
-    const at = this.#at(peer);
-    const { incarnation } = await this.#callAt<BootstrapResponse>(at.peerId, (cli, ...rest) =>
-      cli.bootstrap({ ...at, clusterId }, ...rest),
-    );
-    return incarnation;
+    return (await this.#callAt(peer, CLI.bootstrap, { clusterId })).incarnation;
   }
 
   /**
@@ -295,17 +257,15 @@ export class MembershipClient implements AsyncDisposable {
     oldIncarnation: string,
     { discardHistory = false } = {},
   ): Promise<void> {
-    const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, ...rest) =>
-      cli.joinFresh({ ...at, oldIncarnation, discardHistory }, ...rest),
-    );
+    await this.#callAt(peer, CLI.joinFresh, { oldIncarnation, discardHistory });
   }
 
   /** Returns the members according to the leader. */
   async listPeers(): Promise<MemberList> {
-    return this.#change(undefined, (cli, { groupId, leaderId }, ...rest) =>
-      cli.listPeers({ groupId, peerId: leaderId }, ...rest),
-    );
+    return this.#withRetries(async () => {
+      const peerId = await this.#findLeader();
+      return this.#callOnce(peerId, CLI.listPeers, { groupId: this.#group, peerId });
+    });
   }
 
   close(): Promise<void> {
@@ -317,10 +277,6 @@ export class MembershipClient implements AsyncDisposable {
     return this.close();
   }
 
-  #at(peer: string) {
-    return { groupId: this.#group, peerId: peerOf('peer', peer) };
-  }
-
   async #findLeader(): Promise<PeerId> {
     if (this.#conf.length === 0) {
       throw invalid('conf: at least one peer is required to find the leader');
@@ -329,34 +285,42 @@ export class MembershipClient implements AsyncDisposable {
     if (found.leader !== undefined) return found.leader;
     if (found.denial !== undefined) throw found.denial;
     throw new MembershipError('EAGAIN', `no member knows a leader (${found.errors.join('; ')})`, {
-      number: ERRORS.EAGAIN,
+      number: RAFT_ERROR_NUMBERS.EAGAIN,
       outcome: 'notProposed',
     });
   }
 
   async #leaderAt(peer: PeerId): Promise<PeerId> {
-    const { leaderId } = await this.#send<GetLeaderResponse>(
-      { address: peerAddress(peer) },
-      this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs,
-      (cli, ...rest) => cli.getLeader({ groupId: this.#group }, ...rest),
+    const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
+    const route = { address: peerAddress(peer) };
+    const { leaderId } = await this.#send(
+      route,
+      CLI.getLeader,
+      { groupId: this.#group },
+      timeoutMs,
     );
     return peerOf('leader', leaderId);
   }
 
   /** Calls the current leader. Retries only after failures that had no effect. */
-  async #change<T>(
-    guard: Guard | undefined,
-    call: (cli: CliServiceClient, to: ToLeader, ...rest: Rest<T>) => ClientUnaryCall,
-  ): Promise<T> {
+  #callLeader<Fields extends object, Response>(
+    method: UnaryMethod<NoInfer<Fields> & { groupId: string; leaderId: string }, Response>,
+    fields: Fields,
+  ): Promise<Response> {
     return this.#withRetries(async () => {
       const leaderId = await this.#findLeader();
-      const to = { groupId: this.#group, leaderId, guard };
-      return this.#callOnce<T>(leaderId, (cli, ...rest) => call(cli, to, ...rest));
+      return this.#callOnce(leaderId, method, { ...fields, groupId: this.#group, leaderId });
     });
   }
 
-  async #callAt<T>(peer: PeerId, call: Call<T>): Promise<T> {
-    return this.#withRetries(() => this.#callOnce(peer, call));
+  #callAt<Fields extends object, Response>(
+    peer: string,
+    method: UnaryMethod<NoInfer<Fields> & { groupId: string; peerId: string }, Response>,
+    fields: Fields,
+  ): Promise<Response> {
+    const peerId = peerOf('peer', peer);
+    const request = { ...fields, groupId: this.#group, peerId };
+    return this.#withRetries(() => this.#callOnce(peerId, method, request));
   }
 
   async #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
@@ -365,29 +329,40 @@ export class MembershipClient implements AsyncDisposable {
         return await attempt();
       } catch (error) {
         if (failures > this.#maxRetry || !isTransient(error)) throw error;
-        const pauseMs = 10 * backoffMs(failures, Math.random());
-        await new Promise((resolve) => setTimeout(resolve, pauseMs));
+        await sleep(10 * backoffMs(failures, Math.random()));
       }
     }
   }
 
-  async #callOnce<T>(peer: PeerId, call: Call<T>): Promise<T> {
+  async #callOnce<Request, Response>(
+    peer: PeerId,
+    method: UnaryMethod<Request, Response>,
+    request: NoInfer<Request>,
+  ): Promise<Response> {
     const address = peerAddress(peer);
     const relay = await this.#findRelay(address);
     if (relay !== undefined) {
       try {
-        return await this.#send({ address: relay, relayTo: address }, this.#timeoutMs, call);
+        return await this.#send({ address: relay, relayTo: address }, method, request);
       } catch (error) {
         // The member may only be slow to connect, and otherwise the direct error names the cause.
         if (!isNotRelayed(error)) throw error;
       }
     }
-    return this.#send({ address }, this.#timeoutMs, call);
+    return this.#send({ address }, method, request);
   }
 
-  #findRelay(address: string): Promise<string | undefined> {
+  /** Returns an address in `conf` that can relay a call, unless `address` is reachable or none is. */
+  async #findRelay(address: string): Promise<string | undefined> {
     this.#pool.dropIfFailed(address);
-    return findRelay(this.#pool, address, this.#conf.map(peerAddress));
+    const isReachable = (one: string) => this.#pool.reachable(one, PROBE_TIMEOUT_MS);
+    const others = this.#conf.map(peerAddress).filter((other) => other !== address);
+    if (others.length === 0 || (await isReachable(address))) return undefined;
+    const probes = others.map(async (other) => {
+      if (await isReachable(other)) return other;
+      throw new Error(`${other} cannot be reached`);
+    });
+    return Promise.any(probes).catch(() => undefined);
   }
 
   #metadata({ relayTo }: Route): Metadata {
@@ -397,16 +372,18 @@ export class MembershipClient implements AsyncDisposable {
     return metadata;
   }
 
-  #send<T>(route: Route, timeoutMs: number, call: Call<T>): Promise<T> {
-    const { cli } = this.#pool.to(route.address);
-    const options = timeoutMs < 0 ? {} : { deadline: Date.now() + timeoutMs };
-    const metadata = this.#metadata(route);
-    return new Promise((resolve, reject) => {
-      call(cli, metadata, options, (error, response) => {
-        if (error === null) resolve(response);
-        else reject(errorOf(error, route.relayTo ?? route.address));
-      });
-    });
+  async #send<Request, Response>(
+    route: Route,
+    method: UnaryMethod<Request, Response>,
+    request: NoInfer<Request>,
+    timeoutMs = this.#timeoutMs,
+  ): Promise<Response> {
+    const options = { metadata: this.#metadata(route), timeoutMs };
+    try {
+      return await unaryCall(this.#pool.to(route.address).cli, method, request, options);
+    } catch (error) {
+      throw isServiceError(error) ? errorOf(error, route.relayTo ?? route.address) : error;
+    }
   }
 }
 
@@ -434,7 +411,7 @@ function isTransient(error: unknown): boolean {
   return ['EAGAIN', 'EPERM', 'EHOSTDOWN'].includes(error.code);
 }
 
-/** Whether the relaying member does not know or cannot reach the target, or does not relay at all. */
+/** Whether the relaying member does not know or cannot reach the target. */
 function isNotRelayed(error: unknown): boolean {
   if (!(error instanceof MembershipError) || error.outcome === 'unknown') return false;
   return error.code === 'ENOENT' || error.code === 'EHOSTDOWN';
@@ -452,14 +429,18 @@ function errorOf(error: ServiceError, address: string): MembershipError {
   const unconnected = noConnectionText(error);
   if (unconnected !== undefined) {
     const message = `${address}${unconnected}`;
-    const details = { number: ERRORS.EHOSTDOWN, outcome: 'notProposed', cause: error } as const;
+    const details = {
+      number: RAFT_ERROR_NUMBERS.EHOSTDOWN,
+      outcome: 'notProposed',
+      cause: error,
+    } as const;
     return new MembershipError('EHOSTDOWN', message, details);
   }
   const timedOut = error.code === status.DEADLINE_EXCEEDED;
   const name = timedOut ? 'ETIMEDOUT' : status[error.code];
   const text = timedOut ? 'timed out waiting for a response' : error.details;
   return new MembershipError(name, `${address}: ${text}`, {
-    number: timedOut ? ERRORS.ETIMEDOUT : error.code,
+    number: timedOut ? RAFT_ERROR_NUMBERS.ETIMEDOUT : error.code,
     outcome: 'unknown',
     cause: error,
   });
@@ -484,5 +465,8 @@ function nonEmptyPeersOf(name: string, text: string): PeerId[] {
 }
 
 function invalid(message: string): MembershipError {
-  return new MembershipError('EINVAL', message, { number: ERRORS.EINVAL, outcome: 'notProposed' });
+  return new MembershipError('EINVAL', message, {
+    number: RAFT_ERROR_NUMBERS.EINVAL,
+    outcome: 'notProposed',
+  });
 }

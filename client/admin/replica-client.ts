@@ -1,11 +1,12 @@
-import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
-import type {
-  ChangeGuard,
-  CliServiceClient,
-  GetReplicaResponse,
-  GetStatusResponse,
-  PrepareResetRequest,
+import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
+import {
+  CliServiceService as CLI,
+  type ChangeGuard,
+  type GetReplicaResponse,
+  type GetStatusResponse,
+  type PrepareResetRequest,
 } from '../../proto/gen/raft/v1/cli.ts';
+import { isServiceError, unaryCall, type UnaryMethod } from '../../proto/grpc/unary-call.ts';
 import { printableLine } from '../../proto/model/printable.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
@@ -38,9 +39,6 @@ export type ReplicaResetPlan = Readonly<Omit<PrepareResetRequest, 'groupId' | 'n
 /** Preconditions of a membership change; see ChangeGuard in cli.proto. */
 export type ReplicaGuard = Readonly<ChangeGuard>;
 
-type Options = { readonly deadline: number };
-type Callback<T> = (error: ServiceError | null, response: T) => void;
-
 /**
  * Administers one server at a known address, without retries or leader discovery. Methods reject
  * with `MembershipError`. `timeoutMs` is the timeout of one call in milliseconds. The size of
@@ -49,14 +47,12 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
 export class ReplicaClient implements Disposable {
   readonly #pool: ConnectionPool;
   readonly #options: ReplicaClientOptions;
-  readonly #groupId: string;
 
   constructor(options: ReplicaClientOptions) {
     this.#pool = new ConnectionPool(options.tls && dialingWith(options.tls), {
       'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,
     });
     this.#options = options;
-    this.#groupId = options.group;
   }
 
   /**
@@ -70,8 +66,7 @@ export class ReplicaClient implements Disposable {
     readonly timeoutMs: number;
   }): Promise<ReplicaStatus> {
     const { linearizable, position, timeoutMs } = options;
-    const request = { groupId: this.#groupId, linearizable, position };
-    return this.#call(timeoutMs, (...rest) => this.#cli.getStatus(request, ...rest));
+    return this.#call(CLI.getStatus, { linearizable, position }, timeoutMs);
   }
 
   /**
@@ -91,14 +86,12 @@ export class ReplicaClient implements Disposable {
     readonly timeoutMs: number;
   }): Promise<GetReplicaResponse> {
     const { verify, timeoutMs } = options;
-    const request = { groupId: this.#groupId, verify };
-    return this.#call(timeoutMs, (...rest) => this.#cli.getReplica(request, ...rest));
+    return this.#call(CLI.getReplica, { verify }, timeoutMs);
   }
 
   /** Prepares a planned reset: checks the disk, closes it to writes and makes a safety copy. */
   async prepareReset(plan: ReplicaResetPlan, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, ...plan, newPeers: [...plan.newPeers] };
-    await this.#call(timeoutMs, (...rest) => this.#cli.prepareReset(request, ...rest));
+    await this.#call(CLI.prepareReset, { ...plan, newPeers: [...plan.newPeers] }, timeoutMs);
   }
 
   /**
@@ -113,14 +106,12 @@ export class ReplicaClient implements Disposable {
     target: { readonly peerId: string; readonly planHash: string },
     timeoutMs: number,
   ): Promise<void> {
-    const request = { groupId: this.#groupId, ...target };
-    await this.#call<unknown>(timeoutMs, (...rest) => this.#cli[`${step}Reset`](request, ...rest));
+    await this.#call(CLI[`${step}Reset`], target, timeoutMs);
   }
 
   /** Makes a server with an empty disk the only voter of a new group. */
   async bootstrap(peerId: string, clusterId: string, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, peerId, clusterId };
-    await this.#call(timeoutMs, (...rest) => this.#cli.bootstrap(request, ...rest));
+    await this.#call(CLI.bootstrap, { peerId, clusterId }, timeoutMs);
   }
 
   /**
@@ -132,26 +123,22 @@ export class ReplicaClient implements Disposable {
     disk: { readonly oldIncarnation: string; readonly discardHistory?: boolean },
     timeoutMs: number,
   ): Promise<void> {
-    const request = { groupId: this.#groupId, peerId, ...disk };
-    await this.#call(timeoutMs, (...rest) => this.#cli.joinFresh(request, ...rest));
+    await this.#call(CLI.joinFresh, { peerId, ...disk }, timeoutMs);
   }
 
   /** Commits a new fencing token. The server must be the leader. */
   async claimOperator(guard: ReplicaGuard, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, leaderId: '', guard };
-    await this.#call(timeoutMs, (...rest) => this.#cli.claimOperator(request, ...rest));
+    await this.#call(CLI.claimOperator, { guard }, timeoutMs);
   }
 
   /** Adds one voter after it has caught up (braft add_peer). The server must be the leader. */
   async addPeer(peerId: string, guard: ReplicaGuard, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, leaderId: '', peerId, guard };
-    await this.#call(timeoutMs, (...rest) => this.#cli.addPeer(request, ...rest));
+    await this.#call(CLI.addPeer, { peerId, guard }, timeoutMs);
   }
 
   /** Removes one voter (braft remove_peer). The server must be the leader. */
   async removePeer(peerId: string, guard: ReplicaGuard, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, leaderId: '', peerId, guard };
-    await this.#call(timeoutMs, (...rest) => this.#cli.removePeer(request, ...rest));
+    await this.#call(CLI.removePeer, { peerId, guard }, timeoutMs);
   }
 
   /** Replaces the voters with `newPeers`, using joint consensus. The server must be the leader. */
@@ -160,36 +147,33 @@ export class ReplicaClient implements Disposable {
     guard: ReplicaGuard,
     timeoutMs: number,
   ): Promise<void> {
-    const request = { groupId: this.#groupId, leaderId: '', newPeers: [...newPeers], guard };
-    await this.#call(timeoutMs, (...rest) => this.#cli.changePeers(request, ...rest));
+    await this.#call(CLI.changePeers, { newPeers: [...newPeers], guard }, timeoutMs);
   }
 
   /** Transfers leadership to `peerId`. Resolves when the transfer has started. */
   async transferLeader(peerId: string, timeoutMs: number): Promise<void> {
-    const request = { groupId: this.#groupId, leaderId: '', peerId };
-    await this.#call(timeoutMs, (...rest) => this.#cli.transferLeader(request, ...rest));
+    await this.#call(CLI.transferLeader, { peerId }, timeoutMs);
   }
 
   [Symbol.dispose](): void {
     this.#pool[Symbol.dispose]();
   }
 
-  get #cli(): CliServiceClient {
-    return this.#pool.to(this.#options.address).cli;
-  }
-
-  #call<T>(
+  /** An empty `leaderId` addresses the group's only node on the server. */
+  async #call<Fields extends object, Response>(
+    method: UnaryMethod<NoInfer<Fields> & { groupId: string; leaderId: string }, Response>,
+    fields: Fields,
     timeoutMs: number,
-    start: (metadata: Metadata, options: Options, callback: Callback<T>) => ClientUnaryCall,
-  ): Promise<T> {
+  ): Promise<Response> {
+    const { address, group: groupId, authSecret } = this.#options;
     const metadata = new Metadata();
-    metadata.set(SECRET_METADATA, this.#options.authSecret());
-    return new Promise((resolve, reject) => {
-      start(metadata, { deadline: Date.now() + timeoutMs }, (error, response) => {
-        if (error === null) resolve(response);
-        else reject(errorOf(error));
-      });
-    });
+    metadata.set(SECRET_METADATA, authSecret());
+    const request = { ...fields, groupId, leaderId: '' };
+    try {
+      return await unaryCall(this.#pool.to(address).cli, method, request, { metadata, timeoutMs });
+    } catch (error) {
+      throw isServiceError(error) ? errorOf(error) : error;
+    }
   }
 }
 

@@ -1,8 +1,7 @@
-import type { ChannelOptions } from '@grpc/grpc-js';
-import { connectivityState, credentials } from '@grpc/grpc-js';
+import { connectivityState, credentials, type ChannelOptions } from '@grpc/grpc-js';
 import { AtomicServiceClient, MaintenanceServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import { ChannelPool } from '../../proto/grpc/channel-pool.ts';
+import { ChannelPool, connects } from '../../proto/grpc/channel-pool.ts';
 import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 
@@ -22,12 +21,6 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_http_proxy': 0,
 };
-
-/** States that may become READY without another connection attempt. */
-const PENDING_STATES: ReadonlySet<connectivityState> = new Set([
-  connectivityState.IDLE,
-  connectivityState.CONNECTING,
-]);
 
 /** Service clients for one server, which share one connection. */
 export type Connection = {
@@ -51,22 +44,7 @@ export class ConnectionPool extends ChannelPool<Connection> {
    * Returns whether the address connects within `timeoutMs`. Returns early if the attempt fails.
    */
   reachable(address: string, timeoutMs: number): Promise<boolean> {
-    const channel = this.to(address).atomic.getChannel();
-    const deadline = Date.now() + timeoutMs;
-    return new Promise((resolve) => {
-      const checkState = (): void => {
-        const state = channel.getConnectivityState(true);
-        if (state === connectivityState.READY) resolve(true);
-        else if (!PENDING_STATES.has(state)) resolve(false);
-        else {
-          channel.watchConnectivityState(state, deadline, (error) => {
-            if (error === undefined) checkState();
-            else resolve(false);
-          });
-        }
-      };
-      checkState();
-    });
+    return connects(this.to(address).atomic.getChannel(), timeoutMs);
   }
 
   /** Returns whether a connection to the address is established. Does not start one. */

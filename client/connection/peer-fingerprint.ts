@@ -1,4 +1,5 @@
 import { connect } from 'node:tls';
+import { splitHostPort } from '../../proto/model/host-port.ts';
 import type { TlsIdentity } from './tls.ts';
 
 /**
@@ -10,10 +11,8 @@ export function presentedFingerprint(
   { dialing }: TlsIdentity,
   timeoutMs: number,
 ): Promise<string | undefined> {
-  const { hostname, port } = new URL(`tcp://${address}`);
   const socket = connect({
-    host: hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: Number(port),
+    ...splitHostPort(address),
     secureContext: dialing,
     ALPNProtocols: ['h2'],
     // No data is sent, and the caller compares the fingerprint with the expected one.

@@ -1,4 +1,5 @@
 import { connect } from 'node:net';
+import { splitHostPort } from '../../proto/model/host-port.ts';
 
 /**
  * Returns whether `host:port` accepts a TCP connection before the timeout or the abort. grpc-js
@@ -9,9 +10,7 @@ export function acceptsConnections(
   address: string,
   { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ): Promise<boolean> {
-  const portAt = address.lastIndexOf(':');
-  const host = address.slice(0, portAt).replace(/^\[(.*)\]$/, '$1');
-  const socket = connect({ host, port: Number(address.slice(portAt + 1)), timeout: timeoutMs });
+  const socket = connect({ ...splitHostPort(address), timeout: timeoutMs });
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const finish = (isAccepted: boolean): void => {
     signal.removeEventListener('abort', fail);

@@ -6,6 +6,7 @@ import {
   type ReplicaTls,
 } from '../../client/index.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
+import { joinHostPort } from '../../proto/model/host-port.ts';
 import { GROUP, PORTS, type ClusterName } from '../resources/names.ts';
 import { checkReport, diskSchema, statusSchema, type Membership } from './member-reports.ts';
 
@@ -44,7 +45,7 @@ export function unusableDisk(corruption: string): MembershipError {
 
 /** Returns `host:port` of the server in the pod with this IP address. */
 export function addressOf(ip: string): string {
-  return `${ip.includes(':') ? `[${ip}]` : ip}:${PORTS.grpc}`;
+  return joinHostPort(ip, PORTS.grpc);
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { TlsIdentity } from '../../client/index.ts';
+import { messageOf } from '../../proto/model/error.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { identityIn, type SecretObject } from '../resources/secret-content.ts';
 import type { ClusterName } from '../resources/names.ts';
@@ -83,7 +84,7 @@ export class ClusterCertificate {
       this.#identity = identityIn(secret, names);
       return undefined;
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
+      const why = messageOf(error);
       return { reason: 'CertificateInvalid', message: `${what} cannot be used: ${why}` };
     }
   }

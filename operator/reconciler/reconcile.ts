@@ -1,3 +1,4 @@
+import { messageOf } from '../../proto/model/error.ts';
 import {
   ATOMIC_CLUSTER,
   atomicClusterSpecSchema,
@@ -449,7 +450,7 @@ export class ClusterReconciler {
 
   /** Sets the conditions to Unknown when reconciliation fails. */
   async #reportUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     const { generation = 0 } = cluster.metadata;
     try {
       await this.#write(cluster, unobservedStatus(cluster.status ?? {}, message), generation);

@@ -1,4 +1,5 @@
 import { MembershipError } from '../../client/index.ts';
+import { messageOf } from '../../proto/model/error.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { Replica } from '../observation/replicas.ts';
 import { peerId, podName } from '../resources/names.ts';
@@ -62,7 +63,7 @@ function failureOf(member: string, error: unknown): CallFailure {
     const { code, message, outcome } = error;
     return { member, code, message, rejected: outcome === 'notProposed' };
   }
-  return unavailable(member, error instanceof Error ? error.message : String(error));
+  return unavailable(member, messageOf(error));
 }
 
 function unavailable(member: string, message: string): CallFailure {

@@ -71,3 +71,12 @@ export const restoreRequestSchema = manifestSchema.extend({
 export type BackupFile = Readonly<z.output<typeof fileSchema>>;
 export type BackupManifest = Readonly<z.output<typeof manifestSchema>>;
 export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;
+
+/** A file to back up. Its stream must be consumed before the next file is requested. */
+export type SourceFile = { readonly name: string; readonly bytes: AsyncIterable<Uint8Array> };
+
+/** A snapshot that is about to be saved as a backup. */
+export type BackupSource = {
+  readonly description: Omit<BackupManifest, 'format' | 'files' | 'counters'>;
+  readonly files: AsyncIterable<SourceFile> | Iterable<SourceFile>;
+};

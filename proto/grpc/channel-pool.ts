@@ -1,10 +1,11 @@
-import { performance } from 'node:perf_hooks';
 import {
   Channel,
   connectivityState,
+  type ChannelInterface,
   type ChannelCredentials,
   type ChannelOptions,
 } from '@grpc/grpc-js';
+import { performance } from 'node:perf_hooks';
 
 /** Timeout of a connection attempt. It doubles after each timeout, from `first` up to `last`. */
 const ATTEMPT_TIMEOUT_MS = { first: 1_000, last: 16_000 };
@@ -94,4 +95,19 @@ function isStuck(pooled: Pooled<unknown>): boolean {
   else pooled.connectingSince ??= performance.now();
   const { connectingSince, attemptTimeoutMs } = pooled;
   return connectingSince !== undefined && performance.now() - connectingSince > attemptTimeoutMs;
+}
+
+/** Returns whether a channel connects within `timeoutMs`. Returns early if the attempt fails. */
+export async function connects(channel: ChannelInterface, timeoutMs: number): Promise<boolean> {
+  const deadline = Date.now() + timeoutMs;
+  for (;;) {
+    const state = channel.getConnectivityState(true);
+    if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) {
+      return state === connectivityState.READY;
+    }
+    const timeout = await new Promise((resolve) => {
+      channel.watchConnectivityState(state, deadline, resolve);
+    });
+    if (timeout !== undefined) return false;
+  }
 }

@@ -1,3 +1,4 @@
+import { splitHostPort } from './host-port.ts';
 import type { PeerId } from './ids.ts';
 import { RaftError } from './error.ts';
 
@@ -59,11 +60,8 @@ export function parsePeers(
 export function peerFields(peer: PeerId): PeerFields {
   const address = peerAddress(peer);
   const [index, role] = peer.slice(address.length + 1).split(':');
-  const portAt = address.lastIndexOf(':');
-  const host = address.slice(0, portAt);
   return {
-    host: host.startsWith('[') ? host.slice(1, -1) : host,
-    port: Number(address.slice(portAt + 1)),
+    ...splitHostPort(address),
     index: Number(index),
     role: role === '1' ? 'witness' : 'replica',
   };
@@ -132,10 +130,11 @@ function ipv6Groups(text: string): number[] | undefined {
   return groups.map((group) => Number.parseInt(group, 16));
 }
 
-/** Parses a peer ID. @throws RaftError EINVAL if it is malformed. */
-export function toPeerId(text: string): PeerId {
+/** Parses a peer ID. @throws RaftError EINVAL if it is malformed, naming `setting` if it is given. */
+export function toPeerId(text: string, setting?: string): PeerId {
   const parsed = parsePeerId(text);
-  if (!parsed.ok) throw new RaftError('EINVAL', parsed.reason);
+  const prefix = setting === undefined ? '' : `${setting}: `;
+  if (!parsed.ok) throw new RaftError('EINVAL', `${prefix}${parsed.reason}`);
   return parsed.peer;
 }
 

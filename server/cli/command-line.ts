@@ -1,7 +1,8 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { Command, CommanderError } from 'commander';
-import { adminCommand, type AdminDependencies } from './commands/admin.ts';
+import { packageVersion } from '../version.ts';
+import { adminCommand } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
 import { countCommand } from './commands/count.ts';
@@ -19,15 +20,11 @@ const BRAFT_COMMANDS: ReadonlySet<string> = new Set(['admin', 'test']);
 const REPEATED_SIGNAL_MS = 1_000;
 
 /** Runs `atomic` with these arguments and sets the exit code of the process. */
-export async function runCommandLine(
-  argv: readonly string[],
-  version: string,
-  deps: AdminDependencies,
-): Promise<void> {
+export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const terminal = processTerminal();
   const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
   try {
-    await programOf(terminal, version, deps).parseAsync(argumentsOf(argv), { from: 'user' });
+    await programOf(terminal).parseAsync(argumentsOf(argv), { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode !== 0) terminal.warn(usageErrorText(error));
@@ -40,10 +37,10 @@ export async function runCommandLine(
   }
 }
 
-function programOf(terminal: Terminal, version: string, deps: AdminDependencies): Command {
+function programOf(terminal: Terminal): Command {
   const program = new Command('atomic')
     .description('Read, write and benchmark replicated counters, and administer their servers.')
-    .version(version, '-V, --version', 'Print the version and exit.')
+    .version(packageVersion(), '-V, --version', 'Print the version and exit.')
     // Without aliases and "[options]", the descriptions fit into 80 columns.
     .configureHelp({
       subcommandTerm: (command) => `${command.name()}${command.usage().replace('[options]', '')}`,
@@ -54,7 +51,7 @@ function programOf(terminal: Terminal, version: string, deps: AdminDependencies)
   program.addCommand(countCommand(terminal));
   program.addCommand(benchCommand(terminal));
   program.addCommand(statusCommand(terminal));
-  program.addCommand(adminCommand(terminal, deps));
+  program.addCommand(adminCommand(terminal));
   program.addCommand(testCommand(terminal));
   return throwOnError(program);
 }

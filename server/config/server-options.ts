@@ -1,5 +1,6 @@
 import { isIPv4 } from 'node:net';
 import { resolve } from 'node:path';
+import { withoutBrackets } from '../../proto/model/host-port.ts';
 import {
   readCommandLine,
   snakeCase,
@@ -170,10 +171,6 @@ function checkDistinctPorts(
     }
     if (number !== 0) flagOfPort.set(number, flag);
   }
-}
-
-function withoutBrackets(address: string): string {
-  return address.replace(/^\[(.*)\]$/, '$1');
 }
 
 function listenAddressOf(given: string, peer: PeerId): string {

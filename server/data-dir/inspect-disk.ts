@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { withoutFileSystemEntries } from '../../proto/backup/empty-directory.ts';
 import { RESTORE_REQUEST_FILE } from '../../proto/backup/manifest.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
+import { systemErrorCode } from '../../proto/model/error.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
 import { FORMAT_VERSION_MAX } from '../atomic/service/activation.ts';
 import { validateSnapshotFiles } from '../atomic/snapshot/files.ts';
@@ -25,6 +26,9 @@ export type InspectedDirectory = {
   readonly replica: GetReplicaResponse;
 };
 
+/** The summary of one group's data on disk. */
+export type InspectedGroup = { readonly group: string } & GetReplicaResponse;
+
 /** Every data directory, including one written by braft, contains one of these files. */
 const MARKER_FILES = ['identity.json', 'raft_meta'];
 const NAMES_SHOWN_MAX = 5;
@@ -35,10 +39,8 @@ const NAMES_SHOWN_MAX = 5;
  * @throws RaftError ENOENT, EINVAL or EIO if there is no server data; EBUSY if a server is using
  * it.
  */
-export async function inspectDataPath(
-  dataPath: string,
-): Promise<readonly ({ readonly group: string } & GetReplicaResponse)[]> {
-  const groups: ({ readonly group: string } & GetReplicaResponse)[] = [];
+export async function inspectDataPath(dataPath: string): Promise<readonly InspectedGroup[]> {
+  const groups: InspectedGroup[] = [];
   for (const directory of await dataDirectories(resolve(dataPath))) {
     await checkUnused(directory);
     const { group, replica } = await inspectDirectory(directory);
@@ -105,12 +107,12 @@ async function entriesIn(path: string): Promise<readonly Dirent[]> {
   try {
     return await readdir(path, { withFileTypes: true });
   } catch (cause) {
-    const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
+    const code = systemErrorCode(cause);
     if (code === 'ENOENT') throw new RaftError('ENOENT', `there is no folder ${path}`, { cause });
     if (code === 'ENOTDIR') {
       throw new RaftError('EINVAL', `${path} is not a folder: give the --data_path of a server`);
     }
-    throw new RaftError('EIO', `${path} cannot be read: ${String(code ?? cause)}`, { cause });
+    throw new RaftError('EIO', `${path} cannot be read: ${code || String(cause)}`, { cause });
   }
 }
 

@@ -1,5 +1,5 @@
 import { basename, resolve } from 'node:path';
-import type { BackupSource } from '../cli/backup/backup.ts';
+import type { BackupSource } from '../../proto/backup/manifest.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import { FORMAT_VERSION_MAX } from '../atomic/service/activation.ts';
 import { stateFileOf } from '../atomic/snapshot/files.ts';

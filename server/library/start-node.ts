@@ -1,5 +1,6 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
+import { toPeerId } from '../../proto/model/peer-id.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import { dialingTls, loadCertificates, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';
@@ -8,7 +9,6 @@ import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 import {
   Node,
-  parsePeerId,
   parsePeers,
   peerFields,
   RaftError,
@@ -180,12 +180,11 @@ function emptyDirectoryError(dataPath: string): RaftError {
 }
 
 function parsePeer(text: string): PeerId {
-  const parsed = parsePeerId(text);
-  if (!parsed.ok) throw new RaftError('EINVAL', `peer: ${parsed.reason}`);
-  if (peerFields(parsed.peer).port === 0) {
+  const peer = toPeerId(text, 'peer');
+  if (peerFields(peer).port === 0) {
     throw new RaftError('EINVAL', 'peer: other members cannot reach port 0; choose a fixed port');
   }
-  return parsed.peer;
+  return peer;
 }
 
 function parseVoters(

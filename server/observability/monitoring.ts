@@ -1,4 +1,5 @@
 import type { MonitoringServiceServer } from '../../proto/gen/atomic/v1/monitoring.ts';
+import { joinHostPort } from '../../proto/model/host-port.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
 import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cluster-view.ts';
@@ -164,5 +165,5 @@ function wholeNumbers<Sample extends { ageMs: number; intervalMs: number }>(
 function statusPageAddress({ httpAddress, httpPort, peer }: ServerOptions): string {
   if (httpPort === 0) return '';
   const host = ['::', '0.0.0.0'].includes(httpAddress) ? peerFields(peer).host : httpAddress;
-  return `${host.includes(':') ? `[${host}]` : host}:${httpPort}`;
+  return joinHostPort(host, httpPort);
 }

@@ -1,10 +1,11 @@
-import type { ChannelCredentials, ChannelOptions, ServiceError } from '@grpc/grpc-js';
+import { Client, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
 import {
-  MonitoringServiceClient,
+  MonitoringServiceService,
   type GetActivityResponse,
 } from '../../proto/gen/atomic/v1/monitoring.ts';
-import { CliServiceClient, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
+import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { ChannelPool } from '../../proto/grpc/channel-pool.ts';
+import { unaryCall } from '../../proto/grpc/unary-call.ts';
 import type { MemberResponse } from '../ports/http/cluster-view.ts';
 import type { MemberActivityView, MemberStatusView } from '../ports/http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
@@ -20,13 +21,11 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_reconnect_backoff_ms': 2_000,
 };
 
-type Clients = { readonly cli: CliServiceClient; readonly monitoring: MonitoringServiceClient };
-
 /**
  * Queries the status of other members, so that one server's status page can show the whole group.
  */
 export class PeerObserver {
-  readonly #clients: ChannelPool<Clients>;
+  readonly #clients: ChannelPool<Client>;
   readonly #secret: SharedSecret | undefined;
 
   constructor(auth: {
@@ -34,26 +33,23 @@ export class PeerObserver {
     readonly credentials: ChannelCredentials;
   }) {
     this.#secret = auth.secret;
-    this.#clients = new ChannelPool(auth.credentials, CHANNEL_OPTIONS, (...args) => ({
-      cli: new CliServiceClient(...args),
-      monitoring: new MonitoringServiceClient(...args),
-    }));
+    this.#clients = new ChannelPool(
+      auth.credentials,
+      CHANNEL_OPTIONS,
+      (...args) => new Client(...args),
+    );
   }
 
   async query(group: string, peer: PeerId, samplesMax: number): Promise<MemberResponse> {
-    const { cli, monitoring } = this.#clients.to(peerAddress(peer));
+    const options = { metadata: metadataWith(this.#secret), timeoutMs: RESPONSE_TIMEOUT_MS };
+    const client = this.#clients.to(peerAddress(peer));
     try {
-      const status = await call<GetStatusResponse>((done) =>
-        cli.getStatus(
-          { groupId: group, peerId: peer, linearizable: false },
-          metadataWith(this.#secret),
-          deadline(),
-          done,
-        ),
+      const request = { groupId: group, peerId: peer, linearizable: false };
+      const status = await unaryCall(client, CliServiceService.getStatus, request, options);
+      const { getActivity } = MonitoringServiceService;
+      const activity = await unaryCall(client, getActivity, { group, samplesMax }, options).catch(
+        () => undefined,
       );
-      const activity = await call<GetActivityResponse>((done) =>
-        monitoring.getActivity({ group, samplesMax }, metadataWith(this.#secret), deadline(), done),
-      ).catch(() => undefined);
       return { status: statusFrom(status), activity: activityFrom(activity) };
     } catch (error) {
       return { error: messageOf(error) };
@@ -63,21 +59,6 @@ export class PeerObserver {
   close(): void {
     this.#clients[Symbol.dispose]();
   }
-}
-
-function deadline(): { readonly deadline: number } {
-  return { deadline: Date.now() + RESPONSE_TIMEOUT_MS };
-}
-
-function call<Response>(
-  start: (done: (error: ServiceError | null, response: Response) => void) => unknown,
-): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    start((error, response) => {
-      if (error === null) resolve(response);
-      else reject(error);
-    });
-  });
 }
 
 /** Converts a GetStatus response for the status page. */

@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { Term } from '../../proto/model/ids.ts';
 import { LogIndex, Term, type Message } from '../../server/raft/core/index.ts';
 import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
 

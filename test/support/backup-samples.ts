@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
-import { saveBackup, type BackupSource } from '../../server/cli/backup/backup.ts';
+import type { BackupSource } from '../../proto/backup/manifest.ts';
+import { saveBackup } from '../../server/cli/backup/backup.ts';
 import { newBackupName } from '../../server/cli/backup/catalog.ts';
 import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts';
-import { validateSnapshotStreams } from '../../server/atomic/snapshot/files.ts';
 
 type Description = Partial<BackupSource['description']>;
 
@@ -30,7 +30,7 @@ export async function saveSample(
   const name = newBackupName(started);
   const dated = { clusterId: 'a', startedAt: started.toISOString(), ...description };
   const writer = await clusterFolder.child(name).openWriter();
-  await saveBackup(sampleSource(undefined, dated), writer, validateSnapshotStreams);
+  await saveBackup(sampleSource(undefined, dated), writer);
   return name;
 }
 

@@ -1,4 +1,3 @@
-import { LogIndex, Term } from '../../proto/model/ids.ts';
 import {
   checkState,
   CORE_DEFAULTS,

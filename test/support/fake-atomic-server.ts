@@ -1,13 +1,16 @@
-import type {
-  handleUnaryCall,
-  sendUnaryData,
-  ServerDuplexStream,
-  ServerUnaryCall,
-  UntypedServiceImplementation,
+import {
+  Metadata,
+  Server,
+  ServerCredentials,
+  status,
+  type handleUnaryCall,
+  type sendUnaryData,
+  type ServerDuplexStream,
+  type ServerUnaryCall,
+  type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { ReportedOrigin } from '../../client/connection/call-metadata.ts';
-import { RELAY_METADATA } from '../../proto/model/relay.ts';
+import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService,

@@ -4,7 +4,7 @@ import { silentLogger } from '../../server/raft/node/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import type { NodeOptions } from '../../server/raft/node/node-options.ts';
 import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
-import { forwardingFile, forwardingFileSystem } from '../../server/raft/storage/fs/forwarding.ts';
+import { forwardingFile, forwardingFileSystem } from './forwarding-file-system.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { fetchSnapshot } from '../../server/raft/transport/snapshot/copier.ts';
 import { peer } from './core-cluster.ts';

@@ -21,7 +21,6 @@ import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts'
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
-import { validateSnapshotStreams as validate } from '../../server/atomic/snapshot/files.ts';
 import { bytesOf, sampleSource, saveLeftover, saveSample } from '../support/backup-samples.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
@@ -69,7 +68,7 @@ async function open(path: string, options: S3Options = {}): Promise<BackupFolder
 }
 
 async function save(folder: BackupFolder, bytes?: ByteStream) {
-  return saveBackup(sampleSource(bytes), await folder.openWriter(), validate);
+  return saveBackup(sampleSource(bytes), await folder.openWriter());
 }
 
 async function keysIn(path: string): Promise<string[]> {
@@ -174,7 +173,7 @@ describe('a backup in S3', () => {
     });
     const folder = await open('cut', { endpoint, idleTimeoutMs: 1_000 });
     for (isStalled of [false, true]) {
-      await expect(verifyBackup(folder, validate)).rejects.toMatchObject({
+      await expect(verifyBackup(folder)).rejects.toMatchObject({
         reason: 'StorageUnavailable',
       });
     }
@@ -186,13 +185,9 @@ describe('a backup in S3', () => {
     const manifest = await save(folder);
     const taken = { reason: 'TargetNotEmpty' };
     await expect(folder.openWriter()).rejects.toMatchObject(taken);
-    await expect(saveBackup(sampleSource(bytesOf('3 4\n')), small, validate)).rejects.toMatchObject(
-      taken,
-    );
-    await expect(saveBackup(sampleSource(mebibytes(9)), large, validate)).rejects.toMatchObject(
-      taken,
-    );
-    expect(await verifyBackup(folder, validate)).toEqual(manifest);
+    await expect(saveBackup(sampleSource(bytesOf('3 4\n')), small)).rejects.toMatchObject(taken);
+    await expect(saveBackup(sampleSource(mebibytes(9)), large)).rejects.toMatchObject(taken);
+    expect(await verifyBackup(folder)).toEqual(manifest);
   });
 
   it('completes although the first response to each upload is lost', async () => {
@@ -216,7 +211,7 @@ describe('a backup in S3', () => {
     await expect(save(await open('unknown', { endpoint }))).rejects.toMatchObject({
       reason: 'StorageUnavailable',
     });
-    await verifyBackup(await open('unknown'), validate);
+    await verifyBackup(await open('unknown'));
   });
 
   it('is discarded if the storage returns other bytes than it received', async () => {
@@ -241,7 +236,7 @@ describe('a backup in S3', () => {
     ] as const;
     for (const [inject, text] of faults) {
       await inject();
-      await expect(findBackup(folder, validate)).rejects.toMatchObject({
+      await expect(findBackup(folder)).rejects.toMatchObject({
         reason: 'Corrupt',
         message: expect.stringContaining(text),
       });

@@ -22,7 +22,7 @@ import {
   type ForwardResponse,
 } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import { RELAY_METADATA } from '../../proto/model/relay.ts';
+import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';

@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Metadata, credentials, status, type ServiceError } from '@grpc/grpc-js';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import { RELAY_METADATA } from '../../proto/model/relay.ts';
+import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { ClusterProcess, runProgram, type ServerProcess } from '../support/cluster-process.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';

@@ -1,3 +1,4 @@
+import { messageOf } from '../../../proto/model/error.ts';
 import { delay } from '../../controller/clock.ts';
 import type { ReplicaTls } from '../../../client/index.ts';
 import { identityIn, secretToSend, type SecretObject } from '../../resources/secret-content.ts';
@@ -95,7 +96,7 @@ async function readTls(
     // A member may not have switched to TLS yet.
     return { serverNames, mode: 'prefer', identity: { current: () => identity } };
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = messageOf(error);
     throw new PluginError(`cannot use the Secret ${secretName}: ${why}`);
   }
 }

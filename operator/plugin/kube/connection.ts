@@ -1,5 +1,6 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { ReplicaClient } from '../../../client/index.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 import { ApiClient } from '../../controller/api-client.ts';
 import { systemClock } from '../../controller/clock.ts';
 import { pathOf } from '../../controller/kubernetes-object.ts';
@@ -66,9 +67,8 @@ function configOf({ kubeconfig, context }: ConnectionFlags): KubeConfig {
     if (kubeconfig === undefined) config.loadFromDefault();
     else config.loadFromFile(kubeconfig);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
     throw new PluginError(
-      `cannot read the kubeconfig: ${why}; pass another file with --kubeconfig`,
+      `cannot read the kubeconfig: ${messageOf(error)}; pass another file with --kubeconfig`,
     );
   }
   if (config.getCurrentCluster()?.server === UNCONFIGURED) {

@@ -5,6 +5,7 @@ import {
   type BackupFile,
   type BackupManifest,
   type RestoreRequest,
+  type BackupSource,
 } from '../../../proto/backup/manifest.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
 import { messageOf } from '../../../proto/model/error.ts';
@@ -14,23 +15,18 @@ import type { BackupReader, BackupWriter, ByteStream } from './store.ts';
 
 const MANIFEST_BYTES_MAX = 1 << 20;
 
-/** A file to back up. Its stream must be consumed before the next file is requested. */
-export type SourceFile = { readonly name: string; readonly bytes: ByteStream };
-
-/** A snapshot that is about to be saved as a backup. */
-export type BackupSource = {
-  readonly description: Omit<BackupManifest, 'format' | 'files' | 'counters'>;
-  readonly files: AsyncIterable<SourceFile> | Iterable<SourceFile>;
-};
-
 /**
  * Rejects unless a server could load a snapshot with these files and its content matches its state
- * hash. Resolves with the number of counters. Supplied by server/cli/main.ts.
+ * hash. Resolves with the number of counters.
  */
 export type ValidateContent = (
   names: readonly string[],
   read: BackupReader['read'],
 ) => Promise<number>;
+
+/** Loads the parser of snapshots on demand, because it would slow down every other command. */
+export const validateContent: ValidateContent = async (names, read) =>
+  (await import('../../atomic/snapshot/files.ts')).validateSnapshotStreams(names, read);
 
 /**
  * Writes a backup, reads it back and validates it, and only then stores its manifest. On failure,
@@ -39,7 +35,7 @@ export type ValidateContent = (
 export function saveBackup(
   source: BackupSource,
   writer: BackupWriter,
-  validate: ValidateContent,
+  validate = validateContent,
 ): Promise<BackupManifest> {
   return committing(writer, async (): Promise<BackupManifest> => {
     const files: BackupFile[] = [];
@@ -60,13 +56,10 @@ export function saveBackup(
  *
  * @throws BackupError that names the missing or corrupt file.
  */
-export async function verifyBackup(
-  reader: BackupReader,
-  validate: ValidateContent,
-): Promise<BackupManifest> {
+export async function verifyBackup(reader: BackupReader): Promise<BackupManifest> {
   const manifest = await readManifest(reader);
   try {
-    return { ...manifest, counters: await verifyFiles(reader, manifest.files, validate) };
+    return { ...manifest, counters: await verifyFiles(reader, manifest.files, validateContent) };
   } catch (error) {
     throw asCorruption(error, 'use another backup');
   }

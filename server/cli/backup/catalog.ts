@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { isPlainName, MANIFEST_FILE, type BackupManifest } from '../../../proto/backup/manifest.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
-import { readManifest, verifyBackup, type ValidateContent } from './backup.ts';
+import { readManifest, verifyBackup } from './backup.ts';
 import type { BackupFolder } from './store.ts';
 
 const NAME_PATTERN = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-[0-9a-z]+$/;
@@ -65,13 +65,10 @@ export async function listEntries(location: BackupFolder): Promise<CatalogEntry[
  * @throws BackupError NotFound if there is no backup; Corrupt, naming the next older backup; Failed
  * if there are backups of several clusters.
  */
-export async function findBackup(
-  location: BackupFolder,
-  validate: ValidateContent,
-): Promise<FoundBackup> {
+export async function findBackup(location: BackupFolder): Promise<FoundBackup> {
   const { files } = await location.list();
   if (files.includes(MANIFEST_FILE)) {
-    return { folder: location, manifest: await verifyBackup(location, validate), warnings: [] };
+    return { folder: location, manifest: await verifyBackup(location), warnings: [] };
   }
   const entries = await listEntries(location);
   const backups = entries.filter(({ state }) => state !== 'incomplete');
@@ -83,11 +80,7 @@ export async function findBackup(
     ...indexWarnings(newest, backups),
   ];
   try {
-    return {
-      folder: newest.folder,
-      manifest: await verifyBackup(newest.folder, validate),
-      warnings,
-    };
+    return { folder: newest.folder, manifest: await verifyBackup(newest.folder), warnings };
   } catch (cause) {
     if (isAccessFailure(cause)) throw cause;
     const older = backups.slice(0, -1).findLast(({ state }) => state === 'complete');

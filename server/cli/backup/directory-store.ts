@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
-import { access, constants, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { access, constants, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { DIRECTORY_MODE, FILE_MODE } from '../../../proto/model/file-modes.ts';
+import { FILE_MODE } from '../../../proto/model/file-modes.ts';
 import { withoutFileSystemEntries } from '../../../proto/backup/empty-directory.ts';
 import type { FailureReason } from '../../../proto/backup/job-result.ts';
 import {
@@ -10,6 +10,8 @@ import {
   RESTORE_REQUEST_FILE,
 } from '../../../proto/backup/manifest.ts';
 import { messageOf, systemErrorCode } from '../../../proto/model/error.ts';
+import { lockDirectory } from '../../raft/storage/fs/directory-lock.ts';
+import { nodeFileSystem } from '../../raft/storage/fs/node-file-system.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
 import type {
   BackupFolder,
@@ -52,7 +54,7 @@ export function directoryFolder(folder: string, signal?: AbortSignal): BackupFol
     deleteFile: (name) =>
       writing(folder, async () => {
         await rm(join(folder, name), { force: true });
-        await syncDirectory(folder);
+        await nodeFileSystem.syncDirectory(folder);
       }),
     deleteIfEmpty: () =>
       writing(folder, () =>
@@ -79,9 +81,6 @@ export async function directoryWriter(folder: string, signal?: AbortSignal): Pro
   return new DirectoryWriter(folder, join(folder, MANIFEST_FILE), signal);
 }
 
-/** Locks a data directory and resolves with the release. Supplied by server/cli/main.ts. */
-export type LockDirectory = (directory: string) => Promise<() => Promise<void>>;
-
 /**
  * Returns a writer that stages a backup in a data directory. Its manifest is the restore request.
  * It holds the directory's lock until it is disposed, which keeps servers and other attempts out.
@@ -91,17 +90,14 @@ export type LockDirectory = (directory: string) => Promise<() => Promise<void>>;
  *
  * @throws Error unless the directory is writable, and empty except for such an attempt.
  */
-export async function stagingWriter(
-  dataPath: string,
-  lock: LockDirectory,
-): Promise<BackupWriter & AsyncDisposable> {
+export async function stagingWriter(dataPath: string): Promise<BackupWriter & AsyncDisposable> {
   const folder = join(dataPath, RESTORE_FOLDER);
   const request = join(dataPath, RESTORE_REQUEST_FILE);
   const names = await prepareStaging(dataPath);
   const staged = await prepareDirectory(folder);
   // Every attempt creates the lock file first, so without it these files are someone else's.
   if (!names.includes(LOCK_FILE)) checkEmpty(folder, staged);
-  const unlock = await lock(dataPath);
+  const unlock = await lockDirectory(dataPath);
   try {
     // Another attempt may have finished in the meantime.
     await prepareStaging(dataPath);
@@ -151,10 +147,10 @@ class DirectoryWriter implements BackupWriter {
     const path = this.#manifestPath;
     await this.#create(`${path}.tmp`, [manifest]);
     await writing(path, async () => {
-      await syncDirectory(this.location);
+      await nodeFileSystem.syncDirectory(this.location);
       await rename(`${path}.tmp`, path);
       this.#created.push(path);
-      await syncDirectory(dirname(path));
+      await nodeFileSystem.syncDirectory(dirname(path));
     });
   }
 
@@ -227,16 +223,8 @@ async function createDirectory(path: string): Promise<void> {
   );
   if (exists) return;
   await createDirectory(dirname(path));
-  // Another process may be creating a shared parent at the same time.
-  await mkdir(path, DIRECTORY_MODE).catch((error: unknown) => {
-    if (systemErrorCode(error) !== 'EEXIST') throw error;
-  });
-  await syncDirectory(dirname(path));
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  await using directory = await open(path, 'r');
-  await directory.sync();
+  await nodeFileSystem.makeDirectory(path);
+  await nodeFileSystem.syncDirectory(dirname(path));
 }
 
 /** Runs an operation on `path` and explains its failure. */

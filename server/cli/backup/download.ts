@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises';
-import { isPlainName } from '../../../proto/backup/manifest.ts';
+import { isPlainName, type SourceFile, type BackupSource } from '../../../proto/backup/manifest.ts';
 import type { BackupResponse } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
 import { messageOf } from '../../../proto/model/error.ts';
@@ -8,7 +8,6 @@ import type { MembershipClient } from '../../../client/admin/membership-client.t
 import { MembershipError } from '../../../client/errors/membership-error.ts';
 import { backoffMs } from '../../../client/routing/retry.ts';
 import { BackupError, checkNotInterrupted } from './backup-error.ts';
-import type { BackupSource, SourceFile } from './backup.ts';
 
 export type DownloadOptions = {
   readonly group: string;

@@ -1,6 +1,7 @@
 // Limits the rate of a backup, so that it leaves CPU time and bandwidth to the group's callers.
 import { setTimeout } from 'node:timers/promises';
-import type { BackupSource, SourceFile, ValidateContent } from './backup.ts';
+import type { SourceFile, BackupSource } from '../../../proto/backup/manifest.ts';
+import type { ValidateContent } from './backup.ts';
 import type { ByteStream } from './store.ts';
 
 const MIB = 2 ** 20;

@@ -24,11 +24,11 @@ import {
 } from './arguments.ts';
 import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
 import { backupCommand } from './backup.ts';
-import { inspectCommand, type InspectDataPath } from './inspect.ts';
+import { inspectCommand } from './inspect.ts';
 import { replicaText } from './replica-text.ts';
 import { listBackupsCommand } from './list-backups.ts';
-import { moveAsideCommand, type MoveAside } from './move-aside.ts';
-import { restoreCommand, type RestoreDependencies } from './restore.ts';
+import { moveAsideCommand } from './move-aside.ts';
+import { restoreCommand } from './restore.ts';
 
 type AdminFlags = TlsFlags & {
   readonly group?: string;
@@ -234,14 +234,8 @@ const EXTRA_FLAGS = {
   ],
 } as const;
 
-/** Server functionality that the admin commands need. */
-export type AdminDependencies = RestoreDependencies & {
-  readonly inspect: InspectDataPath;
-  readonly moveAside: MoveAside;
-};
-
 /** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
-export function adminCommand(terminal: Terminal, deps: AdminDependencies): Command {
+export function adminCommand(terminal: Terminal): Command {
   const admin = new Command('admin').description(
     'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
       '--new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
@@ -249,11 +243,11 @@ export function adminCommand(terminal: Terminal, deps: AdminDependencies): Comma
   for (const [name, command] of Object.entries(COMMANDS)) {
     admin.addCommand(commandOf(name, command, terminal));
   }
-  admin.addCommand(backupCommand(terminal, deps));
+  admin.addCommand(backupCommand(terminal));
   admin.addCommand(listBackupsCommand(terminal));
-  admin.addCommand(restoreCommand(terminal, deps));
-  admin.addCommand(moveAsideCommand(terminal, deps.moveAside));
-  admin.addCommand(inspectCommand(terminal, deps.inspect));
+  admin.addCommand(restoreCommand(terminal));
+  admin.addCommand(moveAsideCommand(terminal));
+  admin.addCommand(inspectCommand(terminal));
   return admin;
 }
 

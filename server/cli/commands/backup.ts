@@ -1,18 +1,11 @@
 import { Command, Option } from 'commander';
-import { isPlainName, type BackupManifest } from '../../../proto/backup/manifest.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
-import { parsePeerId, peerAddress } from '../../../proto/model/peer-id.ts';
+import { isPlainName, type BackupSource } from '../../../proto/backup/manifest.ts';
+import { peerAddress, toPeerId } from '../../../proto/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
-import {
-  saveBackup,
-  sizeOf,
-  warningsOf,
-  type BackupSource,
-  type ValidateContent,
-} from '../backup/backup.ts';
+import { saveBackup, sizeOf, warningsOf, validateContent } from '../backup/backup.ts';
 import { newBackupName } from '../backup/catalog.ts';
 import { startDownload } from '../backup/download.ts';
-import { paceAt, pacedFiles, pacedValidation } from '../backup/pacing.ts';
+import { paceAt, pacedFiles, pacedValidation, type Pace } from '../backup/pacing.ts';
 import { applyRetention } from '../backup/retention.ts';
 import type { BackupFolder, BackupWriter } from '../backup/store.ts';
 import { withCommandError } from '../exit-code.ts';
@@ -26,16 +19,6 @@ import {
 } from './arguments.ts';
 import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
 import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
-
-/** The server code that backups need. Supplied by server/cli/main.ts. */
-export type BackupDependencies = {
-  readonly validateContent: ValidateContent;
-  /** Returns the state in the data directory of a stopped server. */
-  readonly replayDataPath: (
-    dataPath: string,
-    options: { readonly group: string | undefined; readonly allowStale: boolean },
-  ) => Promise<BackupSource>;
-};
 
 type BackupFlags = GroupFlags &
   StorageFlags & {
@@ -56,7 +39,6 @@ type BackupRun = {
   readonly flags: BackupFlags;
   /** Whether --group was given. A data directory may name its own. */
   readonly hasGroup: boolean;
-  readonly deps: BackupDependencies;
   readonly signal: AbortSignal;
 };
 
@@ -69,7 +51,7 @@ type SavedBackup = BackupOutcome & { readonly source: string };
 const DISCOVERY_TIMEOUT_MS = 10_000;
 
 /** Creates `atomic admin backup`, which saves the state of a group or of a stopped member. */
-export function backupCommand(terminal: Terminal, deps: BackupDependencies): Command {
+export function backupCommand(terminal: Terminal): Command {
   const command = withBackupFlags(new Command('backup')).description(
     'Save and verify a backup that includes every write acknowledged before it began. ' +
       'With --data-path, save the snapshot and the whole log of one stopped member instead.',
@@ -77,7 +59,7 @@ export function backupCommand(terminal: Terminal, deps: BackupDependencies): Com
   return command.action(async () => {
     const flags = command.opts<BackupFlags>();
     const hasGroup = command.getOptionValueSource('group') !== 'default';
-    const run = { flags, hasGroup, deps, signal: terminal.stopSignal() };
+    const run = { flags, hasGroup, signal: terminal.stopSignal() };
     const { location, source, manifest, warnings, oldestKept } = await withCommandError(
       'backup',
       () => withTerminationLog(flags.terminationLog, () => backUp(run)),
@@ -125,25 +107,16 @@ async function backUp(run: BackupRun): Promise<SavedBackup> {
     throw new Error('give --to with the location of the backup, or --into with a destination');
   }
   using location = await locationOf(target, flags, signal);
-  const save = flags.to === undefined ? saveInto : saveTo;
-  return await save(location.folder, run);
+  return await (flags.to === undefined ? saveInto : saveTo)(location.folder, run);
 }
 
 async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup> {
-  const startedAt = new Date().toISOString();
+  const started = new Date();
   // An unusable target should not cost a running member a snapshot. A data directory is read first,
   // so that a mistake there creates no target.
   const earlyWriter = run.flags.dataPath === undefined ? await folder.openWriter() : undefined;
   await using source = await openSource(run);
-  const writer = earlyWriter ?? (await folder.openWriter());
-  const dated = { files: source.files, description: { ...source.description, startedAt } };
-  const manifest = await savePaced(dated, writer, run);
-  return {
-    location: folder.location,
-    source: source.name,
-    manifest,
-    warnings: warningsOf(manifest),
-  };
+  return await save(source, earlyWriter ?? (await folder.openWriter()), started, run.flags);
 }
 
 async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
@@ -152,25 +125,34 @@ async function saveInto(destination: BackupFolder, run: BackupRun): Promise<Save
   await using source = await openSource(run);
   const clusterFolder = destination.child(checkedClusterId(source, expectedId));
   const name = newBackupName(started);
-  const writer = await clusterFolder.child(name).openWriter();
-  const description = { ...source.description, startedAt: started.toISOString() };
-  const dated = { files: source.files, description };
-  const manifest = await savePaced(dated, writer, run);
-  const retention =
-    keep === undefined ? undefined : await applyRetention(clusterFolder, { name, keep });
-  const warnings = [...warningsOf(manifest), ...(retention?.warnings ?? [])];
-  return { ...retention, location: writer.location, source: source.name, manifest, warnings };
+  const saved = await save(
+    source,
+    await clusterFolder.child(name).openWriter(),
+    started,
+    run.flags,
+  );
+  if (keep === undefined) return saved;
+  const retention = await applyRetention(clusterFolder, { name, keep });
+  return { ...saved, ...retention, warnings: [...saved.warnings, ...retention.warnings] };
 }
 
-function savePaced(
-  source: BackupSource,
+/** `mibPerSecond` limits the download and the reading back. */
+async function save(
+  source: OpenSource,
   writer: BackupWriter,
-  { flags: { mibPerSecond }, deps: { validateContent } }: BackupRun,
-): Promise<BackupManifest> {
-  if (mibPerSecond === undefined) return saveBackup(source, writer, validateContent);
-  const pace = paceAt(mibPerSecond);
-  const paced = { ...source, files: pacedFiles(source.files, pace) };
-  return saveBackup(paced, writer, pacedValidation(validateContent, pace));
+  started: Date,
+  { mibPerSecond }: BackupFlags,
+): Promise<SavedBackup> {
+  const pace: Pace = mibPerSecond === undefined ? (bytes) => bytes : paceAt(mibPerSecond);
+  const description = { ...source.description, startedAt: started.toISOString() };
+  const paced = { description, files: pacedFiles(source.files, pace) };
+  const manifest = await saveBackup(paced, writer, pacedValidation(validateContent, pace));
+  return {
+    location: writer.location,
+    source: source.name,
+    manifest,
+    warnings: warningsOf(manifest),
+  };
 }
 
 function checkedClusterId({ name, description }: OpenSource, expected: string | undefined): string {
@@ -188,13 +170,14 @@ async function openSource(run: BackupRun): Promise<OpenSource> {
   const { dataPath, group, allowStale = false } = run.flags;
   if (dataPath === undefined) return openMember(run);
   const options = { group: run.hasGroup ? group : undefined, allowStale };
-  const source = await run.deps.replayDataPath(dataPath, options);
+  const { replayDataPath } = await import('../../data-dir/offline-backup.ts');
+  const source = await replayDataPath(dataPath, options);
   return { ...source, name: dataPath, [Symbol.asyncDispose]: () => Promise.resolve() };
 }
 
 async function openMember({ flags, signal }: BackupRun): Promise<OpenSource> {
   const { group, conf, authSecretFile, maxRetry, timeoutMs, allowStale = false } = flags;
-  const peer = flags.peer === undefined ? undefined : peerOf(flags.peer);
+  const peer = flags.peer === undefined ? undefined : toPeerId(flags.peer, '--peer');
   const client = new MembershipClient({
     group,
     conf,
@@ -216,10 +199,4 @@ async function openMember({ flags, signal }: BackupRun): Promise<OpenSource> {
       await client[Symbol.asyncDispose]();
     },
   };
-}
-
-function peerOf(text: string): PeerId {
-  const parsed = parsePeerId(text);
-  if (parsed.ok) return parsed.peer;
-  throw new Error(`--peer: ${parsed.reason}`);
 }

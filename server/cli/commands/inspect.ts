@@ -1,15 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { Command, Option } from 'commander';
-import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
+import type { InspectedGroup } from '../../data-dir/inspect-disk.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { replicaText } from './replica-text.ts';
-
-/** Summary of one group's data on disk. */
-export type InspectedGroup = { readonly group: string } & GetReplicaResponse;
-
-/** Reads the data directory of a stopped server. Supplied by server/cli/main.ts. */
-export type InspectDataPath = (dataPath: string) => Promise<readonly InspectedGroup[]>;
 
 type InspectFlags = {
   readonly json?: boolean;
@@ -22,7 +16,7 @@ const TERMINATION_BYTES_MAX = 4_096;
 const CORRUPTION_LENGTH_MAX = 512;
 
 /** Creates `atomic admin inspect`, which summarizes a data directory offline. */
-export function inspectCommand(terminal: Terminal, inspect: InspectDataPath): Command {
+export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): Command {
   const command = new Command('inspect')
     .description(
       'Verify the data directory of a stopped server and print a summary, without changing ' +
@@ -47,6 +41,11 @@ export function inspectCommand(terminal: Terminal, inspect: InspectDataPath): Co
       throw new CommandError(`Fail to inspect : ${error.message}`, EXIT.braftFailure);
     }
   });
+}
+
+/** Loads the storage code on demand, because it would slow down every other command. */
+async function inspectDataPath(dataPath: string): Promise<readonly InspectedGroup[]> {
+  return (await import('../../data-dir/inspect-disk.ts')).inspectDataPath(dataPath);
 }
 
 function textOf({ group, ...replica }: InspectedGroup): string {

@@ -3,9 +3,6 @@ import { Command } from 'commander';
 import { withCommandError } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 
-/** Supplied by server/cli/main.ts. */
-export type MoveAside = (dataPath: string, to: string) => Promise<'moved' | 'missing' | 'repeated'>;
-
 type MoveFlags = {
   readonly dataPath: string;
   readonly to: string;
@@ -13,7 +10,7 @@ type MoveFlags = {
 };
 
 /** Creates `atomic admin move_aside`, with which a Job frees a copied volume. The image has no shell. */
-export function moveAsideCommand(terminal: Terminal, moveAside: MoveAside): Command {
+export function moveAsideCommand(terminal: Terminal): Command {
   const command = new Command('move_aside')
     .description(
       'Rename the data directory of a stopped server, so that the next server starts empty. ' +
@@ -25,6 +22,7 @@ export function moveAsideCommand(terminal: Terminal, moveAside: MoveAside): Comm
   return command.action(() =>
     withCommandError('move_aside', async () => {
       const { dataPath, to, terminationLog } = command.opts<MoveFlags>();
+      const { moveAside } = await import('../../data-dir/move-aside.ts');
       const text = {
         moved: `moved ${dataPath} to ${to}`,
         missing: `${dataPath} does not exist, so ${to} was created empty`,

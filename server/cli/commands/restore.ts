@@ -6,16 +6,12 @@ import { parsePeers, peersText } from '../../../proto/model/peer-id.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import { saveBackup, stageBackup, warningsOf } from '../backup/backup.ts';
 import { findBackup } from '../backup/catalog.ts';
-import { stagingWriter, type LockDirectory } from '../backup/directory-store.ts';
+import { stagingWriter } from '../backup/directory-store.ts';
 import { previousRestore } from '../backup/previous-restore.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import type { BackupDependencies } from './backup.ts';
 import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
 import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
-
-/** The server code that restores need. Supplied by server/cli/main.ts. */
-export type RestoreDependencies = BackupDependencies & { readonly lockDirectory: LockDirectory };
 
 type RestoreFlags = StorageFlags & {
   readonly from?: string;
@@ -36,7 +32,6 @@ type NewGroup = Pick<RestoreRequest, 'restoreId' | 'voters' | 'newClusterId'>;
 type RestoreRun = {
   readonly flags: RestoreFlags;
   readonly newGroup: NewGroup;
-  readonly deps: RestoreDependencies;
   readonly signal: AbortSignal;
 };
 
@@ -53,7 +48,7 @@ const CLUSTER_ID_LENGTH_MAX = 200;
  * Creates `atomic admin restore`, which stages a backup. The server completes the restore at
  * startup.
  */
-export function restoreCommand(terminal: Terminal, deps: RestoreDependencies): Command {
+export function restoreCommand(terminal: Terminal): Command {
   const offline = new Option('--from-data-path <folder>', 'the directory of a stopped server');
   const stale = new Option('--allow-stale', 'accept a data directory that is known to be outdated');
   const command = withStorageFlags(new Command('restore'))
@@ -79,7 +74,7 @@ export function restoreCommand(terminal: Terminal, deps: RestoreDependencies): C
     const flags = command.opts<RestoreFlags>();
     const staged = await withCommandError('restore', () =>
       withTerminationLog(flags.terminationLog, () =>
-        restore({ flags, newGroup: newGroupOf(flags), deps, signal: terminal.stopSignal() }),
+        restore({ flags, newGroup: newGroupOf(flags), signal: terminal.stopSignal() }),
       ),
     );
     const { location, manifest: request, warnings, isRepeated } = staged;
@@ -132,22 +127,23 @@ function stage(run: RestoreRun): Promise<RestoreRequest> {
 }
 
 async function stageLocation(from: string, run: RestoreRun): Promise<RestoreRequest> {
-  const { flags, deps, signal } = run;
+  const { flags, signal } = run;
   using source = await locationOf(from, flags, signal);
-  const { folder, manifest, warnings } = await findBackup(source.folder, deps.validateContent);
+  const { folder, manifest, warnings } = await findBackup(source.folder);
   const request = { ...requestOf(manifest, folder.location, run), warnings: [...warnings] };
-  await using writer = await stagingWriter(flags.dataPath, deps.lockDirectory);
+  await using writer = await stagingWriter(flags.dataPath);
   await stageBackup(folder, writer, request);
   return request;
 }
 
 async function stageDataPath(from: string, run: RestoreRun): Promise<RestoreRequest> {
-  const { flags, deps } = run;
+  const { flags } = run;
   const { group, allowStale = false } = flags;
-  const { description, files } = await deps.replayDataPath(from, { group, allowStale });
+  const { replayDataPath } = await import('../../data-dir/offline-backup.ts');
+  const { description, files } = await replayDataPath(from, { group, allowStale });
   const request = requestOf(description, from, run);
-  await using writer = await stagingWriter(flags.dataPath, deps.lockDirectory);
-  const manifest = await saveBackup({ description: request, files }, writer, deps.validateContent);
+  await using writer = await stagingWriter(flags.dataPath);
+  const manifest = await saveBackup({ description: request, files }, writer);
   return { ...request, ...manifest };
 }
 

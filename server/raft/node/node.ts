@@ -497,7 +497,7 @@ function unavailableError<Context>(engine: NodeEngine<Context>): RaftError | und
 }
 
 function toPeerIds(addresses: Iterable<string>): ReadonlySet<PeerId> {
-  return new Set([...addresses].map(toPeerId));
+  return new Set([...addresses].map((address) => toPeerId(address)));
 }
 
 function rejectDown(): Promise<never> {

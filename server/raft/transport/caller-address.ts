@@ -1,7 +1,6 @@
+import { withoutBrackets } from '../../../proto/model/host-port.ts';
+
 /** Returns the caller's IP address, without the port. */
 export function callerAddress(call: { getPeer(): string }): string {
-  return call
-    .getPeer()
-    .replace(/:\d+$/, '')
-    .replace(/^\[(.*)\]$/, '$1');
+  return withoutBrackets(call.getPeer().replace(/:\d+$/, ''));
 }

@@ -2,8 +2,9 @@ import { afterAll, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { inspectCommand, type InspectedGroup } from '../../../server/cli/commands/inspect.ts';
+import { inspectCommand } from '../../../server/cli/commands/inspect.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
+import type { InspectedGroup } from '../../../server/data-dir/inspect-disk.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-inspect-'));
 

@@ -4,9 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { restoreCommand } from '../../../server/cli/commands/restore.ts';
 import type { Terminal } from '../../../server/cli/terminal.ts';
-import { validateSnapshotStreams } from '../../../server/atomic/snapshot/files.ts';
 import { moveAside } from '../../../server/data-dir/move-aside.ts';
-import { replayDataPath } from '../../../server/data-dir/offline-backup.ts';
 import { lockDirectory } from '../../../server/raft/storage/fs/directory-lock.ts';
 
 const FROM = '--from-data-path=test/fixtures/braft-data/snapshot-and-log';
@@ -25,10 +23,9 @@ afterEach(() => rm(folder, { recursive: true }));
 async function restore(...flags: string[]): Promise<unknown> {
   const ignore = (): void => undefined;
   const terminal = { print: ignore, warn: ignore, stopSignal: () => new AbortController().signal };
-  const deps = { validateContent: validateSnapshotStreams, replayDataPath, lockDirectory };
   const log = join(folder, 'result');
   const args = [`--data-path=${dataPath}`, `--termination-log=${log}`, '--restore-id=a', ...flags];
-  await restoreCommand(terminal as unknown as Terminal, deps)
+  await restoreCommand(terminal as unknown as Terminal)
     .parseAsync(args, { from: 'user' })
     .catch(ignore);
   return JSON.parse(await readFile(log, 'utf8'));

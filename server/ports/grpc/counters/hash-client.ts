@@ -1,9 +1,10 @@
 import type { ChannelCredentials, ChannelOptions, Metadata } from '@grpc/grpc-js';
 import {
   MaintenanceServiceClient,
-  type GetStateHashResponse,
+  MaintenanceServiceService as METHODS,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { ChannelPool } from '../../../../proto/grpc/channel-pool.ts';
+import { unaryCall, type UnaryMethod } from '../../../../proto/grpc/unary-call.ts';
 import { peerAddress, type PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
 import type { Settings } from '../../../atomic/state/settings.ts';
@@ -43,43 +44,32 @@ export class HashClient implements Disposable {
   /**
    * Resolves to undefined if the member has no hash for `index`; rejects if it does not respond.
    */
-  fetchHash(peer: PeerId, index: number): Promise<bigint | undefined> {
-    const client = this.#clients.to(peerAddress(peer));
-    const deadline = Date.now() + TIMEOUT_MS;
-    return new Promise((resolve, reject) => {
-      const received = (error: Error | null, response?: GetStateHashResponse) => {
-        if (error !== null) reject(error);
-        else resolve(response?.found === true ? response.hash : undefined);
-      };
-      const request = { group: this.#group, index };
-      client.getStateHash(request, this.#metadata(), { deadline }, received);
+  async fetchHash(peer: PeerId, index: number): Promise<bigint | undefined> {
+    const { found, hash } = await this.#call(peer, METHODS.getStateHash, {
+      group: this.#group,
+      index,
     });
+    return found ? hash : undefined;
   }
 
   /**
    * Resolves to the settings that the member desires, and records the skew of its clock. Rejects if
    * it does not respond.
    */
-  fetchSettings(peer: PeerId): Promise<Settings> {
-    const client = this.#clients.to(peerAddress(peer));
+  async fetchSettings(peer: PeerId): Promise<Settings> {
     const sentMs = Date.now();
-    const deadline = sentMs + TIMEOUT_MS;
-    return new Promise((resolve, reject) => {
-      const request = { group: this.#group };
-      client.getDesiredSettings(request, this.#metadata(), { deadline }, (error, response) => {
-        if (error !== null) {
-          reject(error);
-          return;
-        }
-        const { wallTimeMs: peerMs, ...settings } = response;
-        const receivedMs = Date.now();
-        if (peerMs !== undefined) this.#skews.record(peer, { peerMs, sentMs, receivedMs });
-        resolve(settings);
-      });
-    });
+    const response = await this.#call(peer, METHODS.getDesiredSettings, { group: this.#group });
+    const { wallTimeMs: peerMs, ...settings } = response;
+    if (peerMs !== undefined) this.#skews.record(peer, { peerMs, sentMs, receivedMs: Date.now() });
+    return settings;
   }
 
   [Symbol.dispose](): void {
     this.#clients[Symbol.dispose]();
+  }
+
+  #call<Request, Response>(peer: PeerId, method: UnaryMethod<Request, Response>, request: Request) {
+    const options = { metadata: this.#metadata(), timeoutMs: TIMEOUT_MS };
+    return unaryCall(this.#clients.to(peerAddress(peer)), method, request, options);
   }
 }

@@ -1,5 +1,5 @@
 import { status } from '@grpc/grpc-js';
-import { RELAY_METADATA } from '../../../../proto/model/relay.ts';
+import { RELAY_METADATA } from '../../../../proto/grpc/unary-call.ts';
 import { shortened } from '../../../../proto/model/shortened.ts';
 import type { Clock } from '../../../raft/node/clock.ts';
 import type { Logger } from '../../../raft/node/logger.ts';

@@ -1,5 +1,6 @@
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
+import { joinHostPort } from '../../../../proto/model/host-port.ts';
 import { PEER_WINDOW_BYTES } from '../../../raft/transport/peer/peer-channel-options.ts';
 import type { CallStatus } from './call-status.ts';
 import type { CallerIdentity } from '../../tls/caller-role.ts';
@@ -51,8 +52,7 @@ export class Caller {
     this.session = session;
     this.activeAt = deps.now;
     this.host = socket.remoteAddress ?? 'unknown';
-    const host = this.host.includes(':') ? `[${this.host}]` : this.host;
-    this.address = `${host}:${socket.remotePort ?? 0}`;
+    this.address = joinHostPort(this.host, socket.remotePort ?? 0);
     this.#newAccount = (budget) =>
       new Account(deps.budgets[budget], isAuthenticated, (reason) => {
         deps.onEvicted(this.host, reason);

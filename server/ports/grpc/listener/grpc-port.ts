@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
 import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { RaftError, systemErrorCode, messageOf } from '../../../../proto/model/error.ts';
+import { joinHostPort } from '../../../../proto/model/host-port.ts';
 import type { Clock } from '../../../raft/node/clock.ts';
 import { silentLogger, type Logger } from '../../../raft/node/logger.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
@@ -120,7 +121,7 @@ export class GrpcPort {
       // `once` rejects if the listener emits an error first.
       await once(this.#listener, 'listening');
     } catch (error) {
-      throw listenError(error, host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
+      throw listenError(error, joinHostPort(host, port));
     }
     this.#listener.on('error', (error) => {
       this.#warn(undefined, error.message);

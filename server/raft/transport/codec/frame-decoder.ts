@@ -1,5 +1,6 @@
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import * as wire from '../../../../proto/gen/raft/v1/raft.ts';
+import { messageOf } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
 import type { AddressedMessage, RejectionReason } from '../transport.ts';
 import type { Hello, ReceivedBatch, ReceivedFrame, RejectionNotice } from './wire-frame.ts';
@@ -112,7 +113,7 @@ function attempt<T>(read: () => T, malformed: string[]): T | undefined {
   try {
     return read();
   } catch (error) {
-    malformed.push(error instanceof Error ? error.message : String(error));
+    malformed.push(messageOf(error));
     return undefined;
   }
 }

@@ -6,7 +6,6 @@ import { Readable } from 'node:stream';
 import { saveBackup, warningsOf } from '../../../../server/cli/backup/backup.ts';
 import { directoryWriter } from '../../../../server/cli/backup/directory-store.ts';
 import { sealedJson } from '../../../../proto/model/sealed-json.ts';
-import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
 import { save, sourceOf, stage, verify } from '../../../support/directory-backups.ts';
 
 let folder: string;
@@ -32,14 +31,14 @@ describe('saving a backup', () => {
   it('does not disturb another backup that was saved in the same directory meanwhile', async () => {
     const late = await directoryWriter(folder);
     const manifest = await save(folder);
-    await expect(saveBackup(sourceOf('3 4\n'), late, validate)).rejects.toThrow(/exists/);
+    await expect(saveBackup(sourceOf('3 4\n'), late)).rejects.toThrow(/exists/);
     expect(await verify(folder)).toEqual(manifest);
   });
 
   it('fails if the stored bytes differ from those that were written', async () => {
     const writer = await directoryWriter(folder);
     const faulty = Object.assign(writer, { read: () => Readable.from([Buffer.from('1 3\n')]) });
-    await expect(saveBackup(sourceOf('1 2\n'), faulty, validate)).rejects.toThrow(/checksum/);
+    await expect(saveBackup(sourceOf('1 2\n'), faulty)).rejects.toThrow(/checksum/);
     expect(await readdir(folder)).toEqual([]);
   });
 });

@@ -8,7 +8,6 @@ import { directoryFolder } from '../../../../server/cli/backup/directory-store.t
 import { openLocation } from '../../../../server/cli/backup/location.ts';
 import { applyRetention } from '../../../../server/cli/backup/retention.ts';
 import type { BackupFolder } from '../../../../server/cli/backup/store.ts';
-import { validateSnapshotStreams as validate } from '../../../../server/atomic/snapshot/files.ts';
 import { saveLeftover, saveSample } from '../../../support/backup-samples.ts';
 
 let destination: BackupFolder;
@@ -37,8 +36,7 @@ describe('finding a backup', () => {
   it("selects the newest one in a destination or a cluster's folder, or the named one", async () => {
     const older = await saveSample(cluster, day(1));
     const newer = await saveSample(cluster, day(2));
-    const found = async (folder: BackupFolder) =>
-      (await findBackup(folder, validate)).folder.location;
+    const found = async (folder: BackupFolder) => (await findBackup(folder)).folder.location;
     expect(await found(destination)).toBe(pathOf(newer));
     expect(await found(cluster)).toBe(pathOf(newer));
     expect(await found(cluster.child(older))).toBe(pathOf(older));
@@ -55,7 +53,7 @@ describe('finding a backup', () => {
     const complete = await saveSample(cluster, day(1));
     const killed = await saveLeftover(cluster, day(2));
     await mkdir(pathOf('20260303T120000Z-empty'));
-    expect(await findBackup(destination, validate)).toMatchObject({
+    expect(await findBackup(destination)).toMatchObject({
       folder: { location: pathOf(complete) },
       warnings: [expect.stringContaining(killed)],
     });
@@ -65,7 +63,7 @@ describe('finding a backup', () => {
     await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
     await saveSample(cluster, day(1), { lastIncludedIndex: 20 });
     const furthest = await saveSample(cluster, day(2), { lastIncludedIndex: 30 });
-    const { warnings } = await findBackup(cluster, validate);
+    const { warnings } = await findBackup(cluster);
     expect(warnings).toEqual([expect.stringContaining(furthest)]);
   });
 
@@ -75,7 +73,7 @@ describe('finding a backup', () => {
       await saveSample(cluster, day(1));
       const older = await saveSample(cluster, day(2));
       await writeFile(pathOf(await saveSample(cluster, day(3)), file), '1 3\n');
-      await expect(findBackup(destination, validate)).rejects.toMatchObject({
+      await expect(findBackup(destination)).rejects.toMatchObject({
         reason: 'Corrupt',
         message: expect.stringContaining(`the next older one is ${pathOf(older)}`),
       });
@@ -93,7 +91,7 @@ describe('finding a backup', () => {
           return child.read(name);
         },
       }));
-      await expect(findBackup(failing, validate)).rejects.toBe(failure);
+      await expect(findBackup(failing)).rejects.toBe(failure);
     },
   );
 
@@ -101,19 +99,19 @@ describe('finding a backup', () => {
     await saveSample(cluster, day(1));
     await saveSample(destination.child('b'), day(2), { clusterId: 'b' });
     const folders = `${cluster.location}, ${destination.location}/b`;
-    await expect(findBackup(destination, validate)).rejects.toThrow(folders);
+    await expect(findBackup(destination)).rejects.toThrow(folders);
   });
 
   it("rejects a cluster's folder into which another cluster's backup was copied", async () => {
     await saveSample(cluster, day(1));
     await saveSample(cluster, day(2), { clusterId: 'b' });
-    await expect(findBackup(cluster, validate)).rejects.toThrow(/cluster a and .* cluster b/);
+    await expect(findBackup(cluster)).rejects.toThrow(/cluster a and .* cluster b/);
   });
 
   it('reports a location without a complete backup as not found', async () => {
     const killed = await saveLeftover(cluster, day(1));
     for (const folder of [destination, destination.child('absent'), cluster.child(killed)]) {
-      await expect(findBackup(folder, validate)).rejects.toMatchObject({ reason: 'NotFound' });
+      await expect(findBackup(folder)).rejects.toMatchObject({ reason: 'NotFound' });
     }
   });
 });

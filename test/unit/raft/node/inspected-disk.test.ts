@@ -31,7 +31,6 @@ function content(more: Partial<DiskContent> = {}): DiskContent {
       lineage: Lineage('root'),
       bound: true,
       joined: true,
-      formatVersion: 1,
       reset: undefined,
       supersededBy: undefined,
       prepared: undefined,

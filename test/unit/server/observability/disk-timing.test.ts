@@ -1,17 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
+import { mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { timedFileSystem } from '../../../../server/observability/disk-timing.ts';
-import { SimulatedDisk } from '../../../support/simulated-disk.ts';
 
 describe('a timed file system', () => {
   it('withIoMetric: times only the syncs of files opened for writing in its directory', async () => {
-    const disk = new SimulatedDisk();
+    const root = await mkdtemp(join(tmpdir(), 'atomicraft-timing-'));
     const syncs: number[] = [];
-    const fileSystem = timedFileSystem(disk, {
-      directory: '/data/log',
+    const fileSystem = timedFileSystem({
+      directory: `${root}/log`,
       onSync: (durationMs) => syncs.push(durationMs),
     });
-    for (const folder of ['/data', '/data/log', '/data/logs']) {
-      await fileSystem.makeDirectory(folder);
+    for (const folder of ['log', 'logs']) {
+      await fileSystem.makeDirectory(`${root}/${folder}`);
     }
     const sync = async (path: string, mode: 'create' | 'write'): Promise<void> => {
       const file = await fileSystem.open(path, mode);
@@ -19,12 +21,13 @@ describe('a timed file system', () => {
       await file.sync();
       await file.close();
     };
-    await sync('/data/log/segment', 'create');
-    await sync('/data/logs/segment', 'create');
-    await sync('/data/logs/segment', 'write');
+    await sync(`${root}/log/segment`, 'create');
+    await sync(`${root}/logs/segment`, 'create');
+    await sync(`${root}/logs/segment`, 'write');
     expect(syncs).toEqual([]);
-    await sync('/data/log/segment', 'write');
+    await sync(`${root}/log/segment`, 'write');
     expect(syncs).toEqual([expect.any(Number)]);
-    expect(await disk.readFile('/data/log/segment')).toEqual(new Uint8Array([1]));
+    expect([...(await fileSystem.readFile(`${root}/log/segment`))]).toEqual([1]);
+    await fileSystem.remove(root);
   });
 });

@@ -1,4 +1,4 @@
-import type { FileHandle, FileSystem } from './file-system.ts';
+import type { FileHandle, FileSystem } from '../../server/raft/storage/fs/file-system.ts';
 
 /**
  * Returns a plain object that delegates to `fileSystem`, so that a wrapper can override methods.
