@@ -181,7 +181,7 @@ export class AtomicClient implements AsyncDisposable {
     const finder = new ServerFinder({
       ...shared,
       addresses,
-      onAllForeign: (error) => {
+      onAllRuledOut: (error) => {
         this.#dispatcher.failWaiting(error);
         this.#members.failWaiting(error);
         this.#pages.failAll(error);

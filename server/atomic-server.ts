@@ -284,6 +284,7 @@ export class AtomicServer {
     const admin = cliService({
       findNodes,
       disabled: this.#options.disableCli,
+      logger: this.#logger,
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
       stateHash: (group) => this.#groupOf(group)?.stateMachine.stateHash(),

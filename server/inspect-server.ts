@@ -1,8 +1,11 @@
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
-import type { GetReplicaRequest, JoinFreshRequest } from '../proto/gen/raft/v1/cli.ts';
-import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
+import {
+  CliServiceService,
+  type GetReplicaRequest,
+  type JoinFreshRequest,
+} from '../proto/gen/raft/v1/cli.ts';
 import { grpcErrorOf as counterErrorOf } from '../proto/grpc/failure.ts';
 import { notProposed } from '../proto/counters/failure.ts';
 import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
@@ -114,15 +117,12 @@ export class InspectServer {
       notProposed({ code: 'unavailable', reason: 'EIO', message }),
     );
     const { disableCli: disabled } = this.#options;
-    const guarded = guardedBy({ disabled });
+    const guarded = guardedBy({ disabled, logger: this.#logger });
     const raft = rejectingService(RAFT_SERVICE, rejection);
     this.#port.addService(RAFT_SERVICE, raft, METHOD_RULES.raft);
     const admin = {
       ...rejectingService(CliServiceService, rejection),
-      getReplica: guarded(async ({ groupId }: GetReplicaRequest) => {
-        await Promise.resolve();
-        return this.#find(groupId).replica;
-      }),
+      getReplica: guarded(({ groupId }: GetReplicaRequest) => this.#find(groupId).replica),
       joinFresh: guarded((request: JoinFreshRequest) => this.#joinFresh(request)),
     };
     this.#port.addService(CliServiceService, admin, METHOD_RULES.cli);

@@ -23,8 +23,8 @@ export type Preference = 'leader' | 'member';
 
 export type ServerFinderOptions = GroupAccess & {
   readonly addresses: AddressBook;
-  /** Called when the given addresses belong to another group and no known member is left. */
-  readonly onAllForeign: (error: AtomicError) => void;
+  /** Called when every known address denies this client or belongs to another group. */
+  readonly onAllRuledOut: (error: AtomicError) => void;
 };
 
 type Search = {
@@ -33,6 +33,8 @@ type Search = {
   readonly open: Set<string>;
   /** Addresses that do not lead to the group. */
   readonly ruledOut: Set<string>;
+  /** The message of the last server that denied this client. */
+  denial?: string;
   best?: { readonly server: Server; readonly rank: number };
   endRound?: () => void;
 };
@@ -41,7 +43,7 @@ type Search = {
 export class ServerFinder implements Disposable {
   readonly #addresses: AddressBook;
   readonly #queries: ServerQueries;
-  readonly #onAllForeign: ServerFinderOptions['onAllForeign'];
+  readonly #onAllRuledOut: ServerFinderOptions['onAllRuledOut'];
   readonly #suspectedUntil = new Map<string, number>();
   #lastError: Extract<QueryResult, { message: string }> | undefined;
   #mismatch = '';
@@ -49,7 +51,7 @@ export class ServerFinder implements Disposable {
   constructor(options: ServerFinderOptions) {
     this.#addresses = options.addresses;
     this.#queries = new ServerQueries(options, options.addresses);
-    this.#onAllForeign = options.onAllForeign;
+    this.#onAllRuledOut = options.onAllRuledOut;
   }
 
   /** The last error of a query in the latest search, or an empty string. */
@@ -147,22 +149,29 @@ export class ServerFinder implements Disposable {
       case 'unusable':
         this.#ruleOut(search, address);
         break;
+      case 'denied':
+        this.#lastError = result;
+        search.denial = result.message;
+        this.#ruleOut(search, address);
+        break;
       case 'rejected':
         this.#lastError = result;
         break;
       case 'silent':
         // A rejection is more informative than a later timeout.
-        if (this.#lastError?.type !== 'rejected') this.#lastError = result;
+        if ((this.#lastError?.type ?? 'silent') === 'silent') this.#lastError = result;
         break;
     }
   }
 
-  #ruleOut({ ruledOut }: Search, address: string): void {
+  #ruleOut({ ruledOut, denial }: Search, address: string): void {
     ruledOut.add(address);
-    if (this.#mismatch === '' || !this.#addresses.candidates().every((one) => ruledOut.has(one))) {
-      return;
+    if (!this.#addresses.candidates().every((one) => ruledOut.has(one))) return;
+    if (denial !== undefined) {
+      this.#onAllRuledOut(new AtomicError('rejected', denial, { reason: 'EACCES' }));
+    } else if (this.#mismatch !== '') {
+      this.#onAllRuledOut(new AtomicError('lineageMismatch', this.#mismatch));
     }
-    this.#onAllForeign(new AtomicError('lineageMismatch', this.#mismatch));
   }
 }
 

@@ -21,8 +21,8 @@ export type Server = {
 export type QueryResult =
   | { readonly type: 'found'; readonly server: Server }
   | { readonly type: 'mismatch'; readonly mismatch: LineageMismatch }
-  /** `rejected`: the server responded with an error. `silent`: it did not respond. */
-  | { readonly type: 'rejected' | 'silent'; readonly message: string }
+  /** `denied`: this client may not call. `rejected`: another error. `silent`: no response. */
+  | { readonly type: 'denied' | 'rejected' | 'silent'; readonly message: string }
   /** An advertised address is unreachable or leads to another server than advertised. */
   | { readonly type: 'unusable' };
 
@@ -140,6 +140,7 @@ export class ServerQueries implements Disposable {
     if (error !== null) {
       const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
       const message = `${address}${noConnectionText(error) ?? `: ${error.details}`}`;
+      if (error.code === status.PERMISSION_DENIED) return { type: 'denied', message };
       return { type: isSilent ? 'silent' : 'rejected', message };
     }
     if (response === undefined) return UNUSABLE;

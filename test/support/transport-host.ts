@@ -126,6 +126,8 @@ export class TransportHost implements AsyncDisposable {
   readonly receiver = new RecordingReceiver();
   readonly logger = new RecordingLogger();
   readonly transport: NetworkTransport;
+  /** Unregisters the node, and leaves the port open. */
+  readonly stopNode: () => void;
   readonly #port: GrpcPort;
 
   private constructor(options: HostOptions) {
@@ -146,7 +148,10 @@ export class TransportHost implements AsyncDisposable {
     const [formatVersionMin, formatVersionMax] = formatVersions;
     const incarnation = Incarnation(`disk-${port}`);
     const announcement = { incarnation, formatVersionMin, formatVersionMax };
-    this.transport.register({ group: 'g', peer: this.peer, announcement }, this.receiver);
+    this.stopNode = this.transport.register(
+      { group: 'g', peer: this.peer, announcement },
+      this.receiver,
+    );
   }
 
   static async start(options: HostOptions): Promise<TransportHost> {

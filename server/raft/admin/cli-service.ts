@@ -5,6 +5,7 @@ import { LogIndex, type Incarnation, type PeerId } from '../../../proto/model/id
 import { membersOf } from '../core/configuration.ts';
 import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
+import type { Logger } from '../node/logger.ts';
 import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node-api.ts';
 import type { NodeStatus } from '../node/node-status.ts';
 import { resetPeer, saveSnapshot } from './effective-commands.ts';
@@ -27,6 +28,7 @@ export type CliServiceOptions = {
   /** Rejects every call except GetLeader with EACCES (braft disable_cli). */
   readonly disabled: boolean;
   readonly version: string;
+  readonly logger: Logger;
   /**
    * Quarantines the data of a node that is not a member and stops the server. If absent, JoinFresh
    * fails.
@@ -75,10 +77,9 @@ export function cliService(options: CliServiceOptions) {
     ...resetHandlers(guarded, { find, peers: peerSet, restart: options.restart }),
     getLeader: withOrigin(
       options,
-      unaryHandler(async (request: wire.GetLeaderRequest) => {
-        await Promise.resolve();
-        return knownLeader(options, request);
-      }),
+      unaryHandler(options.logger, (request: wire.GetLeaderRequest) =>
+        knownLeader(options, request),
+      ),
     ),
   };
 }
@@ -86,9 +87,12 @@ export function cliService(options: CliServiceOptions) {
 type Find = (group: string, id: string | undefined) => AdministeredNode;
 
 /** Returns a wrapper for handlers that rejects all calls if the service is disabled. */
-export function guardedBy({ disabled }: Pick<CliServiceOptions, 'disabled'>): Guarded {
+export function guardedBy({
+  disabled,
+  logger,
+}: Pick<CliServiceOptions, 'disabled' | 'logger'>): Guarded {
   return (serve) =>
-    unaryHandler(async (request) => {
+    unaryHandler(logger, (request) => {
       if (disabled) throw new RaftError('EACCES', 'the admin service is disabled (disable_cli)');
       return serve(request);
     });
@@ -182,9 +186,7 @@ function inspectionHandlers(options: CliServiceOptions, guarded: Guarded, find: 
   return {
     listPeers: withOrigin(
       options,
-      guarded(({ groupId, peerId }: wire.ListPeersRequest) =>
-        Promise.resolve().then(() => listedPeers(find(groupId, peerId))),
-      ),
+      guarded(({ groupId, peerId }: wire.ListPeersRequest) => listedPeers(find(groupId, peerId))),
     ),
     getStatus: guarded(
       async ({ groupId, peerId, linearizable, position }: wire.GetStatusRequest) => {

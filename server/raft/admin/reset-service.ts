@@ -18,7 +18,7 @@ import type { NodeApi, ResetPlan } from '../node/node-api.ts';
 const PLAN_NUMBER_MAX = 1e14;
 
 export type Guarded = <Request, Response>(
-  serve: (request: Request) => Promise<Response>,
+  serve: (request: Request) => Response | Promise<Response>,
 ) => handleUnaryCall<Request, Response>;
 
 /** The commit, reopen, close and undo requests all have the same fields. */

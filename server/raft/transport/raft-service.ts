@@ -2,13 +2,13 @@ import type { handleUnaryCall } from '@grpc/grpc-js';
 import {
   RaftServiceService,
   type ListSnapshotFilesRequest,
-  type ListSnapshotFilesResponse,
   type ReadSnapshotFileRequest,
   type ReadSnapshotFileResponse,
 } from '../../../proto/gen/raft/v1/raft.ts';
 import { toPeerId } from '../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../proto/model/crc32c.ts';
 import { RaftError } from '../../../proto/model/error.ts';
+import type { Logger } from '../node/logger.ts';
 import { callerAddress } from './caller-address.ts';
 import { grpcErrorOf } from './grpc-status.ts';
 import { STREAM_FRAMES } from './peer/frame-stream.ts';
@@ -41,35 +41,40 @@ export function raftService(transport: NetworkTransport) {
       readsRunning--;
     }
   };
-  const listFiles = async (
-    request: ListSnapshotFilesRequest,
-    reader: string,
-  ): Promise<ListSnapshotFilesResponse> => {
-    await Promise.resolve();
-    return { files: [...offeredCopy(transport, request, reader).files] };
-  };
+  const listFiles = (request: ListSnapshotFilesRequest, reader: string) => ({
+    files: [...offeredCopy(transport, request, reader).files],
+  });
   return {
     streamFrames: (call: IncomingCall): void => {
       transport.accept(call);
     },
-    listSnapshotFiles: unaryHandler(listFiles),
-    readSnapshotFile: unaryHandler(readChunk),
+    listSnapshotFiles: unaryHandler(transport.logger, listFiles),
+    readSnapshotFile: unaryHandler(transport.logger, readChunk),
   };
 }
 
 /**
- * Adapts an async function to a unary gRPC handler. Converts a RaftError to a status. `serve`
- * receives the caller's IP address.
+ * Adapts an async function to a unary gRPC handler. Converts a RaftError to a status. Any other
+ * error is logged, because the caller gets only INTERNAL. `serve` receives the caller's IP address.
  */
 export function unaryHandler<Request, Response>(
-  serve: (request: Request, caller: string) => Promise<Response>,
+  logger: Logger,
+  serve: (request: Request, caller: string) => Response | Promise<Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
-    serve(call.request, callerAddress(call)).then(
+    const respond = async () => serve(call.request, callerAddress(call));
+    respond().then(
       (response) => {
         callback(null, response);
       },
       (error: unknown) => {
+        if (!(error instanceof RaftError)) {
+          const stack = error instanceof Error ? error.stack : undefined;
+          logger.error('a call failed unexpectedly', {
+            method: call.getPath(),
+            error: stack ?? String(error),
+          });
+        }
         callback(grpcErrorOf(error));
       },
     );

@@ -51,6 +51,7 @@ export type NetworkTransportOptions = {
  * streams. `close` ends all of them.
  */
 export class NetworkTransport implements Transport, AsyncDisposable {
+  readonly logger: Logger;
   readonly #context: TransportContext;
   readonly #links = new Map<string, OutgoingLink>();
   /** The links by peer ID, which avoids parsing the address for each message. */
@@ -64,6 +65,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   #closed = false;
 
   constructor({ clock, logger, limits: given, secret, tls }: NetworkTransportOptions) {
+    this.logger = logger;
     const traffic = new TrafficLog(clock, logger);
     const limits = { ...DEFAULT_TRANSPORT_LIMITS, ...given };
     this.#context = {
@@ -272,7 +274,12 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   ): MessageRejection | undefined {
     const { registry, traffic } = this.#context;
     const receiver = registry.receiverOf(envelope.group, envelope.to);
-    if (receiver === undefined) return { reason: 'unknownGroup' };
+    if (receiver === undefined) {
+      // A server stops its nodes before its port, and peers keep sending until the port closes.
+      return registry.hasStopped(envelope.group, envelope.to)
+        ? undefined
+        : { reason: 'unknownGroup' };
+    }
     let rejection: MessageRejection | undefined;
     for (const message of messages) {
       if (isResponse(message.message) !== (expected === 'response')) {

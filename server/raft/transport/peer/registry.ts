@@ -7,6 +7,7 @@ type Registration = LocalNode & { readonly receiver: Receiver };
 /** The local nodes that use a transport, by group and peer ID. */
 export class Registry {
   readonly #byGroup = new Map<string, Map<PeerId, Registration>>();
+  readonly #stopped = new Set<string>();
   readonly #changed: () => void;
 
   /** `changed` is called when a node is added or removed, because a Hello lists all nodes. */
@@ -22,6 +23,7 @@ export class Registry {
     return () => {
       if (members.get(peer) !== registration) return;
       members.delete(peer);
+      this.#stopped.add(`${peer} ${group}`);
       this.#changed();
     };
   }
@@ -40,6 +42,11 @@ export class Registry {
 
   receiverOf(group: string, peer: PeerId): Receiver | undefined {
     return this.#byGroup.get(group)?.get(peer)?.receiver;
+  }
+
+  /** Whether a node that has no receiver was registered before. */
+  hasStopped(group: string, peer: PeerId): boolean {
+    return this.#stopped.has(`${peer} ${group}`);
   }
 
   /** Returns this process's Hello, with the format versions that all of its nodes support. */

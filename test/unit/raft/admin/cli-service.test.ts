@@ -1,20 +1,17 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import type { ServiceError } from '@grpc/grpc-js';
-import { credentials, Metadata, status } from '@grpc/grpc-js';
+import { credentials, Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import {
   CliServiceClient,
   CliServiceService,
   PrepareResetRequest,
 } from '../../../../proto/gen/raft/v1/cli.ts';
-import { LogIndex, Term } from '../../../../proto/model/ids.ts';
-import type { PeerId } from '../../../../proto/model/ids.ts';
+import { LogIndex, Term, type PeerId } from '../../../../proto/model/ids.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import { systemClock } from '../../../../server/raft/node/clock.ts';
-import type { ResetPlan } from '../../../../server/raft/node/node-api.ts';
-import type { ChangeGuard } from '../../../../server/raft/node/node-api.ts';
+import { silentLogger } from '../../../../server/raft/node/logger.ts';
+import type { ResetPlan, ChangeGuard } from '../../../../server/raft/node/node-api.ts';
 import type { NodeStatus } from '../../../../server/raft/node/node-status.ts';
-import type { AdministeredNode } from '../../../../server/raft/admin/cli-service.ts';
-import { cliService } from '../../../../server/raft/admin/cli-service.ts';
+import { cliService, type AdministeredNode } from '../../../../server/raft/admin/cli-service.ts';
 import { METHOD_RULES } from '../../../../server/ports/grpc/listener/method-rules.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
 import { raftErrorFrom } from '../../../../server/raft/transport/grpc-status.ts';
@@ -126,16 +123,16 @@ beforeAll(async () => {
   };
   server.addService(
     CliServiceService,
-    cliService({ findNodes, version: '1.2.3', disabled: false, joinFresh }),
+    cliService({ findNodes, logger: silentLogger, version: '1.2.3', disabled: false, joinFresh }),
   );
   secretServer.addService(
     CliServiceService,
-    cliService({ findNodes, version: '1.2.3', disabled: false }),
+    cliService({ findNodes, logger: silentLogger, version: '1.2.3', disabled: false }),
     METHOD_RULES.cli,
   );
   disabledServer.addService(
     CliServiceService,
-    cliService({ findNodes, version: '1.2.3', disabled: true }),
+    cliService({ findNodes, logger: silentLogger, version: '1.2.3', disabled: true }),
   );
   await server.listen('127.0.0.1', 21130);
   await disabledServer.listen('127.0.0.1', 21131);

@@ -5,6 +5,7 @@ import { CliServiceClient, CliServiceService } from '../../../../proto/gen/raft/
 import { systemClock } from '../../../../server/raft/node/clock.ts';
 import { cliService } from '../../../../server/raft/admin/cli-service.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
+import { silentLogger } from '../../../../server/raft/node/logger.ts';
 
 const PORT = 21_134;
 const server = new GrpcPort({ clock: systemClock });
@@ -15,7 +16,13 @@ beforeAll(async () => {
   const metadata = new Metadata();
   metadata.set('where-from', 'here');
   const origin = (group: string): Metadata | undefined => (group === 'g' ? metadata : undefined);
-  const service = cliService({ findNodes: () => [], version: '1', disabled: false, origin });
+  const service = cliService({
+    findNodes: () => [],
+    logger: silentLogger,
+    version: '1',
+    disabled: false,
+    origin,
+  });
   server.addService(CliServiceService, service);
   await server.listen('127.0.0.1', PORT);
 });

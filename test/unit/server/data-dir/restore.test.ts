@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +24,7 @@ afterEach(() => rm(folder, { recursive: true }));
 /** Stages a backup in a new data directory, and returns its path. */
 async function stage(
   name: string,
-  restoreId: string | undefined,
+  restoreId: string,
   text = '1 2\n',
   fields = {},
 ): Promise<string> {
@@ -31,9 +32,22 @@ async function stage(
   const data = Buffer.from(text);
   await mkdir(join(dataPath, 'restore'), { recursive: true });
   await writeFile(join(dataPath, 'restore/data'), data);
-  const files = [{ name: 'data', size: data.length, crc32c: checksumText(crc32c(data)) }];
+  const checksums = {
+    crc32c: checksumText(crc32c(data)),
+    sha256: createHash('sha256').update(data).digest('hex'),
+  };
+  const files = [{ name: 'data', size: data.length, ...checksums }];
   const position = { lastIncludedIndex: 12, lastIncludedTerm: 3 };
-  const request = { format: 1, group: 'Atomic', ...position, files, restoreId, ...fields };
+  const origin = { source: 'backup', consistency: 'linearizable', counters: 1 };
+  const request = {
+    format: 1,
+    group: 'Atomic',
+    ...position,
+    ...origin,
+    files,
+    restoreId,
+    ...fields,
+  };
   await writeFile(join(dataPath, 'restore.json'), sealedJson(request));
   return dataPath;
 }

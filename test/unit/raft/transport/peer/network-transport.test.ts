@@ -241,6 +241,17 @@ describe('NetworkTransport between two servers', () => {
     expect(a.logger.lines).toContain('warn a peer rejected our messages: unknownGroup');
   });
 
+  it('drops the messages for a node that has stopped without a warning', async () => {
+    await using a = await TransportHost.start({ port: 21038 });
+    await using b = await TransportHost.start({ port: 21039 });
+    b.stopNode();
+    a.send(heartbeat(a.peer, b.peer));
+    // The rejection of a later message shows that the first one has arrived.
+    a.transport.send([addressed(heartbeat(a.peer, b.peer), 'elsewhere')]);
+    await until(() => a.transport.counts().rejectedByPeer !== undefined, 'a rejection arrives');
+    expect(b.transport.counts().rejectedByUs).toBe(1);
+  });
+
   it('logs a repeated rejection once and counts every occurrence', async () => {
     await using a = await TransportHost.start({ port: 21040 });
     await using b = await TransportHost.start({ port: 21041 });
