@@ -1,6 +1,7 @@
 // The import rules between the layers. ARCHITECTURE.md summarizes them.
 
 const CORE = '^server/raft/core/';
+const CLOCK = '^server/raft/clock/';
 const ENCODING = '^server/raft/encoding/';
 const BACKUP = '^proto/backup/';
 const COUNTERS = '^proto/counters/';
@@ -12,10 +13,9 @@ const RAFT = '^server/raft/';
 const RAFT_API = '^server/raft/index\\.ts$';
 
 /** The interfaces through which the parts of the Raft library use one another. */
-const NODE_INTERFACES =
-  '^server/raft/node/(clock|logger|node-api|node-options|node-status|state-machine)\\.ts$';
+const NODE_INTERFACES = '^server/raft/node/(node-api|node-options|node-status|state-machine)\\.ts$';
 const STORAGE_INTERFACES =
-  '^server/raft/storage/[a-z/]*(disk-content|file-system|identity-storage|log-storage|meta-storage|file-name|snapshot-storage|storage-error|storage-scrub)\\.ts$';
+  '^server/raft/storage/[a-z/]*(disk-content|file-system|identity-storage|log-storage|meta-storage|node-storage|file-name|snapshot-storage|storage-error|storage-scrub)\\.ts$';
 const TRANSPORT_INTERFACES = '^server/raft/transport/transport\\.ts$';
 
 const NODE_BUILTIN = ['core'];
@@ -150,16 +150,17 @@ module.exports = {
     }),
     layer({
       name: 'storage',
-      comment: 'Storage does not depend on the transport or on the node implementation.',
+      comment: 'Storage does not depend on the transport or on the node.',
       from: '^server/raft/storage/',
-      allowed: [CORE, ENCODING, MODEL, NODE_INTERFACES, '^proto/gen/braft/'],
+      allowed: [CORE, ENCODING, MODEL, '^proto/gen/braft/'],
       packages: ['zod'],
     }),
     layer({
       name: 'transport',
-      comment: 'The transport uses storage and the node only through their interfaces.',
+      comment:
+        'The transport uses storage only through its interfaces, and does not depend on the node.',
       from: '^server/raft/transport/',
-      allowed: [CORE, ENCODING, MODEL, SECURITY, GENERATED, NODE_INTERFACES, STORAGE_INTERFACES],
+      allowed: [CLOCK, CORE, ENCODING, MODEL, SECURITY, GENERATED, STORAGE_INTERFACES],
       packages: GRPC_PACKAGES,
     }),
     layer({
@@ -183,21 +184,13 @@ module.exports = {
       name: 'node',
       comment: 'A node receives its storage and transport and sees only their interfaces.',
       from: '^server/raft/node/',
-      allowed: [CORE, ENCODING, MODEL, STORAGE_INTERFACES, TRANSPORT_INTERFACES],
+      allowed: [CLOCK, CORE, ENCODING, MODEL, STORAGE_INTERFACES, TRANSPORT_INTERFACES],
     }),
     layer({
       name: 'grpc-listener',
       comment: 'The listener serves any gRPC service and does not depend on the counters.',
       from: '^server/ports/grpc/listener/',
-      allowed: [
-        CORE,
-        MODEL,
-        SECURITY,
-        GENERATED,
-        NODE_INTERFACES,
-        PORT_PARTS,
-        '^server/raft/transport/',
-      ],
+      allowed: [CORE, MODEL, SECURITY, GENERATED, CLOCK, PORT_PARTS, '^server/raft/transport/'],
       packages: GRPC_PACKAGES,
     }),
     forbid(
@@ -246,7 +239,7 @@ module.exports = {
       name: 'controller-runtime',
       comment: 'The controller runtime does not depend on the resources of this operator.',
       from: '^operator/controller/',
-      allowed: [],
+      allowed: ['^proto/model/logger\\.ts$'],
       packages: ['@kubernetes/client-node', 'prom-client'],
     }),
     layer({
@@ -256,7 +249,7 @@ module.exports = {
       allowed: [
         BACKUP,
         GENERATED,
-        '^proto/model/(commit-position|error|host-port|lineage-path|printable|problem|shortened)\\.ts$',
+        '^proto/model/(commit-position|error|host-port|lineage-path|logger|printable|problem|shortened)\\.ts$',
         '^server/(version|node-version|log-output|log-transport|process-output)\\.ts$',
         CLIENT,
         'node_modules/',

@@ -99,7 +99,7 @@ export default defineConfig(
   },
   {
     files: ['server/raft/**/*.ts', 'server/ports/{grpc/listener,resources,tls}/**/*.ts'],
-    ignores: ['server/raft/node/clock.ts'],
+    ignores: ['server/raft/clock/clock.ts'],
     rules: {
       'no-restricted-globals': [
         'error',

@@ -1,6 +1,7 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { randomUUID } from 'node:crypto';
 import { Counter } from 'prom-client';
+import type { Logger } from '../proto/model/logger.ts';
 import { ATOMIC_BACKUP } from './api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from './api/atomic-cluster-recovery.ts';
@@ -17,7 +18,6 @@ import { EventRecorder } from './controller/event-recorder.ts';
 import { HealthServer } from './controller/health-server.ts';
 import type { KubernetesObject, ResourceType } from './controller/kubernetes-object.ts';
 import { LeaderElection } from './controller/leader-election.ts';
-import type { Logger } from './controller/logger.ts';
 import { Manager } from './controller/manager.ts';
 import { createControllerMetrics, type ControllerMetrics } from './controller/metrics.ts';
 import type { Change, ObjectStore } from './controller/object-store.ts';
@@ -25,7 +25,7 @@ import { Reflector } from './controller/reflector.ts';
 import { WorkQueue } from './controller/work-queue.ts';
 import type { OperatorOptions } from './flags.ts';
 import { GuardCheck } from './recovery/guard-check.ts';
-import { LABELS, OPERATOR } from './resources/names.ts';
+import { LABELS, OPERATOR } from './api/names.ts';
 import { PODS } from './resources/resource-types.ts';
 
 const CLUSTER_CONTROLLER = 'atomiccluster';

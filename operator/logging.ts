@@ -2,7 +2,7 @@ import { createLogger, format } from 'winston';
 import { printable } from '../proto/model/printable.ts';
 import type { LogOutput } from '../server/log-output.ts';
 import { transportTo } from '../server/log-transport.ts';
-import type { LogFields, Logger } from './controller/logger.ts';
+import type { Logger, LogFields } from '../proto/model/logger.ts';
 
 /** Creates the operator's logger, which writes JSON or human-readable lines to `output`. */
 export function createOperatorLogger(options: {

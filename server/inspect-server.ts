@@ -13,7 +13,7 @@ import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart } from './data-dir/fresh-start.ts';
 import { HealthPort } from './observability/health-port.ts';
 import { addHealthService } from './observability/health-service.ts';
-import { openHttpPort } from './http-port.ts';
+import { openHttpPort } from './ports/http/http-port.ts';
 import { plain, type HttpRoutes, type MonitoringHttpServer } from './ports/http/http-server.ts';
 import { inspectDirectory, type InspectedDirectory } from './data-dir/inspect-disk.ts';
 import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.ts';

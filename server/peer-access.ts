@@ -2,7 +2,7 @@ import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
 import {
   PEER_MESSAGE_BYTES_MAX,
   peerChannelOptions,
-} from './raft/transport/peer/peer-channel-options.ts';
+} from './raft/transport/peer-channel-options.ts';
 import { metadataWith, type SharedSecret } from './raft/transport/shared-secret.ts';
 
 /** Gives calls between members the channel settings and the authentication of Raft's streams. */

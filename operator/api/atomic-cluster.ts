@@ -10,7 +10,7 @@ import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
-import { REPLICAS_MAX } from './replicas-max.ts';
+import { REPLICAS_MAX } from './voters.ts';
 import { rule } from './validation-rule.ts';
 
 /** API group, version and names of the AtomicCluster resource. */

@@ -1,4 +1,4 @@
-import { LABELS, OPERATOR } from '../resources/names.ts';
+import { LABELS, OPERATOR } from './names.ts';
 import {
   APPROVE_VERB,
   ATOMIC_CLUSTER_RECOVERY,

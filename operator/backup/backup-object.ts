@@ -3,7 +3,7 @@ import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { keyText, type KubernetesObject } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { Condition } from '../controller/status-writer.ts';
-import { ANNOTATIONS, LABELS, OPERATOR } from '../resources/names.ts';
+import { ANNOTATIONS, LABELS, OPERATOR } from '../api/names.ts';
 
 const NAME_HASH_LENGTH = 10;
 

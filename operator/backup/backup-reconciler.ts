@@ -23,7 +23,7 @@ import { currentTls } from '../observation/pod-tls.ts';
 import { serviceAccountProblem } from '../observation/service-account.ts';
 import { StaleObservation } from '../observation/stale-observation.ts';
 import { backupJob } from '../resources/backup-job.ts';
-import { OPERATOR } from '../resources/names.ts';
+import { OPERATOR } from '../api/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
 import { admit, keepOf } from './admission.ts';
 import { backupEvent } from './backup-event.ts';

@@ -1,5 +1,5 @@
+import { loggerWith, type Logger } from '../../proto/model/logger.ts';
 import type { Clock } from './clock.ts';
-import { loggerWith, type Logger } from './logger.ts';
 import type { WorkQueue } from './work-queue.ts';
 
 const WORKERS = 1;

@@ -1,9 +1,9 @@
+import type { Logger } from '../../proto/model/logger.ts';
 import type { KubernetesApi } from './api-client.ts';
 import { ApiError } from './api-error.ts';
 import type { Clock } from './clock.ts';
 import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-object.ts';
 import { microTime } from './kubernetes-time.ts';
-import type { Logger } from './logger.ts';
 
 /** Limits of the Events API. */
 const NOTE_BYTES_MAX = 1024;

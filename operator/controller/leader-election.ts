@@ -1,3 +1,4 @@
+import type { Logger } from '../../proto/model/logger.ts';
 import type { KubernetesApi } from './api-client.ts';
 import { ApiError } from './api-error.ts';
 import { delay, type Clock } from './clock.ts';
@@ -8,7 +9,6 @@ import {
   type ResourceType,
 } from './kubernetes-object.ts';
 import { microTime } from './kubernetes-time.ts';
-import type { Logger } from './logger.ts';
 
 const LEASE_DURATION_MS = 15_000;
 const RENEW_DEADLINE_MS = 10_000;

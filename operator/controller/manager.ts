@@ -1,5 +1,5 @@
+import type { Logger } from '../../proto/model/logger.ts';
 import type { LeaderElection } from './leader-election.ts';
-import type { Logger } from './logger.ts';
 import { unlessAborted } from './clock.ts';
 
 /** Fills stores from the API server until its signal is aborted. Implemented by Reflector. */

@@ -1,8 +1,8 @@
+import type { Logger } from '../../proto/model/logger.ts';
 import type { KubernetesApi, ListOptions, WatchEvent } from './api-client.ts';
 import { ApiError } from './api-error.ts';
 import { delay, type Clock, unlessAborted } from './clock.ts';
 import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-object.ts';
-import type { Logger } from './logger.ts';
 import type { Change, KeyedChange, ObjectStore } from './object-store.ts';
 
 const WATCH_SECONDS_MIN = 290;

@@ -1,5 +1,5 @@
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
-import { LABELS, ordinalOf } from '../resources/names.ts';
+import { LABELS, ordinalOf } from '../api/names.ts';
 
 /**
  * Returns whether a pod with the label of a cluster is observed with it. Pods keep their label and

@@ -1,4 +1,4 @@
-import { CONTAINERS } from '../resources/names.ts';
+import { CONTAINERS } from '../api/names.ts';
 import {
   containerStatusOf,
   isReady,

@@ -1,5 +1,5 @@
 import { overrideRejection } from '../api/pod-template/check.ts';
-import { ANNOTATIONS } from '../resources/names.ts';
+import { ANNOTATIONS } from '../api/names.ts';
 import {
   podTemplate,
   templateHash,

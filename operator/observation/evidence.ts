@@ -1,3 +1,4 @@
+import { quorumOf } from '../api/voters.ts';
 import type { ClaimView, DiskCorruption, Fact, Observed, PodView, VoterView } from './observed.ts';
 import {
   hasFailedDisk,
@@ -6,7 +7,6 @@ import {
   needsVotersFirst,
   podOf,
   podsExpected,
-  quorumOf,
   voterOf,
   votersNeededFirst,
 } from './membership.ts';

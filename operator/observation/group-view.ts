@@ -1,5 +1,5 @@
 import type { ReplicaStatus } from '../../client/index.ts';
-import { ordinalOfPeer, type ClusterName } from '../resources/names.ts';
+import { ordinalOfPeer, type ClusterName } from '../api/names.ts';
 import type { GroupView, MemberReport, VoterView } from './observed.ts';
 
 /** A member that has not responded to its leader for this long is not participating. */

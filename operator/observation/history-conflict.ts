@@ -4,7 +4,7 @@
 // the operator records it in the status and keeps it until an administrator decides.
 import { createHash } from 'node:crypto';
 import type { HistoryConflict } from '../api/atomic-cluster.ts';
-import { ANNOTATIONS, podName } from '../resources/names.ts';
+import { ANNOTATIONS, podName } from '../api/names.ts';
 import { lineageOf } from './lineage.ts';
 import type { GroupView, MemberReport, Observed, PodView } from './observed.ts';
 import { isInConflict } from './problems.ts';

@@ -1,5 +1,5 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { HOST_LABEL } from '../resources/names.ts';
+import { HOST_LABEL } from '../api/names.ts';
 import { requiresOwnNode } from '../resources/spread.ts';
 import type { ClusterObjects, VolumeObject } from './kubernetes-objects.ts';
 

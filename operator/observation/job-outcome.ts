@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { byAge, type KubernetesObject } from '../controller/kubernetes-object.ts';
-import { CONTAINERS, LABELS } from '../resources/names.ts';
+import { CONTAINERS, LABELS } from '../api/names.ts';
 import { JOBS, PODS } from '../resources/resource-types.ts';
 import { isOutOfMemory, waitOf } from './container-problems.ts';
 import { containerStatusOf, type ContainerExit, type PodObject } from './kubernetes-objects.ts';

@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import type { atomicClusterSpecSchema, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import type { KubernetesObject, ObjectMeta } from '../controller/kubernetes-object.ts';
-import { CONTAINERS } from '../resources/names.ts';
+import { CONTAINERS } from '../api/names.ts';
 
 /** This and the following types list the fields that the operator reads. Any may be missing. */
 export type AtomicClusterObject = KubernetesObject & {

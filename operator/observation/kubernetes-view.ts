@@ -1,5 +1,5 @@
 import { bytesOf } from '../api/quantity.ts';
-import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../resources/names.ts';
+import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../api/names.ts';
 import { initProblemOf, sidecarProblemOf, waitOf } from './container-problems.ts';
 import {
   containerStatusOf,

@@ -6,8 +6,8 @@ import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { parsePosition } from '../../proto/model/commit-position.ts';
 import { LINEAGE_LENGTH_MAX } from '../../proto/model/lineage-path.ts';
 import { printableLine } from '../../proto/model/printable.ts';
-import { REPLICAS_MAX } from '../api/replicas-max.ts';
-import { ordinalOfPeer, podName, type ClusterName } from '../resources/names.ts';
+import { REPLICAS_MAX } from '../api/voters.ts';
+import { ordinalOfPeer, podName, type ClusterName } from '../api/names.ts';
 
 /** Leaves room to add to a number, as the next fence and the term of a reset do. */
 const NUMBER_MAX = 10 ** 15;

@@ -1,5 +1,5 @@
-import { REPLICAS_MAX } from '../api/replicas-max.ts';
-import { ordinalOf } from '../resources/names.ts';
+import { REPLICAS_MAX, quorumOf } from '../api/voters.ts';
+import { ordinalOf } from '../api/names.ts';
 import type {
   ClaimView,
   GroupView,
@@ -11,11 +11,6 @@ import type {
 
 /** Smallest number of voters that tolerates one failure. */
 export const SPARE_VOTERS_MIN = 3;
-
-/** Returns the size of a majority of `voters`. */
-export function quorumOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}
 
 export function participating(group: GroupView): readonly VoterView[] {
   return group.voters.filter((voter) => voter.participating);

@@ -1,6 +1,6 @@
 import { supersedes, type ReplicaStatus } from '../../client/index.ts';
 import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
-import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../resources/names.ts';
+import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../api/names.ts';
 import type { PodTemplate } from '../resources/stateful-set.ts';
 import { desiredTemplate } from './desired-template.ts';
 import { groupView, memberReport } from './group-view.ts';

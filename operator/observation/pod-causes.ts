@@ -1,5 +1,5 @@
 import type { AtomicClusterSpec, Termination } from '../api/atomic-cluster.ts';
-import { CONTAINERS, ordinalOf } from '../resources/names.ts';
+import { CONTAINERS, ordinalOf } from '../api/names.ts';
 import { isOutOfMemory } from './container-problems.ts';
 import {
   containerStatusOf,

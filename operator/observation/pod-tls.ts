@@ -1,6 +1,6 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { ReasonOf } from '../api/condition-reasons.ts';
-import { LABELS } from '../resources/names.ts';
+import { LABELS } from '../api/names.ts';
 import { TLS_VOLUME, type PodTls, type Transport } from '../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from './kubernetes-objects.ts';
 

@@ -1,7 +1,8 @@
 import type { ReplicaStatus } from '../../client/index.ts';
 import { PROBLEM_KINDS, type ProblemKind } from '../../proto/model/problem.ts';
-import { ordinalOfPeer, type ClusterName } from '../resources/names.ts';
-import { participating, podOf, quorumOf } from './membership.ts';
+import { quorumOf } from '../api/voters.ts';
+import { ordinalOfPeer, type ClusterName } from '../api/names.ts';
+import { participating, podOf } from './membership.ts';
 import type { GroupView, Observed, PodView, ProblemView } from './observed.ts';
 
 /** Problems that make a member's copy of the data untrustworthy, most serious first. */

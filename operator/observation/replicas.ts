@@ -7,7 +7,7 @@ import {
 } from '../../client/index.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { joinHostPort } from '../../proto/model/host-port.ts';
-import { GROUP, PORTS, type ClusterName } from '../resources/names.ts';
+import { GROUP, PORTS, type ClusterName } from '../api/names.ts';
 import { checkReport, diskSchema, statusSchema, type Membership } from './member-reports.ts';
 
 const STATUS_TIMEOUT_MS = 1_000;

@@ -1,5 +1,5 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { PORTS } from '../resources/names.ts';
+import { PORTS } from '../api/names.ts';
 import { serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
 
 /** Begins the message of every problem with the password's Secret. */

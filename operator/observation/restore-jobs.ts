@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import { CONTAINERS, LABELS, type ClusterName } from '../resources/names.ts';
+import { CONTAINERS, LABELS, type ClusterName } from '../api/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
 import { RESTORE_COMPONENT } from '../resources/restore-job.ts';
 import { observeJob, type JobOutcome } from './job-outcome.ts';

@@ -1,4 +1,4 @@
-import { REPLICAS_MAX } from '../api/replicas-max.ts';
+import { REPLICAS_MAX } from '../api/voters.ts';
 import type { Observed, PodView } from './observed.ts';
 
 type Templates = Pick<Observed, 'statefulSet' | 'templateHash' | 'status' | 'templateRejection'>;

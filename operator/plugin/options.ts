@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { REPLICAS_MAX } from '../api/replicas-max.ts';
+import { REPLICAS_MAX } from '../api/voters.ts';
 import { durationMs } from '../api/duration.ts';
 
 export function outputOption(): Option {

@@ -2,7 +2,7 @@ import type { TlsIdentity } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { identityIn, type SecretObject } from '../resources/secret-content.ts';
-import type { ClusterName } from '../resources/names.ts';
+import type { ClusterName } from '../api/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts';

@@ -8,7 +8,7 @@ import {
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
 import { ObjectStore } from '../controller/object-store.ts';
-import { hostOf, LABELS } from '../resources/names.ts';
+import { hostOf, LABELS } from '../api/names.ts';
 import {
   CLAIMS,
   CONFIG_MAPS,

@@ -6,7 +6,7 @@ import {
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
 import { claimMetadataPatch, ownClaimAnnotations } from '../resources/custom-metadata.ts';
-import { claimName, podName } from '../resources/names.ts';
+import { claimName, podName } from '../api/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { WriteAttempts } from '../cluster/objects/write-attempts.ts';
 import type { ClusterStores } from './cluster-stores.ts';

@@ -9,7 +9,7 @@ import type { ClaimView, PodRejection, PodView } from '../observation/observed.t
 import { isTemplatePending, missingPods, outdatedPods } from '../observation/template-state.ts';
 import { latestWarning } from '../observation/warning-events.ts';
 import { claimMetadata } from '../resources/custom-metadata.ts';
-import { claimName, peerServiceName, podName } from '../resources/names.ts';
+import { claimName, peerServiceName, podName } from '../api/names.ts';
 import { PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 
 /** How long a result is reused. The cause may be fixed outside the spec, as a quota is. */

@@ -24,7 +24,7 @@ import {
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
 import { imageReference, serverImage, type ImageName } from '../resources/image.ts';
-import { authSecretName, OPERATOR } from '../resources/names.ts';
+import { authSecretName, OPERATOR } from '../api/names.ts';
 import { passwordSecretOf } from '../resources/resp.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';

@@ -18,7 +18,7 @@ import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { Fact, RecoveryView } from '../observation/observed.ts';
 import type { Replicas } from '../observation/replicas.ts';
-import { OPERATOR } from '../resources/names.ts';
+import { OPERATOR } from '../api/names.ts';
 import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';
 import { backupAlternative } from './plan/backup-alternative.ts';

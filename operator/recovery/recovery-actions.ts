@@ -2,7 +2,7 @@ import { MembershipError } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { Replica } from '../observation/replicas.ts';
-import { peerId, podName } from '../resources/names.ts';
+import { peerId, podName } from '../api/names.ts';
 import type { CallFailure, ResetCall } from './recovery-observation.ts';
 
 /** Allows time to write a safety copy. A call that takes longer is retried. */

@@ -8,7 +8,7 @@ import {
   type KubernetesObject,
   type OwnerReference,
 } from '../controller/kubernetes-object.ts';
-import { commonLabels } from '../resources/names.ts';
+import { commonLabels } from '../api/names.ts';
 import { isFinal } from './phases/step-of.ts';
 
 /** An AtomicClusterRecovery as returned by the API server. */

@@ -2,7 +2,7 @@ import type { BackupLocation } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { locationAccess } from './backup-location.ts';
 import { jobPodSpec, memberPlacement, type JobSource } from './job-pod.ts';
-import { CONTAINERS, jobLabels } from './names.ts';
+import { CONTAINERS, jobLabels } from '../api/names.ts';
 import { clientAccess } from './stateful-set.ts';
 import type { PodTls } from './tls.ts';
 

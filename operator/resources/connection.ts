@@ -1,6 +1,6 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { clientAddress, commonLabels, connectionName, type ClusterName } from './names.ts';
+import { clientAddress, commonLabels, connectionName, type ClusterName } from '../api/names.ts';
 import { memberCertificateName } from './tls.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { annotationRejection, labelRejection } from '../api/pod-template/metadata.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels } from './names.ts';
+import { ANNOTATIONS, commonLabels } from '../api/names.ts';
 
 type StringMap = Readonly<Record<string, string>>;
 

@@ -2,7 +2,7 @@
 // as restricted as a member.
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { bytesOf, quantityBytes } from '../api/quantity.ts';
-import { CONTAINERS, type ClusterName } from './names.ts';
+import { CONTAINERS, type ClusterName } from '../api/names.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
 /** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */

@@ -1,5 +1,5 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { quorumOf } from '../observation/membership.ts';
+import { quorumOf } from '../api/voters.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { serviceAccountMetadata } from './custom-metadata.ts';
 import {
@@ -9,7 +9,7 @@ import {
   selectorLabels,
   serverPorts,
   type ClusterName,
-} from './names.ts';
+} from '../api/names.ts';
 
 type WithSpec = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 

@@ -1,6 +1,6 @@
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { jobPodSpec, type JobSource, type MemberPodSpec } from './job-pod.ts';
-import { claimName, CONTAINERS, readerLabels } from './names.ts';
+import { claimName, CONTAINERS, readerLabels } from '../api/names.ts';
 
 /** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
 const DEADLINE_SECONDS = 180;

@@ -1,5 +1,5 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { PORTS } from './names.ts';
+import { PORTS } from '../api/names.ts';
 import { SECRET_FILE_MODE } from './pod-security.ts';
 
 type RespSpec = AtomicClusterSpec['resp'];

@@ -9,7 +9,7 @@ import {
   type JobTask,
   type PodAccess,
 } from './job-pod.ts';
-import { claimName, CONTAINERS, GROUP, jobLabels, peerAddress } from './names.ts';
+import { claimName, CONTAINERS, GROUP, jobLabels, peerAddress } from '../api/names.ts';
 
 /** The value of the label app.kubernetes.io/component. */
 export const RESTORE_COMPONENT = 'restore';

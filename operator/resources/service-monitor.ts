@@ -1,5 +1,5 @@
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { commonLabels, LABELS, selectorLabels, type ClusterName } from './names.ts';
+import { commonLabels, LABELS, selectorLabels, type ClusterName } from '../api/names.ts';
 
 /**
  * Returns a ServiceMonitor that scrapes all members, ready or not, through the headless Service,

@@ -11,7 +11,7 @@ import {
   readServiceName,
   selectorLabels,
   type ClusterName,
-} from './names.ts';
+} from '../api/names.ts';
 import type { Transport } from './tls.ts';
 
 type Service = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };

@@ -13,7 +13,7 @@ import {
   PORTS,
   selectorLabels,
   type ClusterName,
-} from './names.ts';
+} from '../api/names.ts';
 import { claimMetadata } from './custom-metadata.ts';
 import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
 import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';

@@ -1,5 +1,5 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { CONTAINERS } from './names.ts';
+import { CONTAINERS } from '../api/names.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
 type Fields = Readonly<Record<string, unknown>>;

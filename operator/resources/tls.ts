@@ -1,4 +1,4 @@
-import { peerServiceName, type ClusterName } from './names.ts';
+import { peerServiceName, type ClusterName } from '../api/names.ts';
 
 /** Name and mount path of the certificate volume. */
 export const TLS_VOLUME = 'tls';

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { ApiClient } from '../../operator/controller/api-client.ts';
 import { systemClock } from '../../operator/controller/clock.ts';
 import { keyText, type KubernetesObject } from '../../operator/controller/kubernetes-object.ts';
-import { silentLogger } from '../../operator/controller/logger.ts';
 import { ObjectStore } from '../../operator/controller/object-store.ts';
 import { Reflector } from '../../operator/controller/reflector.ts';
 import { CLAIMS, VOLUMES } from '../../operator/resources/resource-types.ts';
+import { silentLogger } from '../../proto/model/logger.ts';
 import { RUN_FOLDER } from './paths.ts';
 import { PROVISIONER, STORAGE_CLASSES } from './storage-classes.ts';
 

@@ -1,23 +1,5 @@
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
-
-/** Number of recorded durations and their percentiles, to two significant digits. All 0 if none. */
-export type LatencySummary = {
-  readonly count: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-};
-
-/** Measurements of one interval of about a second. */
-export type ActivitySample = {
-  /** Time from the end of the interval to now. */
-  readonly ageMs: number;
-  readonly intervalMs: number;
-  readonly appliedOperations: number;
-  readonly writes: LatencySummary;
-  readonly reads: LatencySummary;
-  /** Longest event loop delay in the interval. */
-  readonly loopDelayMaxMs: number;
-};
+import type { LatencySummary, ActivitySample } from '../ports/http/view.ts';
 
 export type ActivitySource = {
   /** Monotonic milliseconds. */

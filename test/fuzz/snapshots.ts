@@ -8,7 +8,7 @@ import {
 import { loadBraftText, loadSnapshot } from '../../server/atomic/snapshot/load.ts';
 import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot/save.ts';
 import { TurnBudget } from '../../server/atomic/turn-budget.ts';
-import { systemClock } from '../../server/raft/node/clock.ts';
+import { systemClock } from '../../server/raft/clock/clock.ts';
 import type { Decoder } from './decoder.ts';
 import { version2State } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';

@@ -1,9 +1,8 @@
 // The fixture was written by a single server of commit 1459733, with leader leases on: a write,
 // a snapshot, a second write, then SIGKILL. Never regenerate it; add one for each new format.
 import { afterAll, expect, it } from '@jest/globals';
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 
 const FIXTURE = join(import.meta.dirname, '../fixtures/data-directory-format-1');
@@ -16,9 +15,11 @@ const cluster: ClusterProcess = new ClusterProcess({
 
 afterAll(() => cluster.stop());
 
-it('serves the snapshot and the log of a data directory from an earlier build', async () => {
-  cpSync(FIXTURE, join(cluster.folder, 'data'), { recursive: true });
-  await cluster.start();
-  await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
-  expect([await client.get(7n), await client.get(8n)]).toEqual([42n, 43n]);
+it('rejects the data directory of a development build, and leaves its files unchanged', async () => {
+  const data = join(cluster.folder, 'data');
+  cpSync(FIXTURE, data, { recursive: true });
+  await expect(cluster.start()).rejects.toThrow('a development build wrote it');
+  for (const file of ['identity.json', 'raft_meta/raft_meta', 'log/durable']) {
+    expect(readFileSync(join(data, file))).toEqual(readFileSync(join(FIXTURE, file)));
+  }
 });

@@ -1,8 +1,8 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
+import { quorumOf } from '../../operator/api/voters.ts';
 import type { Action } from '../../operator/cluster/plan/action.ts';
-import { quorumOf, SPARE_VOTERS_MIN } from '../../operator/observation/membership.ts';
-import type { Disk } from './raft-group.ts';
-import { holds } from './raft-group.ts';
+import { SPARE_VOTERS_MIN } from '../../operator/observation/membership.ts';
+import { holds, type Disk } from './raft-group.ts';
 import type { ClaimObject, ClusterObject, PodObject, SetObject, World } from './kubernetes.ts';
 
 /** Time that an operator may need to notice that a member is unresponsive. */

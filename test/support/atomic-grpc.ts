@@ -18,7 +18,7 @@ import {
 } from '../../server/ports/grpc/counters/maintenance.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { addServedGroups } from '../../server/counter-services.ts';
-import { systemClock } from '../../server/raft/node/clock.ts';
+import { systemClock } from '../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
 

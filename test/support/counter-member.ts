@@ -3,7 +3,7 @@ import type { Proposal } from '../../server/atomic/proposal.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { HardState } from '../../server/raft/core/event.ts';
 import type { Term } from '../../proto/model/ids.ts';
-import { silentLogger } from '../../server/raft/node/logger.ts';
+import { silentLogger } from '../../proto/model/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import type { NodeError } from '../../server/raft/node/state-machine.ts';
 import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';

@@ -1,5 +1,5 @@
 import { MonotonicMs } from '../../proto/model/ids.ts';
-import type { Clock } from '../../server/raft/node/clock.ts';
+import type { Clock } from '../../server/raft/clock/clock.ts';
 
 type Timer = { readonly at: number; readonly callback: () => void };
 

@@ -1,5 +1,5 @@
 import type { MonotonicMs } from '../../proto/model/ids.ts';
-import type { Clock } from '../../server/raft/node/clock.ts';
+import type { Clock } from '../../server/raft/clock/clock.ts';
 import type { AddressedMessage } from '../../server/raft/transport/transport.ts';
 import { letterOf } from './core-cluster.ts';
 import type { NodeGroup } from './node-group.ts';

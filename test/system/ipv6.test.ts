@@ -1,7 +1,7 @@
 import { afterEach, describe, expect } from '@jest/globals';
 import { HealthServer } from '../../operator/controller/health-server.ts';
-import { silentLogger } from '../../operator/controller/logger.ts';
 import { createControllerMetrics } from '../../operator/controller/metrics.ts';
+import { silentLogger } from '../../proto/model/logger.ts';
 import { ClusterProcess, type ClusterProcessOptions } from '../support/cluster-process.ts';
 import { HealthClient } from '../support/health-client.ts';
 import { requires } from '../support/requires.ts';

@@ -2,7 +2,7 @@
 // accepts only the fields that are listed here. Kubernetes validates their values.
 import { z } from 'zod';
 import type { AtomicClusterSpec } from '../atomic-cluster.ts';
-import { CONTAINERS, PORTS, serverPorts } from '../../resources/names.ts';
+import { CONTAINERS, PORTS, serverPorts } from '../names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,

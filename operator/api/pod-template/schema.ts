@@ -2,7 +2,7 @@
 // declares the fields that the API server can reject, and preserves all others for the operator's
 // allow-list (check.ts). The limits on lengths keep the rules within the API server's cost budget.
 import { z } from 'zod';
-import { CONTAINERS } from '../../resources/names.ts';
+import { CONTAINERS } from '../names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,

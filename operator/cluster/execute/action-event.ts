@@ -1,4 +1,4 @@
-import { claimName } from '../../resources/names.ts';
+import { claimName } from '../../api/names.ts';
 import type { Action, Plan } from '../plan/action.ts';
 
 /** Returns the message of the event that reports an action, as shown by `kubectl describe`. */

@@ -11,7 +11,7 @@ import {
   peerId,
   podName,
   type ClusterName,
-} from '../../resources/names.ts';
+} from '../../api/names.ts';
 import {
   CLAIMS,
   CONTROLLER_REVISIONS,

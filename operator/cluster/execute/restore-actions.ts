@@ -6,7 +6,7 @@ import type { OwnerReference } from '../../controller/kubernetes-object.ts';
 import { serverContainerOf } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
 import { claimMetadata, ownClaimAnnotations } from '../../resources/custom-metadata.ts';
-import { ANNOTATIONS, claimName, commonLabels } from '../../resources/names.ts';
+import { ANNOTATIONS, claimName, commonLabels } from '../../api/names.ts';
 import { CLAIMS, JOBS } from '../../resources/resource-types.ts';
 import { restoreJob } from '../../resources/restore-job.ts';
 import { claimSpec } from '../../resources/stateful-set.ts';

@@ -3,7 +3,7 @@ import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import type { OwnerReference } from '../../controller/kubernetes-object.ts';
 import { secretToSend, type SecretObject } from '../../resources/secret-content.ts';
-import { authSecretName, commonLabels, type ClusterName } from '../../resources/names.ts';
+import { authSecretName, commonLabels, type ClusterName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import type { OwnerDependencies } from './ownership.ts';
 

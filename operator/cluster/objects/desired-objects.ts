@@ -1,11 +1,11 @@
-import { REPLICAS_MAX } from '../../api/replicas-max.ts';
+import { REPLICAS_MAX } from '../../api/voters.ts';
 import type {
   KubernetesObject,
   OwnerReference,
   ResourceType,
 } from '../../controller/kubernetes-object.ts';
 import { connection } from '../../resources/connection.ts';
-import { LABELS } from '../../resources/names.ts';
+import { LABELS } from '../../api/names.ts';
 import { disruptionBudget, networkPolicy, serviceAccount } from '../../resources/protection.ts';
 import {
   CONFIG_MAPS,

@@ -8,7 +8,7 @@ import {
   type OwnerReference,
   type ResourceType,
 } from '../../controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels, LABELS, OPERATOR } from '../../resources/names.ts';
+import { ANNOTATIONS, commonLabels, LABELS, OPERATOR } from '../../api/names.ts';
 import { isContained, type DesiredObject } from './desired-objects.ts';
 
 /**

@@ -1,5 +1,5 @@
 import type { ClaimView, Observed } from '../../observation/observed.ts';
-import { claimName, podName } from '../../resources/names.ts';
+import { claimName, podName } from '../../api/names.ts';
 import type { Plan } from './action.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_SOON_MS } from './waiting.ts';
 

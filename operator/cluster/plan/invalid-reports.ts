@@ -1,5 +1,5 @@
 import type { Observed } from '../../observation/observed.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 import type { Plan } from './action.ts';
 
 const REMEDY =

@@ -1,7 +1,7 @@
 import { notReadyFact } from '../../observation/evidence.ts';
 import { hasFailedDisk } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { claimName, podName } from '../../resources/names.ts';
+import { claimName, podName } from '../../api/names.ts';
 import type { Plan } from './action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { storageRemedy } from './volumes.ts';

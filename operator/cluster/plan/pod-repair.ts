@@ -1,6 +1,7 @@
 import { durationMs } from '../../api/duration.ts';
+import { quorumOf } from '../../api/voters.ts';
 import { notReadyFact, rejectedFact } from '../../observation/evidence.ts';
-import { quorumOf, voterOf } from '../../observation/membership.ts';
+import { voterOf } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
 import type { Plan } from './action.ts';

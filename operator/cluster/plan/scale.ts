@@ -1,4 +1,5 @@
 import { durationMs } from '../../api/duration.ts';
+import { quorumOf } from '../../api/voters.ts';
 import type { Action, Plan } from './action.ts';
 import { claimLostFact, notReadyFact } from '../../observation/evidence.ts';
 import type { DiskCorruption, GroupView, Observed, PodView } from '../../observation/observed.ts';
@@ -9,7 +10,6 @@ import {
   learnerOf,
   participating,
   podOf,
-  quorumOf,
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
 import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';

@@ -1,5 +1,5 @@
 import { bytesOf, quantityBytes } from '../../api/quantity.ts';
-import { claimName } from '../../resources/names.ts';
+import { claimName } from '../../api/names.ts';
 import type { Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_SOON_MS } from './waiting.ts';

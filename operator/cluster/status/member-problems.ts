@@ -3,7 +3,7 @@ import { podOf, voterOf } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { DISK_FULL } from '../../observation/pod-causes.ts';
 import { activeProblem, DATA_PROBLEMS } from '../../observation/problems.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 
 /** How long a termination is reported after the member has recovered. */
 const TERMINATION_REPORTED_MS = 3_600_000;

@@ -2,7 +2,7 @@ import type { ProblemKind } from '../../../proto/model/problem.ts';
 import { conflictText, openConflict } from '../../observation/history-conflict.ts';
 import type { Observed, ProblemView } from '../../observation/observed.ts';
 import { DATA_PROBLEMS } from '../../observation/problems.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 import { falseCondition, type ConditionState } from './condition-state.ts';
 
 type Summary<Kind> = { readonly reason: Kind; readonly message: string };

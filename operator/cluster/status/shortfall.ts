@@ -2,7 +2,7 @@ import type { ReasonOf } from '../../api/condition-reasons.ts';
 import { podOf, voterOf } from '../../observation/membership.ts';
 import type { GroupView, Observed } from '../../observation/observed.ts';
 import { isUsable } from '../../observation/pod-tls.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
 import { undersizedClaims } from '../plan/volumes.ts';
 import { fullDisks, problemsOf } from './member-problems.ts';

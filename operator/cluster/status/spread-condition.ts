@@ -1,6 +1,7 @@
-import { quorumOf, voterOf } from '../../observation/membership.ts';
+import { quorumOf } from '../../api/voters.ts';
+import { voterOf } from '../../observation/membership.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 import type { ConditionState } from './condition-state.ts';
 
 export function spreadDegraded(observed: Observed): ConditionState {

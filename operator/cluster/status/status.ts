@@ -1,7 +1,8 @@
 import { resetsOf } from '../../../client/index.ts';
 import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
+import { quorumOf } from '../../api/voters.ts';
 import { desiredVersion, namesVersion, type ImageVersion } from '../../resources/image.ts';
-import { PORTS, podName, selectorLabels } from '../../resources/names.ts';
+import { PORTS, podName, selectorLabels } from '../../api/names.ts';
 import type { Plan } from '../plan/action.ts';
 import type { ConditionState } from './condition-state.ts';
 import { conditionsOf } from './conditions.ts';
@@ -17,7 +18,6 @@ import {
   learnerOf,
   participating,
   podOf,
-  quorumOf,
   recordedVoters,
   voterOf,
 } from '../../observation/membership.ts';

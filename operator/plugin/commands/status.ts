@@ -5,7 +5,7 @@ import { PluginError } from '../io/failure.ts';
 import { omitUndefined } from '../omit-undefined.ts';
 import { observeCluster } from '../observe/observe-cluster.ts';
 import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
-import { eventLines, listText, summaryText, type SummaryRow } from '../render/summary-text.ts';
+import { eventLines, listText, summaryText, type SummaryRow } from './summary-text.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 import type { Terminal } from '../io/terminal.ts';
 import { showView, type View } from '../render/view.ts';

@@ -2,7 +2,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 import { delay } from '../../controller/clock.ts';
 import type { ReplicaTls } from '../../../client/index.ts';
 import { identityIn, secretToSend, type SecretObject } from '../../resources/secret-content.ts';
-import { authSecretName, ordinalOf, peerId, podName } from '../../resources/names.ts';
+import { authSecretName, ordinalOf, peerId, podName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import { memberCertificateName } from '../../resources/tls.ts';
 import { findCluster } from '../kube/clusters.ts';

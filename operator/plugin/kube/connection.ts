@@ -4,7 +4,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 import { ApiClient } from '../../controller/api-client.ts';
 import { systemClock } from '../../controller/clock.ts';
 import { pathOf } from '../../controller/kubernetes-object.ts';
-import { GROUP, PORTS } from '../../resources/names.ts';
+import { GROUP, PORTS } from '../../api/names.ts';
 import { PODS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
 import { flagsText } from '../render/flags-text.ts';

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import { EVENTS, type EventObject } from '../../controller/event-recorder.ts';
-import { ordinalOf } from '../../resources/names.ts';
+import { ordinalOf } from '../../api/names.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 import type { PermissionTracker } from './permissions.ts';
 

@@ -1,7 +1,7 @@
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { hasLostDisk, podOf, voterOf } from '../../observation/membership.ts';
 import { CONFIRMATION_MS } from '../../cluster/plan/replacement.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 import { podError } from './pod-error.ts';
 import { durationText } from '../render/text.ts';
 

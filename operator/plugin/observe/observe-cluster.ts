@@ -22,7 +22,7 @@ import { statusOf } from '../../cluster/status/status.ts';
 import { viewOf } from '../../recovery/recovery-object.ts';
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import { imageName, serverImage, type ImageName } from '../../resources/image.ts';
-import { ANNOTATIONS, hostOf, LABELS, ordinalOf } from '../../resources/names.ts';
+import { ANNOTATIONS, hostOf, LABELS, ordinalOf } from '../../api/names.ts';
 import { CLAIMS, NODES, PODS, STATEFUL_SETS, VOLUMES } from '../../resources/resource-types.ts';
 import { podTemplate, templateHash } from '../../resources/stateful-set.ts';
 import { readPages, type Pages } from '../kube/status-page.ts';

@@ -1,17 +1,11 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetReplicaResponse, GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { MemberState } from '../../api/atomic-cluster.ts';
+import { quorumOf } from '../../api/voters.ts';
 import { hasResponded } from '../../observation/group-view.ts';
 import type { AtomicClusterObject, PodObject } from '../../observation/kubernetes-objects.ts';
-import { quorumOf } from '../../observation/membership.ts';
 import { addressOf, Replicas, unusableDisk, type Replica } from '../../observation/replicas.ts';
-import {
-  ordinalOf,
-  ordinalOfPeer,
-  peerId,
-  podName,
-  type ClusterName,
-} from '../../resources/names.ts';
+import { ordinalOf, ordinalOfPeer, peerId, podName, type ClusterName } from '../../api/names.ts';
 import type { Page, PageMember } from '../kube/status-page.ts';
 
 /** Placeholder incarnation for a voter whose disk the operator reports as lost. */

@@ -1,7 +1,7 @@
 import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
 import type { PodView } from '../../observation/observed.ts';
-import { claimName, ordinalOf } from '../../resources/names.ts';
+import { claimName, ordinalOf } from '../../api/names.ts';
 import { omitUndefined } from '../omit-undefined.ts';
 import type { ClusterObservation } from './observe-cluster.ts';
 import { unhealthyConditions, recoveryAdvice } from './unhealthy-conditions.ts';

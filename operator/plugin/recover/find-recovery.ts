@@ -2,7 +2,7 @@ import { ATOMIC_CLUSTER_RECOVERY, type RecoveryStatus } from '../../api/atomic-c
 import { ApiError } from '../../controller/api-error.ts';
 import { byAge } from '../../controller/kubernetes-object.ts';
 import { isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { ClusterName } from '../../resources/names.ts';
+import type { ClusterName } from '../../api/names.ts';
 import { PluginError } from '../io/failure.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 import { withPermission, type Permission } from '../kube/permissions.ts';

@@ -3,7 +3,7 @@ import type { AtomicClusterObject } from '../../observation/kubernetes-objects.t
 import { ApiError } from '../../controller/api-error.ts';
 import { newRecovery, nextName, type RecoveryObject } from '../../recovery/recovery-object.ts';
 import { hasStarted } from '../../recovery/phases/step-of.ts';
-import { ordinalOf } from '../../resources/names.ts';
+import { ordinalOf } from '../../api/names.ts';
 import { PluginError } from '../io/failure.ts';
 import { readPages } from '../kube/status-page.ts';
 import type { CommandContext, PluginDependencies } from '../dependencies.ts';

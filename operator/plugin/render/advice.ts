@@ -1,6 +1,6 @@
 import type { Plan } from '../../cluster/plan/action.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { claimName, podName } from '../../resources/names.ts';
+import { claimName, podName } from '../../api/names.ts';
 
 /** The command that shows whether an operator is running. */
 export const OPERATOR_PODS = 'kubectl get pods -A -l app.kubernetes.io/name=atomic-operator';

@@ -7,7 +7,7 @@ import {
 } from '../../observation/kubernetes-objects.ts';
 import { recordedVoters } from '../../observation/membership.ts';
 import type { ClaimView, Observed, PodView } from '../../observation/observed.ts';
-import { CONTAINERS, podName } from '../../resources/names.ts';
+import { CONTAINERS, podName } from '../../api/names.ts';
 import type {
   DiskReport,
   Inventory,

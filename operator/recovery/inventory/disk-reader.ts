@@ -1,6 +1,6 @@
 import type { Replica } from '../../observation/replicas.ts';
 import { diskReport } from './disk-report.ts';
-import type { ClusterName } from '../../resources/names.ts';
+import type { ClusterName } from '../../api/names.ts';
 import type { DiskReport } from './inventory.ts';
 
 const REPORT_TIMEOUT_MS = 2_000;

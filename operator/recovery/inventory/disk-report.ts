@@ -1,5 +1,5 @@
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import { ordinalOfPeer, type ClusterName } from '../../resources/names.ts';
+import { ordinalOfPeer, type ClusterName } from '../../api/names.ts';
 import type { DiskReport, ObservedReset } from './inventory.ts';
 
 const SERVING = new Set(['LEADER', 'FOLLOWER', 'CANDIDATE', 'TRANSFERRING']);

@@ -108,3 +108,6 @@ export type ObservedReset = {
   readonly planHash: string;
   readonly phase: 'PREPARED' | 'COMMITTED' | 'CLOSED';
 };
+
+/** Voter ordinals; `outgoing` is empty outside of a joint configuration. */
+export type Voters = Pick<DiskReport, 'voters' | 'outgoing'>;

@@ -1,5 +1,4 @@
-import type { DiskReport, Inventory } from './inventory.ts';
-import type { Voters } from '../plan/quorums.ts';
+import type { DiskReport, Inventory, Voters } from './inventory.ts';
 import type { Readable } from './readable.ts';
 
 export type KnownVoters = Voters & {

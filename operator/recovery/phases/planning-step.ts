@@ -1,5 +1,5 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
-import { podName } from '../../resources/names.ts';
+import { notNeeded } from '../plan/abort-reason.ts';
 import { leftoverStep } from './lost-plan-step.ts';
 import type { ProposedPlan, RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
 import { stepOf } from './step-of.ts';
@@ -26,14 +26,6 @@ export function notNeededStep(
   const why = notNeeded(observation);
   if (why === undefined) return undefined;
   return stepOf(observation, { state: 'Aborted', message: `${why}; nothing was changed`, plan });
-}
-
-/** Returns why no recovery is needed, or undefined if one may be. */
-export function notNeeded({ cluster, group, inventory }: RecoveryObservation): string | undefined {
-  if (cluster?.deleting === true) return 'the cluster is being deleted';
-  if (group === undefined) return undefined;
-  const leader = group.leader === undefined ? 'a member' : podName(inventory.name, group.leader);
-  return `no longer needed: ${leader} is the leader and has a quorum`;
 }
 
 function assessedStep(observation: RecoveryObservation): RecoveryStep {

@@ -1,5 +1,5 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
-import { peerId } from '../../resources/names.ts';
+import { peerId } from '../../api/names.ts';
 import type { PrepareRequest, RecoveryObservation, ResetCall } from '../recovery-observation.ts';
 import { inPhase, survivorsOf, type Survivor } from '../plan/survivors.ts';
 

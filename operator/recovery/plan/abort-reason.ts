@@ -1,5 +1,5 @@
 import type { RecoveryPlan, RecoveryState } from '../../api/atomic-cluster-recovery.ts';
-import { notNeeded } from '../phases/planning-step.ts';
+import { podName } from '../../api/names.ts';
 import type { RecoveryObservation } from '../recovery-observation.ts';
 import { inPhase, namesOf, type Survivor } from './survivors.ts';
 
@@ -131,3 +131,11 @@ function matchesRecorded(
 }
 
 const stale = (message: string): AbortReason => ({ state: 'Stale', message });
+
+/** Returns why no recovery is needed, or undefined if one may be. */
+export function notNeeded({ cluster, group, inventory }: RecoveryObservation): string | undefined {
+  if (cluster?.deleting === true) return 'the cluster is being deleted';
+  if (group === undefined) return undefined;
+  const leader = group.leader === undefined ? 'a member' : podName(inventory.name, group.leader);
+  return `no longer needed: ${leader} is the leader and has a quorum`;
+}

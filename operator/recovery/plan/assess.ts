@@ -1,13 +1,13 @@
 import { afterPlan } from '../../../client/index.ts';
 import type { RecoveryReplica, RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
+import type { Voters, Inventory, ObservedMember } from '../inventory/inventory.ts';
 import { findLosslessAlternatives } from './lossless-alternatives.ts';
 import { classify, readOffline } from '../inventory/classify.ts';
-import type { Inventory, ObservedMember } from '../inventory/inventory.ts';
 import { knownVoters, type KnownVoters } from '../inventory/known-voters.ts';
 import { leftBehind } from './left-behind.ts';
 import { lossOf, type LossBound } from './loss.ts';
 import { planHash } from './plan-hash.ts';
-import { canDecide, holdCommitted, mayDecide, mayDecideShrunk, type Voters } from './quorums.ts';
+import { canDecide, holdCommitted, mayDecide, mayDecideShrunk } from './quorums.ts';
 import { isMoreUpToDate, mostUpToDate, type Readable } from '../inventory/readable.ts';
 import type { Assessment, ProposedPlan } from '../recovery-observation.ts';
 

@@ -1,5 +1,5 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
-import { podName } from '../../resources/names.ts';
+import { podName } from '../../api/names.ts';
 import type { DiskReport, LogPosition, ObservedMember } from '../inventory/inventory.ts';
 import type { RecoveryObservation } from '../recovery-observation.ts';
 

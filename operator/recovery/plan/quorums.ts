@@ -1,8 +1,5 @@
-import { quorumOf } from '../../observation/membership.ts';
-import type { DiskReport } from '../inventory/inventory.ts';
-
-/** Voter ordinals; `outgoing` is empty outside of a joint configuration. */
-export type Voters = Pick<DiskReport, 'voters' | 'outgoing'>;
+import { quorumOf } from '../../api/voters.ts';
+import type { Voters } from '../inventory/inventory.ts';
 
 /** Whether `members` are certain to form a quorum that can elect a leader and commit entries. */
 export function canDecide({ voters, outgoing }: Voters, members: ReadonlySet<number>): boolean {

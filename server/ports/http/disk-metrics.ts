@@ -1,10 +1,12 @@
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { Gauge, type Registry } from 'prom-client';
-import type { ServerGroup } from '../../config/server-options.ts';
 
 /** Registers the size and free space of each group's disk. A disk is omitted if `statfs` fails. */
-export function addDiskMetrics(registry: Registry, groups: readonly ServerGroup[]): void {
+export function addDiskMetrics(
+  registry: Registry,
+  groups: readonly { readonly name: string; readonly dataPath: string }[],
+): void {
   const add = (metric: string, help: string, blocksOf: (disk: StatsFs) => number): void => {
     const gauge: Gauge = new Gauge({
       name: metric,

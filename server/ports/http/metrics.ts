@@ -1,6 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
-import type { ServerGroup } from '../../config/server-options.ts';
 import type { MemoryBudget } from '../resources/memory-budget.ts';
 import type { RespStats } from '../resp/stats.ts';
 import { addCallerMetrics } from './caller-metrics.ts';
@@ -29,7 +28,7 @@ type ProcessMeasurements = {
 /** Creates the metrics registry. `measure` is called at each scrape. */
 export function createServerMetrics(
   version: string,
-  groups: readonly ServerGroup[],
+  groups: readonly { readonly name: string; readonly dataPath: string }[],
   measure: () => readonly (GroupMeasurements & CounterMeasurements)[],
   { droppedLogLines = () => 0, memory, resp }: ProcessMeasurements = {},
 ): ServerMetrics {

@@ -1,5 +1,4 @@
 import type { MemberProblem } from '../../../proto/gen/raft/v1/cli.ts';
-import type { ActivitySample } from '../../observability/activity-log.ts';
 
 /** One server's view of a group: the response of /status.json, which the status page renders. */
 export type ClusterView = {
@@ -68,4 +67,23 @@ export type MemberActivityView = {
   /** 0 until format version 2 is active. */
   readonly memoryBudgetBytes: number;
   readonly samples: readonly ActivitySample[];
+};
+
+/** Number of recorded durations and their percentiles, to two significant digits. All 0 if none. */
+export type LatencySummary = {
+  readonly count: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+};
+
+/** Measurements of one interval of about a second. */
+export type ActivitySample = {
+  /** Time from the end of the interval to now. */
+  readonly ageMs: number;
+  readonly intervalMs: number;
+  readonly appliedOperations: number;
+  readonly writes: LatencySummary;
+  readonly reads: LatencySummary;
+  /** Longest event loop delay in the interval. */
+  readonly loopDelayMaxMs: number;
 };

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import type { Clock } from '../../raft/node/clock.ts';
+import type { Clock } from '../../raft/clock/clock.ts';
 
 /** The share of the limit that stays free for files, outgoing connections and monitoring. */
 const RESERVED_SHARE = 1 / 8;

@@ -1,4 +1,4 @@
-import type { Clock } from '../../raft/node/clock.ts';
+import type { Clock } from '../../raft/clock/clock.ts';
 
 /** Far below any election timeout, and long enough for a thousand single commands. */
 const TURN_MS_MAX = 20;

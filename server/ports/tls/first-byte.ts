@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { Clock } from '../../raft/node/clock.ts';
+import type { Clock } from '../../raft/clock/clock.ts';
 
 /** The first byte of a TLS handshake. Plaintext HTTP/2 and RESP start with a printable character. */
 export const TLS_HANDSHAKE = 22;

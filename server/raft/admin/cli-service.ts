@@ -5,7 +5,7 @@ import { LogIndex, type Incarnation, type PeerId } from '../../../proto/model/id
 import { membersOf } from '../core/configuration.ts';
 import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
-import type { Logger } from '../node/logger.ts';
+import type { Logger } from '../../../proto/model/logger.ts';
 import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node-api.ts';
 import type { NodeStatus } from '../node/node-status.ts';
 import { resetPeer, saveSnapshot } from './effective-commands.ts';

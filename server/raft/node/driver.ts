@@ -4,7 +4,7 @@ import type { MonotonicMs } from '../../../proto/model/ids.ts';
 import type { Message } from '../core/message.ts';
 import { heartbeatIntervalMs, type RaftState } from '../core/state.ts';
 import type { step } from '../core/step.ts';
-import type { Clock } from './clock.ts';
+import type { Clock } from '../clock/clock.ts';
 import { Fifo } from './fifo.ts';
 
 /** How many ticks fit into one heartbeat interval. */

@@ -4,7 +4,7 @@ import type { Configuration } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import { asRaftError, RaftError } from '../../../proto/model/error.ts';
 import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
-import type { Clock } from './clock.ts';
+import type { Clock } from '../clock/clock.ts';
 import { EntryIterator } from './entry-iterator.ts';
 import { Fifo } from './fifo.ts';
 import { isThenable, runSteps } from './maybe-async.ts';

@@ -1,33 +1,12 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { step } from '../core/step.ts';
-import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
-import type { LogStorage } from '../storage/log/log-storage.ts';
-import type { MetaStorage } from '../storage/meta/meta-storage.ts';
-import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
-import type { StorageScrub } from '../storage/storage-scrub.ts';
+import type { NodeStorage } from '../storage/node-storage.ts';
 import type { Transport } from '../transport/transport.ts';
-import type { Clock } from './clock.ts';
-import type { Logger } from './logger.ts';
+import type { Clock } from '../clock/clock.ts';
+import type { Logger } from '../../../proto/model/logger.ts';
 import type { Problems } from './health/problems.ts';
 import type { CopySnapshot } from './snapshot/executor.ts';
 import type { StateMachine } from './state-machine.ts';
-
-/** A node's storage. The caller opens it, and the node closes it on shutdown. */
-export type NodeStorage = {
-  readonly log: LogStorage;
-  readonly meta: MetaStorage;
-  /** If absent, snapshots are disabled (braft: no snapshot_uri). */
-  readonly snapshots?: SnapshotStorage;
-  readonly identity: IdentityStorage;
-  /** If absent, the node neither scrubs nor repairs its files. */
-  readonly scrub?: StorageScrub;
-  /** Copies the member's data so that a planned reset can be rolled back. Optional. */
-  readonly safetyCopy?: (planHash: string) => Promise<void>;
-  /** Removes the copy from an earlier attempt at the same plan. */
-  readonly dropSafetyCopy?: (planHash: string) => Promise<void>;
-  /** Closes the files and releases the directory lock. Called last. */
-  close(): Promise<void>;
-};
 
 /** The options of a node (braft NodeOptions). Names that end in `Ms` are in milliseconds. */
 export type NodeOptions<Context> = {

@@ -4,9 +4,10 @@ import { LogIndex, type Lineage, type PeerId } from '../../../proto/model/ids.ts
 import { peerFields } from '../../../proto/model/peer-id.ts';
 import type { Recovered } from '../core/recovered.ts';
 import { RaftError } from '../../../proto/model/error.ts';
-import type { Clock } from './clock.ts';
+import type { NodeStorage } from '../storage/node-storage.ts';
+import type { Clock } from '../clock/clock.ts';
 import { formatVersionMaxOf } from './defaults.ts';
-import type { NodeOptions, NodeStorage } from './node-options.ts';
+import type { NodeOptions } from './node-options.ts';
 import { firstLineage, soleFounderLineage } from './lineage.ts';
 import { leaseToPersist, type FollowerLeaseOptions } from './follower-lease.ts';
 

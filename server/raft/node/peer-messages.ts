@@ -10,7 +10,7 @@ import type {
   Transport,
 } from '../transport/transport.ts';
 import { closedReasonOf } from './closed-disk.ts';
-import type { Logger } from './logger.ts';
+import type { Logger } from '../../../proto/model/logger.ts';
 import { checkMessage, type IdentityChange } from './peer-gate.ts';
 
 /** The maximum number of messages buffered while an identity change is being synced. */

@@ -1,8 +1,8 @@
 import { LogIndex } from '../../../proto/model/ids.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
 import { asRaftError, messageOf } from '../../../proto/model/error.ts';
+import type { NodeStorage } from '../storage/node-storage.ts';
 import type { SnapshotFile, SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
-import type { NodeStorage } from './node-options.ts';
 import type { StateMachine } from './state-machine.ts';
 
 /** The amount verified between two yields to the event loop. */

@@ -1,6 +1,7 @@
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
 import { hasLostDurableMark, LOST_MARK_MESSAGE } from './lost-mark.ts';
+import type { NodeStorage } from './node-storage.ts';
 import type { StorageScrub } from './storage-scrub.ts';
 import { storageError } from './storage-error.ts';
 import { openIdentity, type IdentityFile } from './meta/identity-file.ts';
@@ -11,7 +12,6 @@ import { makeSafetyCopy, removeSafetyCopy, restoreSafetyCopy } from './safety-co
 import { SegmentedLog } from './log/segmented-log.ts';
 import { SnapshotDirectory } from './snapshot/snapshot-directory.ts';
 import type { SnapshotStorage } from './snapshot/snapshot-storage.ts';
-import type { NodeStorage } from '../node/node-options.ts';
 
 /** The small files that a member must be able to replace on a full volume. */
 const RESERVED_FILES = ['identity.json', 'raft_meta/raft_meta', 'log/log_meta', 'log/durable'];

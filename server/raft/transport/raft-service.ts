@@ -8,7 +8,7 @@ import {
 import { toPeerId } from '../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../proto/model/crc32c.ts';
 import { RaftError } from '../../../proto/model/error.ts';
-import type { Logger } from '../node/logger.ts';
+import type { Logger } from '../../../proto/model/logger.ts';
 import { callerAddress } from './caller-address.ts';
 import { grpcErrorOf } from './grpc-status.ts';
 import { STREAM_FRAMES } from './peer/frame-stream.ts';

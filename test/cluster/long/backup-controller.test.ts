@@ -11,7 +11,7 @@ import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
 import { ownerOf } from '../../../operator/recovery/recovery-object.ts';
-import { CONTAINERS } from '../../../operator/resources/names.ts';
+import { CONTAINERS } from '../../../operator/api/names.ts';
 import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../../operator/resources/resource-types.ts';
 import { podTemplate } from '../../../operator/resources/stateful-set.ts';
 import type { JobResult } from '../../../proto/backup/job-result.ts';

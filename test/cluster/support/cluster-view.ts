@@ -11,10 +11,10 @@ import type {
   KubernetesObject,
   ResourceType,
 } from '../../../operator/controller/kubernetes-object.ts';
-import { silentLogger } from '../../../operator/controller/logger.ts';
 import { ObjectStore } from '../../../operator/controller/object-store.ts';
 import { Reflector } from '../../../operator/controller/reflector.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
+import { silentLogger } from '../../../proto/model/logger.ts';
 
 function byNamespace<T extends KubernetesObject>(): ObjectStore<T> {
   return new ObjectStore<T>({ namespace: ({ metadata }) => [metadata.namespace ?? ''] });

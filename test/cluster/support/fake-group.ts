@@ -2,7 +2,7 @@ import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
 import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
 import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
-import { ordinalOf, peerId, type ClusterName } from '../../../operator/resources/names.ts';
+import { ordinalOf, peerId, type ClusterName } from '../../../operator/api/names.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { SafetyChecker, type CheckedWorld } from '../../model/safety-checker.ts';
 import {

@@ -1,9 +1,9 @@
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
-import type { Logger } from '../../../operator/controller/logger.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
-import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/resources/names.ts';
+import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/api/names.ts';
+import type { Logger } from '../../../proto/model/logger.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { KillableOperator } from './killable-operator.ts';
 import { FakeGroup } from './fake-group.ts';

@@ -1,7 +1,7 @@
 import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
-import { ordinalOf } from '../../../operator/resources/names.ts';
+import { ordinalOf } from '../../../operator/api/names.ts';
 import {
   CLAIMS,
   CONTROLLER_REVISIONS,

@@ -4,7 +4,7 @@ import type { LocalService } from '../../../server/atomic/forwarding/routed-call
 import type { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { CounterService } from '../../../proto/counters/service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import type { Clock } from '../../../server/raft/node/clock.ts';
+import type { Clock } from '../../../server/raft/clock/clock.ts';
 import type { Lineage } from '../../../proto/model/ids.ts';
 import type { resetPeer } from '../../../server/raft/admin/effective-commands.ts';
 import type { step } from '../../../server/raft/core/step.ts';

@@ -1,6 +1,6 @@
-import type { NodeStorage } from '../../../server/raft/node/node-options.ts';
 import type { LogStorage } from '../../../server/raft/storage/log/log-storage.ts';
 import type { MetaStorage } from '../../../server/raft/storage/meta/meta-storage.ts';
+import type { NodeStorage } from '../../../server/raft/storage/node-storage.ts';
 import type { SnapshotStorage } from '../../../server/raft/storage/snapshot/snapshot-storage.ts';
 import type { IdentityStorage } from '../../../server/raft/storage/meta/identity-storage.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';

@@ -22,7 +22,7 @@ import type {
 import { recoveryStep } from '../../../operator/recovery/phases/recovery-step.ts';
 import { hasStarted, wasReopened } from '../../../operator/recovery/phases/step-of.ts';
 import { readmitCall } from '../../../operator/recovery/phases/superseded-members.ts';
-import { podName } from '../../../operator/resources/names.ts';
+import { podName } from '../../../operator/api/names.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Trace } from '../runtime/trace.ts';

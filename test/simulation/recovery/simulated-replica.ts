@@ -1,6 +1,6 @@
 import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
 import type { Replica } from '../../../operator/observation/replicas.ts';
-import { ordinalOfPeer, peerId, type ClusterName } from '../../../operator/resources/names.ts';
+import { ordinalOfPeer, peerId, type ClusterName } from '../../../operator/api/names.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import { replicaToWire } from '../../../server/raft/admin/replica-status.ts';

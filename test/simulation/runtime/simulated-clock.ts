@@ -1,5 +1,5 @@
 import { MonotonicMs } from '../../../proto/model/ids.ts';
-import type { Clock } from '../../../server/raft/node/clock.ts';
+import type { Clock } from '../../../server/raft/clock/clock.ts';
 import type { ProcessGate } from './process-gate.ts';
 import type { Scheduler } from './scheduler.ts';
 

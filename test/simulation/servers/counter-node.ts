@@ -10,7 +10,7 @@ import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import { step } from '../../../server/raft/core/step.ts';
-import { silentLogger } from '../../../server/raft/node/logger.ts';
+import { silentLogger } from '../../../proto/model/logger.ts';
 import { positionText } from '../../../proto/model/commit-position.ts';
 import type { ProblemKind } from '../../../proto/model/problem.ts';
 import { Problems } from '../../../server/raft/node/health/problems.ts';

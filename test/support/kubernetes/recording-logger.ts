@@ -1,4 +1,4 @@
-import type { LogFields, Logger } from '../../../operator/controller/logger.ts';
+import type { Logger, LogFields } from '../../../proto/model/logger.ts';
 
 export type LogLine = {
   readonly level: 'debug' | 'info' | 'warn' | 'error';

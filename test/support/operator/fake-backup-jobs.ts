@@ -5,7 +5,7 @@ import type {
   ContainerStatus,
   PodObject,
 } from '../../../operator/observation/kubernetes-objects.ts';
-import { CONTAINERS } from '../../../operator/resources/names.ts';
+import { CONTAINERS } from '../../../operator/api/names.ts';
 import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
 import type { JobResult } from '../../../proto/backup/job-result.ts';
 import type { FakeApiServer } from '../kubernetes/fake-api-server.ts';

@@ -1,7 +1,7 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { ConnectReplica, Replica } from '../../../operator/observation/replicas.ts';
-import { PORTS, peerId, podName, type ClusterName } from '../../../operator/resources/names.ts';
+import { PORTS, peerId, podName, type ClusterName } from '../../../operator/api/names.ts';
 import { bootstrapGroup, hasVoter, type FakeDisk, type FakeGroup } from './fake-group.ts';
 import { FakeResets } from './fake-resets.ts';
 

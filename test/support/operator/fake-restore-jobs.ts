@@ -2,7 +2,7 @@ import type { JobResult } from '../../../proto/backup/job-result.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import type { JobObject } from '../../../operator/observation/job-outcome.ts';
 import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
-import { CONTAINERS, ordinalOfPeer } from '../../../operator/resources/names.ts';
+import { CONTAINERS, ordinalOfPeer } from '../../../operator/api/names.ts';
 import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';

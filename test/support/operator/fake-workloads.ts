@@ -6,7 +6,7 @@ import type {
   KubernetesObject,
   ObjectKey,
 } from '../../../operator/controller/kubernetes-object.ts';
-import { claimName, commonLabels, LABELS, podName } from '../../../operator/resources/names.ts';
+import { claimName, commonLabels, LABELS, podName } from '../../../operator/api/names.ts';
 import {
   CLAIMS,
   PODS,

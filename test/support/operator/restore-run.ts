@@ -3,7 +3,7 @@ import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { AtomicClusterObject } from '../../../operator/observation/kubernetes-objects.ts';
 import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
-import { ANNOTATIONS, claimName, commonLabels } from '../../../operator/resources/names.ts';
+import { ANNOTATIONS, claimName, commonLabels } from '../../../operator/api/names.ts';
 import { CLAIMS } from '../../../operator/resources/resource-types.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';

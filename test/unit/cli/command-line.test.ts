@@ -564,7 +564,11 @@ describe('backup and restore', () => {
     ['a target that is not empty', ['backup', CONF, '--to=test'], 'test is not empty'],
     ['a file as the target', ['backup', CONF, '--to=package.json/x'], 'is not a directory'],
     ['an unreachable group', ['backup', UNREACHABLE_CONF], 'no member knows a leader'],
-    ['an unreachable member', ['backup', CONF, '--peer=127.0.0.1:23990'], '127.0.0.1:23990'],
+    [
+      'an unreachable member',
+      ['backup', UNREACHABLE_CONF, '--peer=127.0.0.1:23990'],
+      '127.0.0.1:23990',
+    ],
     ['no target', ['backup', CONF, '--to='], 'give a directory or s3://BUCKET/PREFIX'],
     ['no restore ID', ['restore', '--from=x', '--data-path=y'], 'use --restore-id=20'],
   ])('print one line for %s', async (_name, [command = '', ...flags], message) => {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
-import { commonLabels } from '../../../operator/resources/names.ts';
+import { commonLabels } from '../../../operator/api/names.ts';
 import {
   CLAIMS,
   NETWORK_POLICIES,

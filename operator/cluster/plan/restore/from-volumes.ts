@@ -1,6 +1,6 @@
 import type { RestoreSource } from '../../../api/backup-spec.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
-import { claimName } from '../../../resources/names.ts';
+import { claimName } from '../../../api/names.ts';
 import type { Plan } from '../action.ts';
 import { selectCopy } from './select-copy.ts';
 import { planStaging } from './staging.ts';

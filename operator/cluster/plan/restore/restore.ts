@@ -3,7 +3,7 @@ import { podOf, podsOfClaims } from '../../../observation/membership.ts';
 import type { ClaimView, Observed } from '../../../observation/observed.ts';
 import { pendingRestore } from '../../../observation/restore.ts';
 import { locationRejection } from '../../../resources/backup-location.ts';
-import { podName } from '../../../resources/names.ts';
+import { podName } from '../../../api/names.ts';
 import type { Plan } from '../action.ts';
 import { planFirstPods } from '../bootstrap.ts';
 import { planCopiedVolumes } from '../copied-volumes.ts';

@@ -1,7 +1,7 @@
 import type { JobResult } from '../../../../proto/backup/job-result.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
 import { locationText, reportedLocation } from '../../../resources/backup-location.ts';
-import { claimName } from '../../../resources/names.ts';
+import { claimName } from '../../../api/names.ts';
 import { previousDataPath, type StagingSource } from '../../../resources/restore-job.ts';
 import type { Plan } from '../action.ts';
 import { planExpansion } from '../volumes.ts';

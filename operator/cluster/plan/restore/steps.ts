@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { conditionOf } from '../../../api/condition.ts';
 import type { Observed, RestoreView } from '../../../observation/observed.ts';
 import type { RestoreJobView } from '../../../observation/restore-jobs.ts';
-import { claimName } from '../../../resources/names.ts';
+import { claimName } from '../../../api/names.ts';
 import type { RestoreTask } from '../../../resources/restore-job.ts';
 import type { Action, Plan, RestoreFailure } from '../action.ts';
 import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from '../waiting.ts';

@@ -1,8 +1,8 @@
 import { status } from '@grpc/grpc-js';
 import { RELAY_METADATA } from '../../../../proto/grpc/unary-call.ts';
 import { shortened } from '../../../../proto/model/shortened.ts';
-import type { Clock } from '../../../raft/node/clock.ts';
-import type { Logger } from '../../../raft/node/logger.ts';
+import type { Clock } from '../../../raft/clock/clock.ts';
+import type { Logger } from '../../../../proto/model/logger.ts';
 import type { CallStatus } from './call-status.ts';
 import type { Caller } from './caller.ts';
 import type { MethodRule } from './method-rules.ts';

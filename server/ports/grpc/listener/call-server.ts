@@ -8,8 +8,8 @@ import {
 } from '@grpc/grpc-js';
 import { RaftError, messageOf } from '../../../../proto/model/error.ts';
 import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
-import type { Clock } from '../../../raft/node/clock.ts';
-import type { Logger } from '../../../raft/node/logger.ts';
+import type { Clock } from '../../../raft/clock/clock.ts';
+import type { Logger } from '../../../../proto/model/logger.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import type { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';

@@ -16,7 +16,7 @@ import {
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
 import { assert } from '../../../raft/core/assert.ts';
-import type { Clock } from '../../../raft/node/clock.ts';
+import type { Clock } from '../../../raft/clock/clock.ts';
 import { sendableDetails, type CallStatus } from './call-status.ts';
 import { addHttp2Options, detachHttp2Server, type DetachedHttp2Server } from './grpc-internals.ts';
 import type { MethodRule } from './method-rules.ts';

@@ -3,7 +3,7 @@ import { followersOf } from '../../core/observe.ts';
 import type { RaftState } from '../../core/state.ts';
 import { LogIndex } from '../../../../proto/model/ids.ts';
 import type { LogSpace } from '../../storage/log/log-storage.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 
 /** Space is short if the volume cannot hold this many segments and snapshots. */
 const SEGMENTS_FREE_MIN = 4;

@@ -4,7 +4,7 @@ import type { Event } from '../../core/event.ts';
 import { isRegressed } from '../../core/progress.ts';
 import { stallTimeoutMs, type RaftState } from '../../core/state.ts';
 import { followersCanTakeOver } from '../../core/transfer.ts';
-import type { Logger } from '../logger.ts';
+import type { Logger } from '../../../../proto/model/logger.ts';
 import type { PersistQueue } from '../persist-queue.ts';
 import type { Problems } from './problems.ts';
 import { StallTimer } from './stall-timer.ts';

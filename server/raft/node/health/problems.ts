@@ -1,5 +1,5 @@
 import type { Problem, ProblemKind } from '../../../../proto/model/problem.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 
 /** Long enough for Prometheus and the operator to observe a fault that was repaired at once. */
 const RESOLVED_RETENTION_MS = 15 * 60_000;

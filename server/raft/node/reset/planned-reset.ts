@@ -8,10 +8,11 @@ import {
 } from '../../../../proto/model/lineage-path.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { Identity, IdentityStorage } from '../../storage/meta/identity-storage.ts';
+import type { NodeStorage } from '../../storage/node-storage.ts';
 import { closedError, closedReasonOf } from '../closed-disk.ts';
 import type { ResetPlan } from '../node-api.ts';
 import type { NodeEngine } from '../node-engine.ts';
-import type { NodeOptions, NodeStorage } from '../node-options.ts';
+import type { NodeOptions } from '../node-options.ts';
 import { setPhase } from './planned-reset-end.ts';
 import { switchLineage } from './switch-lineage.ts';
 import { verifyDisk } from '../verify-disk.ts';

@@ -10,9 +10,9 @@ import { asRaftError, RaftError, messageOf } from '../../../../proto/model/error
 import type { SnapshotStorage } from '../../storage/snapshot/snapshot-storage.ts';
 import { isOutOfSpace } from '../../storage/storage-error.ts';
 import type { SnapshotCopySource, SnapshotCopyClient } from '../../transport/transport.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 import type { FsmCaller } from '../fsm-caller.ts';
-import type { Logger } from '../logger.ts';
+import type { Logger } from '../../../../proto/model/logger.ts';
 import type { NodeStatus } from '../node-status.ts';
 import { SnapshotOffers } from './offers.ts';
 import type { NodeError, StateMachine } from '../state-machine.ts';

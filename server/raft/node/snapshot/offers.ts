@@ -1,7 +1,7 @@
 import type { LogIndex, PeerId } from '../../../../proto/model/ids.ts';
 import type { SnapshotReader } from '../../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource } from '../../transport/transport.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 
 /** An offer expires this long after its last use. */
 const LIFETIME_MS = 600_000;

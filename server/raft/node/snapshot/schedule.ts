@@ -1,5 +1,5 @@
 import type { Prng } from '../../core/prng.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 import type { Limits } from '../defaults.ts';
 
 type ScheduleDependencies = {

@@ -8,7 +8,7 @@ import type { Frame, Hello, ReceivedFrame } from '../codec/wire-frame.ts';
 import { metadataWith } from '../shared-secret.ts';
 import type { ObservedAddress } from './address-book.ts';
 import { FrameStream, STREAM_FRAMES } from './frame-stream.ts';
-import { PEER_MESSAGE_BYTES_MAX, peerChannelOptions } from './peer-channel-options.ts';
+import { PEER_MESSAGE_BYTES_MAX, peerChannelOptions } from '../peer-channel-options.ts';
 import { incompatibility } from './registry.ts';
 import { SocketTarget } from './socket-options.ts';
 import type { TransportContext } from './transport-context.ts';

@@ -1,6 +1,6 @@
 import type { MonotonicMs } from '../../../../proto/model/ids.ts';
-import type { Clock } from '../../node/clock.ts';
-import type { LogFields, Logger } from '../../node/logger.ts';
+import type { Clock } from '../../clock/clock.ts';
+import type { LogFields, Logger } from '../../../../proto/model/logger.ts';
 
 /** The minimum interval between identical warnings. */
 const REPEAT_AFTER_MS = 10_000;

@@ -1,5 +1,5 @@
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import type { Clock } from '../../node/clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Registry } from './registry.ts';
 import type { SharedSecret } from '../shared-secret.ts';

@@ -1,13 +1,13 @@
 import type { SnapshotMeta } from '../../core/message.ts';
 import { RaftError, type RaftErrorCode } from '../../../../proto/model/error.ts';
-import type { Clock } from '../../node/clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 import { checkFileName } from '../../storage/snapshot/file-name.ts';
 import type {
   SnapshotFile,
   SnapshotReceiver,
   SnapshotStorage,
 } from '../../storage/snapshot/snapshot-storage.ts';
-import { pause } from '../pause.ts';
+import { pause } from '../../clock/pause.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 
 /** The limits and retry settings of a snapshot download. */

@@ -7,10 +7,10 @@ import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
-import type { Clock } from '../../node/clock.ts';
+import type { Clock } from '../../clock/clock.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-storage.ts';
 import { raftErrorFrom } from '../grpc-status.ts';
-import { PEER_MESSAGE_BYTES_MAX, peerChannelOptions } from '../peer/peer-channel-options.ts';
+import { PEER_MESSAGE_BYTES_MAX, peerChannelOptions } from '../peer-channel-options.ts';
 import { metadataWith, type SharedSecret } from '../shared-secret.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { groupView } from '../../../../operator/observation/group-view.ts';
-import { peerId } from '../../../../operator/resources/names.ts';
+import { peerId } from '../../../../operator/api/names.ts';
 import { GetStatusResponse, type FollowerStatus } from '../../../../proto/gen/raft/v1/cli.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'c' };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { mustDeferHostSpread } from '../../../../operator/observation/host-spread.ts';
 import type { ClusterObjects } from '../../../../operator/observation/kubernetes-objects.ts';
-import { HOST_LABEL } from '../../../../operator/resources/names.ts';
+import { HOST_LABEL } from '../../../../operator/api/names.ts';
 import { affinityOf } from '../../../../operator/resources/spread.ts';
 import { spec } from '../../../support/operator/observed.ts';
 

@@ -12,7 +12,7 @@ import {
 } from '../../../../operator/observation/kubernetes-view.ts';
 import { observe } from '../../../../operator/observation/observe.ts';
 import { Replicas, unusableDisk, type Replica } from '../../../../operator/observation/replicas.ts';
-import { peerId } from '../../../../operator/resources/names.ts';
+import { peerId } from '../../../../operator/api/names.ts';
 import { GetReplicaResponse, GetStatusResponse } from '../../../../proto/gen/raft/v1/cli.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'c' };

@@ -7,7 +7,7 @@ import {
   transportOf,
   type CertificateView,
 } from '../../../../operator/observation/pod-tls.ts';
-import { readerLabels } from '../../../../operator/resources/names.ts';
+import { readerLabels } from '../../../../operator/api/names.ts';
 import { podTemplate } from '../../../../operator/resources/stateful-set.ts';
 import type { PodTls } from '../../../../operator/resources/tls.ts';
 

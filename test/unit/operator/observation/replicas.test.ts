@@ -3,7 +3,7 @@ import { Server, ServerCredentials, status, type handleUnaryCall } from '@grpc/g
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { promisify } from 'node:util';
 import { connectReplica, Replicas } from '../../../../operator/observation/replicas.ts';
-import { peerId } from '../../../../operator/resources/names.ts';
+import { peerId } from '../../../../operator/api/names.ts';
 import { CliServiceService, GetStatusResponse } from '../../../../proto/gen/raft/v1/cli.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'c' };

@@ -7,7 +7,7 @@ import { SECRETS } from '../../../../operator/resources/resource-types.ts';
 import { openRespPassword } from '../../../../server/config/resp-password.ts';
 import { FakeClock } from '../../../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../../../support/operator/fake-kubernetes.ts';
-import { silentLogger } from '../../../../server/raft/node/logger.ts';
+import { silentLogger } from '../../../../proto/model/logger.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-'));
 

@@ -3,7 +3,7 @@ import type { ReplicaStatus } from '../../../../client/index.ts';
 import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
 import type { StatefulSetObject } from '../../../../operator/observation/kubernetes-objects.ts';
 import type { ConnectReplica } from '../../../../operator/observation/replicas.ts';
-import { ANNOTATIONS, commonLabels, LABELS, peerId } from '../../../../operator/resources/names.ts';
+import { ANNOTATIONS, commonLabels, LABELS, peerId } from '../../../../operator/api/names.ts';
 import {
   CLAIMS,
   JOBS,

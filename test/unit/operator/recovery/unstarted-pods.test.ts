@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
-import { GROUP } from '../../../../operator/resources/names.ts';
+import { GROUP } from '../../../../operator/api/names.ts';
 import { JOBS, PODS } from '../../../../operator/resources/resource-types.ts';
 import { recoveries, settleGuarded } from '../../../support/operator/lost-majority.ts';
 import { PluginRun } from '../../../support/operator/plugin-run.ts';

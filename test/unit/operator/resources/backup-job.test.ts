@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
 import { backupJob, type BackupTask } from '../../../../operator/resources/backup-job.ts';
 import { reportedLocation } from '../../../../operator/resources/backup-location.ts';
-import { selectorLabels } from '../../../../operator/resources/names.ts';
+import { selectorLabels } from '../../../../operator/api/names.ts';
 import {
   RESTRICTED_CONTAINER,
   restrictedPod,

@@ -7,8 +7,8 @@ import {
 } from '../../../../proto/gen/raft/v1/cli.ts';
 import { LogIndex, Term, type PeerId } from '../../../../proto/model/ids.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
-import { systemClock } from '../../../../server/raft/node/clock.ts';
-import { silentLogger } from '../../../../server/raft/node/logger.ts';
+import { systemClock } from '../../../../server/raft/clock/clock.ts';
+import { silentLogger } from '../../../../proto/model/logger.ts';
 import type { ResetPlan, ChangeGuard } from '../../../../server/raft/node/node-api.ts';
 import type { NodeStatus } from '../../../../server/raft/node/node-status.ts';
 import { cliService, type AdministeredNode } from '../../../../server/raft/admin/cli-service.ts';

@@ -2,10 +2,10 @@ import { credentials, Metadata } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { CliServiceClient, CliServiceService } from '../../../../proto/gen/raft/v1/cli.ts';
-import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../server/raft/clock/clock.ts';
 import { cliService } from '../../../../server/raft/admin/cli-service.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
-import { silentLogger } from '../../../../server/raft/node/logger.ts';
+import { silentLogger } from '../../../../proto/model/logger.ts';
 
 const PORT = 21_134;
 const server = new GrpcPort({ clock: systemClock });

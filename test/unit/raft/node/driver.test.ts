@@ -6,7 +6,7 @@ import type { Event } from '../../../../server/raft/core/event.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
 import { CORE_DEFAULTS } from '../../../../server/raft/core/options.ts';
 import { createState, type RaftState } from '../../../../server/raft/core/state.ts';
-import { systemClock, type Clock } from '../../../../server/raft/node/clock.ts';
+import { systemClock, type Clock } from '../../../../server/raft/clock/clock.ts';
 import { Driver } from '../../../../server/raft/node/driver.ts';
 import { diskOf, peer } from '../../../support/core-cluster.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';

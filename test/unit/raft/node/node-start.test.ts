@@ -5,7 +5,7 @@ import { parsePeerId } from '../../../../proto/model/peer-id.ts';
 import type { HardState } from '../../../../server/raft/core/event.ts';
 import type { Recovered } from '../../../../server/raft/core/recovered.ts';
 import { firstLineage, lineageAfterReset } from '../../../../server/raft/node/lineage.ts';
-import { silentLogger } from '../../../../server/raft/node/logger.ts';
+import { silentLogger } from '../../../../proto/model/logger.ts';
 import type { NodeOptions } from '../../../../server/raft/node/node-options.ts';
 import { recover } from '../../../../server/raft/node/node-start.ts';
 import type { Identity } from '../../../../server/raft/storage/meta/identity-storage.ts';

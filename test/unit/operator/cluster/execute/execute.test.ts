@@ -10,7 +10,7 @@ import type { ClaimObject } from '../../../../../operator/observation/kubernetes
 import type { Observation } from '../../../../../operator/observation/observe.ts';
 import { Replicas, type Replica } from '../../../../../operator/observation/replicas.ts';
 import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
-import { authSecretName, commonLabels, peerId } from '../../../../../operator/resources/names.ts';
+import { authSecretName, commonLabels, peerId } from '../../../../../operator/api/names.ts';
 import {
   CLAIMS,
   CONTROLLER_REVISIONS,

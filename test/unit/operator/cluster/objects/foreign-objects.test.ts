@@ -6,7 +6,7 @@ import { claimView } from '../../../../../operator/observation/kubernetes-view.t
 import type { KubernetesApi } from '../../../../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
 import type { ConnectReplica, Replica } from '../../../../../operator/observation/replicas.ts';
-import { ANNOTATIONS, commonLabels, PORTS } from '../../../../../operator/resources/names.ts';
+import { ANNOTATIONS, commonLabels, PORTS } from '../../../../../operator/api/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../../../../operator/resources/resource-types.ts';
 import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';

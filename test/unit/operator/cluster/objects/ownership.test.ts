@@ -8,7 +8,7 @@ import type {
   OwnerReference,
   ResourceType,
 } from '../../../../../operator/controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels, LABELS } from '../../../../../operator/resources/names.ts';
+import { ANNOTATIONS, commonLabels, LABELS } from '../../../../../operator/api/names.ts';
 import {
   DISRUPTION_BUDGETS,
   NETWORK_POLICIES,

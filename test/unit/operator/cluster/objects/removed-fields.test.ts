@@ -5,7 +5,7 @@ import type {
   KubernetesObject,
   ResourceType,
 } from '../../../../../operator/controller/kubernetes-object.ts';
-import { LABELS } from '../../../../../operator/resources/names.ts';
+import { LABELS } from '../../../../../operator/api/names.ts';
 import { networkPolicy } from '../../../../../operator/resources/protection.ts';
 import { NETWORK_POLICIES, SERVICES } from '../../../../../operator/resources/resource-types.ts';
 import { services } from '../../../../../operator/resources/services.ts';

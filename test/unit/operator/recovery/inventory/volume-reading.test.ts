@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
 import { readingOf } from '../../../../../operator/recovery/inventory/volume-reading.ts';
-import { peerId } from '../../../../../operator/resources/names.ts';
+import { peerId } from '../../../../../operator/api/names.ts';
 import { inspectDataPath } from '../../../../../server/data-dir/inspect-disk.ts';
 
 const CLUSTER = { namespace: 'ns', name: 'c' };

@@ -8,7 +8,7 @@ import {
 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { credentials, Metadata, status } from '@grpc/grpc-js';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { MemoryBudget } from '../../../../../server/ports/resources/memory-budget.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/port-limits.ts';

@@ -13,7 +13,7 @@ import {
 } from '@grpc/grpc-js';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import { MemoryBudget } from '../../../../../server/ports/resources/memory-budget.ts';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { grpcFrame, openHttp2 } from '../../../../support/greedy-callers.ts';
 import { RecordingLogger, until } from '../../../../support/transport-host.ts';
 

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls, createServer } from 'node:tls';
 import { credentials, status, type ChannelCredentials } from '@grpc/grpc-js';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/port-limits.ts';
 import { NameRule } from '../../../../../proto/security/name-rule.ts';

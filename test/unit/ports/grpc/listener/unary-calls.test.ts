@@ -17,7 +17,7 @@ import {
   status,
   type MethodDefinition,
 } from '@grpc/grpc-js';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { HandledCall } from '../../../../../server/ports/grpc/listener/unary-call.ts';
 import type { UnaryHandlers } from '../../../../../server/ports/grpc/listener/call-server.ts';

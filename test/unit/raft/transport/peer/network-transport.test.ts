@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { Incarnation, MonotonicMs } from '../../../../../proto/model/ids.ts';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { NetworkTransport } from '../../../../../server/raft/transport/peer/network-transport.ts';
 import type { SharedSecret } from '../../../../../server/raft/transport/shared-secret.ts';
 import { TcpProxy } from '../../../../support/tcp-proxy.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { MonotonicMs } from '../../../../../proto/model/ids.ts';
-import { silentLogger } from '../../../../../server/raft/node/logger.ts';
+import { silentLogger } from '../../../../../proto/model/logger.ts';
 import { TrafficLog } from '../../../../../server/raft/transport/peer/traffic-log.ts';
 
 function trafficLog() {

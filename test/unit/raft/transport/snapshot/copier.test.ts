@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { RaftError } from '../../../../../proto/model/error.ts';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import type {
   SnapshotFile,
   SnapshotReceiver,

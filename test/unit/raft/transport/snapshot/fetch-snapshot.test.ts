@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { LogIndex, Term } from '../../../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../../../../server/raft/core/message.ts';
-import { systemClock } from '../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { nodeFileSystem } from '../../../../../server/raft/storage/fs/node-file-system.ts';
 import { SnapshotDirectory } from '../../../../../server/raft/storage/snapshot/snapshot-directory.ts';
 import { newCopyId } from '../../../../../server/raft/transport/snapshot/copy-id.ts';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_BACKUP, type BackupStatus } from '../../../../../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER } from '../../../../../../operator/api/atomic-cluster.ts';
-import { ANNOTATIONS } from '../../../../../../operator/resources/names.ts';
+import { ANNOTATIONS } from '../../../../../../operator/api/names.ts';
 import {
   CLAIMS,
   PODS,

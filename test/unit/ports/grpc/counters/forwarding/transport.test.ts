@@ -8,7 +8,7 @@ import {
 } from '../../../../../../proto/gen/atomic/v1/forwarding.ts';
 import { toPeerId } from '../../../../../../proto/model/peer-id.ts';
 import { grpcForwardingTransport } from '../../../../../../server/ports/grpc/counters/forwarding/transport.ts';
-import { systemClock } from '../../../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../../../server/raft/clock/clock.ts';
 
 const access = { channelOptions: () => ({}), metadata: () => new Metadata(), check: ignore };
 

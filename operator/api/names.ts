@@ -1,4 +1,4 @@
-import { REPLICAS_MAX } from '../api/replicas-max.ts';
+import { REPLICAS_MAX } from './voters.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 
 /** Name of the single Raft group of a cluster. */

@@ -1,7 +1,7 @@
 import type { BackupSummary } from '../../api/backup-spec.ts';
 import { locationText } from '../../resources/backup-location.ts';
 import type { MemberSummary, StatusSummary } from '../observe/status-summary.ts';
-import { durationText, tableText, type Column } from './text.ts';
+import { durationText, tableText, type Column } from '../render/text.ts';
 
 const COLUMNS: readonly Column<MemberSummary>[] = [
   { name: 'POD', cell: ({ pod }) => pod },

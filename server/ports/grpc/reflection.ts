@@ -1,7 +1,7 @@
 import type { Server, ServerDuplexStream, UntypedHandleCall } from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
-import { FILE_DESCRIPTORS } from '../proto/gen/descriptors.ts';
-import type { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
+import { FILE_DESCRIPTORS } from '../../../proto/gen/descriptors.ts';
+import type { GrpcPort } from './listener/grpc-port.ts';
 
 type ProtoFile = keyof typeof FILE_DESCRIPTORS;
 type ReflectionStream = ServerDuplexStream<unknown, unknown>;

@@ -1,10 +1,9 @@
-import { joinHostPort } from '../proto/model/host-port.ts';
-import type { ServerOptions } from './config/server-options.ts';
-import { monitoringConnectionsMax } from './ports/resources/descriptors.ts';
-import type { MemoryBudget } from './ports/resources/memory-budget.ts';
-import { MonitoringHttpServer, type HttpRoutes } from './ports/http/http-server.ts';
-import { RaftError, type Logger } from './raft/index.ts';
-import { messageOf } from '../proto/model/error.ts';
+import { joinHostPort } from '../../../proto/model/host-port.ts';
+import { monitoringConnectionsMax } from '../resources/descriptors.ts';
+import type { MemoryBudget } from '../resources/memory-budget.ts';
+import { MonitoringHttpServer, type HttpRoutes } from './http-server.ts';
+import { RaftError, type Logger } from '../../raft/index.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 
 /**
  * Opens the HTTP port unless it is disabled.
@@ -12,7 +11,7 @@ import { messageOf } from '../proto/model/error.ts';
  * @throws RaftError EBUSY if the server cannot listen on it.
  */
 export async function openHttpPort(
-  { httpPort, httpAddress }: Pick<ServerOptions, 'httpPort' | 'httpAddress'>,
+  { httpPort, httpAddress }: { readonly httpPort: number; readonly httpAddress: string },
   routes: HttpRoutes,
   deps: { readonly logger: Logger; readonly memory: MemoryBudget },
 ): Promise<MonitoringHttpServer | undefined> {

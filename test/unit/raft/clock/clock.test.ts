@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { systemClock } from '../../../../server/raft/clock/clock.ts';
 
 const DELAY_MS = 5;
 

@@ -1,4 +1,4 @@
-/** The node's logging interface. It keeps the library independent of a logging package. */
+/** A logging interface. It keeps the Raft library and the controllers independent of a logging package. */
 export type Logger = {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -15,3 +15,11 @@ export const silentLogger: Logger = {
   warn: () => undefined,
   error: () => undefined,
 };
+
+/** Returns a logger that adds `fields` to every line. */
+export function loggerWith(logger: Logger, fields: LogFields): Logger {
+  const at = (level: keyof Logger) => (message: string, more?: LogFields) => {
+    logger[level](message, { ...fields, ...more });
+  };
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
+}

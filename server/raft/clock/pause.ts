@@ -1,4 +1,4 @@
-import type { Clock } from '../node/clock.ts';
+import type { Clock } from './clock.ts';
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
 export async function pause(
