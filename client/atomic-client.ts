@@ -329,7 +329,6 @@ export class AtomicClient implements AsyncDisposable {
         path: isRead ? 'linearizable' : 'write',
         transaction: true,
         requestId: isRead ? '' : requestId,
-        needsExistence: true,
         resolve: (results, at) => {
           resolve(transactionResult(operations, (index) => resultAt(results, at + index)));
         },
@@ -419,7 +418,6 @@ export class AtomicClient implements AsyncDisposable {
         path: operation.type === 'get' ? consistencyOf(options) : 'write',
         transaction: false,
         requestId: requestIdOf(options),
-        needsExistence: convert === lookupResult,
         resolve: (results, at) => {
           resolve(convert(resultAt(results, at)));
         },

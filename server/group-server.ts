@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
+import { FIRST_FORMAT } from '../proto/counters/format.ts';
 import { ActivityLog } from './observability/activity-log.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
@@ -11,7 +12,7 @@ import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
 import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
 import type { Proposal } from './atomic/proposal.ts';
-import { FORMAT_VERSION_MAX } from './atomic/service/activation.ts';
+import { NEWEST_FORMAT } from './atomic/service/format-check.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
 import type { Settings } from './atomic/state/settings.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
@@ -146,7 +147,8 @@ export async function startGroup(
       initialState: options.initialState,
       copySnapshot: throttled(fetchSnapshot, options.snapshotFetchMibPerSecond * MIB),
       newCopyId,
-      formatVersionMax: FORMAT_VERSION_MAX,
+      formatVersionMin: FIRST_FORMAT,
+      formatVersionMax: NEWEST_FORMAT,
       electionTimeoutMs: options.electionTimeoutMs,
       catchUpTimeoutMs: options.catchUpTimeoutMs,
       clockDriftMaxMs: options.maxClockDriftMs,
@@ -208,7 +210,6 @@ function serve(
     fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,
     limits: {
-      mapEntriesMax: options.mapEntriesMax,
       entryOperationsMax: options.entryOperationsMax,
       inFlightBytesMax: options.pendingBytesMax,
       messageBytesMax: options.messageBytesMax,
@@ -229,7 +230,6 @@ function serve(
   const leadershipTransfer = new LeadershipTransfer({
     node,
     logger,
-    expectsPings: () => service.hasVersion3(),
   });
   const { credentials, access } = deps;
   const transport = grpcForwardingTransport({ group, clock, credentials, access });

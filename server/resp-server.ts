@@ -36,7 +36,7 @@ export async function openRespPort(
   deps: RespDependencies,
 ): Promise<RespPort | undefined> {
   if (respPort === 0) return undefined;
-  const { service, router } = group;
+  const { router } = group;
   const clock = systemClock;
   const descriptors = new DescriptorBudget(clock);
   const port = new RespPort({
@@ -44,7 +44,6 @@ export async function openRespPort(
     dispatcher: new Dispatcher({
       router,
       clock,
-      hasVersion3: () => service.hasVersion3(),
       callBytesMax: pendingBytesMax,
       waitingBytesMax: deps.memory.bytesMax,
     }),

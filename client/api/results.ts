@@ -17,11 +17,11 @@ export function valueOf({ value }: Result): bigint {
 }
 
 export function lookupResult({ value, exists, ttlMs }: Result): LookupResult {
-  return { value, exists: exists === true, ttlMs };
+  return { value, exists, ttlMs };
 }
 
 export function addResult({ status, value, exists, ttlMs }: Result): AddResult {
-  return { value, applied: status === DONE, exists: exists === true, ttlMs };
+  return { value, applied: status === DONE, exists, ttlMs };
 }
 
 export function compareExchangeResult({ status, value }: Result): CompareExchangeResult {
@@ -29,7 +29,7 @@ export function compareExchangeResult({ status, value }: Result): CompareExchang
 }
 
 export function changeResult({ status, value, exists }: Result): ChangeResult {
-  return { applied: status === DONE, existed: exists === true, oldValue: value };
+  return { applied: status === DONE, existed: exists, oldValue: value };
 }
 
 const CONVERTERS: { [Type in Operation['type']]: (result: Result) => OperationResults[Type] } = {

@@ -6,7 +6,6 @@ const LINEAGE = 'atomic-lineage';
 const CLUSTER_ID = 'atomic-cluster-id';
 const INCARNATION = 'atomic-incarnation';
 const SUPERSEDED = 'atomic-superseded';
-const API_VERSION = 'atomic-api-version';
 
 /** Origin that a server reports with every response, percent-encoded. Missing fields are empty. */
 export type ReportedOrigin = Origin & {
@@ -41,9 +40,4 @@ export function reportedOrigin(metadata: Metadata): ReportedOrigin {
 /** Whether the metadata reports an origin. The trailers of an error from a proxy do not. */
 export function hasOrigin(metadata: Metadata): boolean {
   return metadata.get(LINEAGE).length > 0 || metadata.get(CLUSTER_ID).length > 0;
-}
-
-/** Whether the server that sent these headers accepts batches of rows. */
-export function acceptsRows(headers: Metadata): boolean {
-  return Number(headers.get(API_VERSION)[0]) >= 2;
 }

@@ -1,6 +1,6 @@
 import { status, type Metadata, type ServiceError } from '@grpc/grpc-js';
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../../proto/gen/atomic/v1/atomic.ts';
-import { UPGRADE_PENDING, type Failure } from '../routing/retry.ts';
+import type { Failure } from '../routing/retry.ts';
 
 /** The binary trailer that says whether a failed call was proposed. */
 export const OUTCOME_TRAILER = 'atomic-outcome-bin';
@@ -55,18 +55,6 @@ export function failureOfCall(end: CallEnd, { isBegun = false } = {}): Failure {
  */
 export function failureOfMismatch(message: string): Failure {
   return { outcome: 'notProposed', status: status.FAILED_PRECONDITION, message, reason: '' };
-}
-
-/** Returns the failure of a call that the server at `address` is too old to understand. */
-export function serverTooOld(address: string): Failure {
-  return {
-    outcome: 'notProposed',
-    status: status.FAILED_PRECONDITION,
-    reason: UPGRADE_PENDING,
-    message:
-      `${address} runs an older version that supports only get, exchange and compareExchange ` +
-      'of numeric IDs, without a TTL or a request ID; upgrade all members of the group',
-  };
 }
 
 /**

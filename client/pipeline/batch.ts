@@ -1,4 +1,3 @@
-import { columnsFromRows, type Columns } from '../../proto/counters/columns.ts';
 import type { Operation } from '../../proto/counters/operation.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { FIELD_BYTES } from '../../proto/counters/rows.ts';
@@ -15,14 +14,6 @@ const CONSISTENCY = {
   member: Consistency.CONSISTENCY_MEMBER,
   write: Consistency.CONSISTENCY_UNSPECIFIED,
 } as const;
-
-const NO_BYTES = new Uint8Array(0);
-const NO_COLUMNS: Columns = {
-  kinds: NO_BYTES,
-  ids: NO_BYTES,
-  expectedValues: NO_BYTES,
-  newValues: NO_BYTES,
-};
 
 /** Calls that are sent together: reads of one consistency, or writes that go into one log entry. */
 export class Batch {
@@ -53,40 +44,20 @@ export class Batch {
     return this.calls.some(({ settled }) => !settled);
   }
 
-  get fitsFormat1(): boolean {
-    return this.calls.every((call) => call.fitsFormat1);
-  }
-
   add(call: Call): void {
     this.calls.push(call);
     for (const operation of call.request.operations) this.operations.push(operation);
   }
 
-  /**
-   * Encodes the batch as rows, or as columns if that is possible and the server may not accept
-   * rows. Such a server rejects a batch of rows as empty.
-   */
-  encode(wire: {
-    number: number;
-    lowestPending: number;
-    now: number;
-    acceptsRows: boolean;
-  }): OperationBatch {
+  encode(wire: { number: number; lowestPending: number; now: number }): OperationBatch {
     const { numbers } = this;
-    const rows = encodeRows(this.operations);
-    const columns = !wire.acceptsRows && this.fitsFormat1 ? columnsFromRows(rows) : undefined;
-    const { kinds, ids, expectedValues, newValues } = columns ?? NO_COLUMNS;
     let deadline = wire.now;
     for (const call of this.calls) deadline = Math.max(deadline, call.deadline);
     return {
       number: wire.number,
-      operations: columns === undefined ? rows.bytes : NO_BYTES,
+      operations: encodeRows(this.operations).bytes,
       transaction: this.first.request.transaction,
       requestId: this.first.request.requestId,
-      kinds,
-      ids,
-      expectedValues,
-      newValues,
       consistency: CONSISTENCY[this.path],
       firstWriteId: numbers && {
         sessionId: numbers.sessionId,
@@ -102,7 +73,7 @@ export class Batch {
     const { statuses, values, ttls } = result;
     const count = this.operations.length;
     if (statuses.length !== count || values.length !== count * FIELD_BYTES) return false;
-    if (ttls.length !== 0 && ttls.length !== values.length) return false;
+    if (ttls.length !== values.length) return false;
     let at = 0;
     for (const call of this.calls) {
       call.complete(result, at);
@@ -112,21 +83,12 @@ export class Batch {
   }
 }
 
-export type BatchRules = {
-  readonly operationsMax: number;
-  /**
-   * Whether the servers are known to support format version 2. Otherwise the calls that need it get
-   * their own batches, so that their rejection does not affect other calls.
-   */
-  readonly supportsFormat2: boolean;
-};
-
 /** Groups consecutive calls into batches, in order. */
-export function batchesOf(calls: readonly Call[], rules: BatchRules): Batch[] {
+export function batchesOf(calls: readonly Call[], operationsMax: number): Batch[] {
   const batches: Batch[] = [];
   let batch: Batch | undefined;
   for (const call of calls) {
-    if (batch !== undefined && mayJoin(batch, call, rules)) {
+    if (batch !== undefined && mayJoin(batch, call, operationsMax)) {
       batch.add(call);
     } else {
       batch = new Batch(call);
@@ -136,9 +98,8 @@ export function batchesOf(calls: readonly Call[], rules: BatchRules): Batch[] {
   return batches;
 }
 
-function mayJoin(batch: Batch, call: Call, rules: BatchRules): boolean {
+function mayJoin(batch: Batch, call: Call, operationsMax: number): boolean {
   const { first } = batch;
   if (first.isAlone || call.isAlone || call.request.path !== batch.path) return false;
-  if (batch.operations.length >= rules.operationsMax) return false;
-  return rules.supportsFormat2 || first.fitsFormat1 === call.fitsFormat1;
+  return batch.operations.length < operationsMax;
 }

@@ -1,4 +1,4 @@
-import { canonicalKey, type Operation } from '../../proto/counters/operation.ts';
+import type { Operation } from '../../proto/counters/operation.ts';
 import { MEMORY_FULL, OVERFLOW, type ResultColumns } from '../../proto/counters/results.ts';
 import type { ReadConsistency } from '../api/call-types.ts';
 import { AtomicError, type Outcome } from '../errors/atomic-error.ts';
@@ -14,8 +14,6 @@ export type Request = {
   readonly transaction: boolean;
   /** Empty if there is none. */
   readonly requestId: string;
-  /** Whether the caller needs to know if the key exists, which format version 1 does not report. */
-  readonly needsExistence: boolean;
   /** Receives the results of the batch, and the position of the call's first operation in them. */
   readonly resolve: (results: ResultColumns, at: number) => void;
   readonly reject: (error: AtomicError) => void;
@@ -62,12 +60,6 @@ export class Call {
     return this.request.transaction || this.request.requestId !== '';
   }
 
-  /** Whether servers that support only format version 1 can serve the call. */
-  get fitsFormat1(): boolean {
-    const { needsExistence, operations } = this.request;
-    return !this.isAlone && !needsExistence && operations.every(fitsFormat1);
-  }
-
   /** The outcome to report if the call is abandoned now. */
   get outcome(): Outcome {
     const isInDoubt = this.request.path === 'write' && (this.sent || this.maybeDone);
@@ -98,21 +90,6 @@ export class Call {
     this.settled = true;
     this.onSettled?.();
     return true;
-  }
-}
-
-function fitsFormat1(operation: Operation): boolean {
-  if (typeof canonicalKey(operation.key) === 'string') return false;
-  switch (operation.type) {
-    case 'get':
-    case 'compareExchange':
-      return true;
-    case 'exchange':
-      return operation.ttlMs === undefined && operation.ifAbsent !== true;
-    case 'add':
-    case 'delete':
-    case 'expire':
-      return false;
   }
 }
 

@@ -33,8 +33,6 @@ export class Dispatcher {
   readonly #writes = new CallQueue();
   /** Deduplicated batches with an unknown outcome, to be resent unchanged. */
   #resend: Batch[] = [];
-  /** Whether the group has executed a write that needs format version 2. */
-  #writesFormat2 = false;
   #flushScheduled = false;
   #pauseTimer: NodeJS.Timeout | undefined;
   #lastFailure: Failure | undefined;
@@ -50,7 +48,6 @@ export class Dispatcher {
           this.#schedule();
         },
         completed: (batch) => {
-          this.#writesFormat2 ||= batch.path === 'write' && !batch.first.fitsFormat1;
           this.#lastFailure = undefined;
           this.#writeSession.release(batch);
           this.#flushAfterCallers();
@@ -118,7 +115,6 @@ export class Dispatcher {
   #onLineageChange(message: string): void {
     this.#link.abandon(message);
     this.#writeSession.forget();
-    this.#writesFormat2 = false;
     this.#failResends('sessionExpired', message);
   }
 
@@ -174,10 +170,10 @@ export class Dispatcher {
   #takeBatches(session: Session): Batch[] {
     const budget = { operations: session.capacity(), bytes: MESSAGE_BYTES };
     const resends = this.#takeResends(budget);
-    const reads = batchesOf(this.#reads.take(budget).sort(byPath), {
-      operationsMax: this.#options.operationsPerBatchMax,
-      supportsFormat2: session.acceptsRows,
-    });
+    const reads = batchesOf(
+      this.#reads.take(budget).sort(byPath),
+      this.#options.operationsPerBatchMax,
+    );
     return resends.concat(reads, this.#takeWrites(budget, session));
   }
 
@@ -204,10 +200,7 @@ export class Dispatcher {
       void this.#register(session);
       return [];
     }
-    const batches = batchesOf(this.#writes.take(budget), {
-      operationsMax: this.#options.operationsPerBatchMax,
-      supportsFormat2: this.#writesFormat2,
-    });
+    const batches = batchesOf(this.#writes.take(budget), this.#options.operationsPerBatchMax);
     for (const batch of batches) batch.numbers = numbering?.take(batch.operations.length);
     return batches;
   }

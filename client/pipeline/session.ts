@@ -7,9 +7,8 @@ import type {
   SessionRequest,
   SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import { acceptsRows } from '../connection/call-metadata.ts';
 import type { Batch } from './batch.ts';
-import { failureOfCall, failureOfDetail, serverTooOld, type CallEnd } from '../errors/failure.ts';
+import { failureOfCall, failureOfDetail, type CallEnd } from '../errors/failure.ts';
 import type { Failure } from '../routing/retry.ts';
 
 /** The part of a grpc-js duplex call that a session uses. */
@@ -52,8 +51,6 @@ const STREAM_BYTES = 720 * 1_024;
 /** Upper bound for an encoded batch without its operations and its request ID. */
 const BATCH_OVERHEAD_BYTES = 72;
 
-const INVALID_ARGUMENT: number = status.INVALID_ARGUMENT;
-
 /** Batch numbers are uint32 values and wrap around. */
 const NUMBER_LIMIT = 2 ** 32;
 
@@ -78,7 +75,6 @@ export class Session {
   #operationsInFlight = 0;
   #nextNumber = 1;
   #blocked = false;
-  #acceptsRows = false;
   #sentBytes = 0;
   /** When the last response arrived, in `performance.now()` milliseconds. */
   #receivedAt = 0;
@@ -99,9 +95,8 @@ export class Session {
       this.#receive(response);
     });
     let isBegun = false;
-    stream.on('metadata', (headers) => {
+    stream.on('metadata', () => {
       isBegun = true;
-      this.#acceptsRows = acceptsRows(headers);
     });
     stream.on('drain', () => {
       this.#blocked = false;
@@ -112,11 +107,6 @@ export class Session {
         this.#end(failureOfCall(end, { isBegun }));
       });
     }
-  }
-
-  /** Whether the server has announced that it accepts rows. False until its headers arrive. */
-  get acceptsRows(): boolean {
-    return this.#acceptsRows;
   }
 
   /** Aborts when the client gives up on the server. */
@@ -185,7 +175,7 @@ export class Session {
       for (const call of batch.calls) call.sent = true;
       this.#inFlight.set(number, batch);
       this.#operationsInFlight += batch.operations.length;
-      encoded.push(batch.encode({ number, lowestPending, now, acceptsRows: this.#acceptsRows }));
+      encoded.push(batch.encode({ number, lowestPending, now }));
     }
     if (!this.#stream.write({ batches: encoded, position })) this.#blocked = true;
     this.#sentBytes += position?.length ?? 0;
@@ -244,9 +234,7 @@ export class Session {
     this.#inFlight.delete(result.number);
     this.#operationsInFlight -= batch.operations.length;
     if (result.failure !== undefined) {
-      const failure = failureOfDetail(result.failure);
-      const isOld = !this.#acceptsRows && failure.status === INVALID_ARGUMENT && !batch.fitsFormat1;
-      this.#listener.failed(batch, isOld ? serverTooOld(this.address) : failure);
+      this.#listener.failed(batch, failureOfDetail(result.failure));
     } else if (batch.complete(result)) {
       this.#listener.completed(batch);
     } else {
@@ -264,8 +252,6 @@ export class Session {
   }
 }
 
-function bytesOf(batch: OperationBatch): number {
-  const { operations, kinds, ids, expectedValues, newValues, requestId } = batch;
-  const columnBytes = kinds.length + ids.length + expectedValues.length + newValues.length;
-  return BATCH_OVERHEAD_BYTES + operations.length + columnBytes + Buffer.byteLength(requestId);
+function bytesOf({ operations, requestId }: OperationBatch): number {
+  return BATCH_OVERHEAD_BYTES + operations.length + Buffer.byteLength(requestId);
 }

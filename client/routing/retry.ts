@@ -54,7 +54,7 @@ const PERMANENT: ReadonlySet<number> = new Set([
 const BUSY: number = status.RESOURCE_EXHAUSTED;
 
 export const SESSION_EXPIRED = 'SESSION_EXPIRED';
-export const UPGRADE_PENDING = 'UPGRADE_PENDING';
+const UPGRADE_PENDING = 'UPGRADE_PENDING';
 
 /** An operation fails after this many failed attempts, even before its deadline. */
 export const FAILURES_MAX = 1_000;

@@ -1,14 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { status } from '@grpc/grpc-js';
 import { callOnce, type GroupAccess, type UnaryMethod } from '../connection/unary-call.ts';
 import { AtomicError, cancelledError, closedError } from '../errors/atomic-error.ts';
-import { serverTooOld } from '../errors/failure.ts';
 import { backoffMs, decide } from './retry.ts';
 import type { ServerFinder } from './server-finder.ts';
 
 /** An attempt is repeated after this long, because the server may have become unreachable. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
-const UNIMPLEMENTED: number = status.UNIMPLEMENTED;
 
 /** Runs unary calls that only read, and retries them at other servers. */
 export class UnaryReader implements Disposable {
@@ -71,8 +68,7 @@ export class UnaryReader implements Disposable {
       signal.throwIfAborted();
       this.#address = result.ok ? address : undefined;
       if (result.ok) return result.response;
-      const isOld = result.failure.status === UNIMPLEMENTED;
-      const failure = isOld ? serverTooOld(address) : result.failure;
+      const { failure } = result;
       this.#lastFailure = failure.message;
       const decision = decide({ operation: 'read', failures, maybeDone: false }, failure, 0);
       if (decision.type === 'giveUp') {

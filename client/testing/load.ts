@@ -33,7 +33,7 @@ export type LoadOptions = {
   /** Relative weights of the operation kinds. */
   readonly mix: Readonly<Record<LoadKind, number>>;
   /**
-   * Further weights, for calls on the counters named `load/ID`, which need format version 2. `add`
+   * Further weights, for calls on the counters named `load/ID`. `add`
    * increments. `varied` also uses bounds, TTLs, deletes and transactions. The load first deletes
    * these counters. `client` is called for each call.
    */

@@ -24,8 +24,6 @@ export const ATOMIC_CLUSTER = {
 /** Syntax of an image digest. */
 export const DIGEST = /^sha256:[a-f0-9]{64}$/;
 
-const MEGABYTE = 1_000_000;
-
 const duration = (fallback: string, description: string) =>
   z
     .string()
@@ -179,16 +177,6 @@ const raftSchema = z
       'Memory for request IDs and their results; new IDs beyond it are rejected. Default: a ' +
         'quarter of the memory budget.',
     ),
-    mapEntriesMax: z
-      .int()
-      .min(1)
-      .max(134 * MEGABYTE)
-      .default(16_777_216)
-      .meta({
-        description:
-          'Deprecated: use memoryBudgetMiB. Maximum number of counters while the cluster has ' +
-          'members of a version without a memory budget.',
-      }),
   })
   .meta({
     description: 'Raft settings. Changing them causes a rolling restart.',

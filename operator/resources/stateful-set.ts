@@ -287,7 +287,6 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     `--catch_up_timeout_ms=${CATCH_UP_TIMEOUT_MS}`,
     `--snapshot_interval=${Math.ceil(durationMs(raft.snapshotInterval) / SECONDS)}`,
     `--raft_enable_leader_lease=${raft.leaderLease}`,
-    `--map_entries_max=${raft.mapEntriesMax}`,
     `--shutdown_timeout_ms=${Math.max(durationMs(lifecycle.drainTimeout), 100)}`,
     ...optionalFlag('memory_budget_mib', raft.memoryBudgetMiB),
     ...optionalFlag('request_window_s', raft.requestWindowSeconds),

@@ -30,8 +30,7 @@ export const KEY_ABSENT = -2;
 
 /**
  * The results of consecutive operations. `values` and `ttls` are int64 columns that describe the key
- * after a get, add or expire, and before any other operation. `ttls` is empty if the operations were
- * written in format version 1, which does not record whether a key existed.
+ * after a get, add or expire, and before any other operation.
  */
 export type ResultColumns = {
   readonly statuses: Uint8Array;
@@ -43,19 +42,18 @@ export type ResultColumns = {
 export type Result = {
   readonly status: number;
   readonly value: bigint;
-  /** Undefined if the result does not record it. */
-  readonly exists: boolean | undefined;
+  readonly exists: boolean;
   /** The remaining TTL, if the key has one. */
   readonly ttlMs: number | undefined;
 };
 
 /** Returns the result of the operation at `index`. */
 export function resultAt({ statuses, values, ttls }: ResultColumns, index: number): Result {
-  const ttl = ttls.length === 0 ? undefined : readSigned(ttls, index * FIELD_BYTES);
+  const ttl = readSigned(ttls, index * FIELD_BYTES);
   return {
     status: statuses[index] ?? 0,
     value: readInt64(values, index * FIELD_BYTES),
-    exists: ttl === undefined ? undefined : ttl !== KEY_ABSENT,
-    ttlMs: ttl === undefined || ttl < 0 ? undefined : ttl,
+    exists: ttl !== KEY_ABSENT,
+    ttlMs: ttl < 0 ? undefined : ttl,
   };
 }

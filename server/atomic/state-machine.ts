@@ -1,5 +1,6 @@
 import type { RaftError } from '../raft/index.ts';
 import {
+  fail,
   silentLogger,
   systemClock,
   type ApplyIterator,
@@ -29,13 +30,12 @@ import { freezeState, snapshotBytes, verifyState, type FrozenState } from './sna
 import { CorruptStateError } from './state/verifier.ts';
 import { TurnBudget } from './turn-budget.ts';
 
-/** Activation moves a table of up to this many counters without yielding to the event loop. */
-const ACTIVATION_AT_ONCE_MAX = 20_000;
+/** Up to this many imported counters are rehashed without yielding to the event loop. */
+const REHASH_AT_ONCE_MAX = 20_000;
 
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
-const CORRUPT_AT_ACTIVATION =
-  'the state in memory is corrupt: the counters do not match their hash';
+const CORRUPT_AT_REHASH = 'the state in memory is corrupt: the counters do not match their hash';
 
 const CORRUPTION_REMEDY =
   'the server stops, and a restart rebuilds the state from its snapshot and log; if this ' +
@@ -131,15 +131,17 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#lastWriteIndex > this.#checkpoints.lastVerdictIndex;
   }
 
-  /** Returns a promise only while it activates format version 2 for a large table. */
+  /** Returns a promise only while it rehashes a large table of imported counters. */
   onApply(iterator: ApplyIterator<Proposal>): Promise<void> | undefined {
     while (iterator.valid()) {
+      const index = iterator.index();
+      if (index <= this.#appliedIndex) fail(`cannot apply ${index} after ${this.#appliedIndex}`);
       const command = this.#decode(iterator);
       if (command === undefined) return undefined;
       if (command.type === 'configure' && this.#isSlowToConfigure) {
-        return this.#activate(command, iterator);
+        return this.#configureInSteps(command, iterator);
       }
-      const problem = this.#execute(command, iterator.index(), iterator.context());
+      const problem = this.#execute(command, index, iterator.context());
       if (problem !== undefined) {
         iterator.setErrorAndRollback(1, problem);
         return undefined;
@@ -240,16 +242,14 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   get #isSlowToConfigure(): boolean {
-    const { formatVersion, counters } = this.#state;
-    return formatVersion === 1 && counters.size > ACTIVATION_AT_ONCE_MAX;
+    const { settings, counters } = this.#state;
+    return settings === undefined && counters.size > REHASH_AT_ONCE_MAX;
   }
 
   /** Decodes the current entry. If it cannot be applied, stops the node and returns undefined. */
   #decode(iterator: ApplyIterator<Proposal>): Command | undefined {
     try {
-      const command = decodeCommand(iterator.data());
-      if (this.#state.formatVersion === 2 || !needsVersion2(command)) return command;
-      throw new CommandError('it has format version 2, which no earlier entry has activated');
+      return decodeCommand(iterator.data());
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       const problem = `the entry at index ${iterator.index()} cannot be applied: ${error.message}`;
@@ -266,7 +266,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   /** Applies the first `configure` entry in steps, so that heartbeats continue, and then the rest. */
-  async #activate(
+  async #configureInSteps(
     { seed, settings }: CommandOf<'configure'>,
     iterator: ApplyIterator<Proposal>,
   ): Promise<void> {
@@ -275,7 +275,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) if (budget.spent) await budget.pause();
     if (!step.value) {
-      iterator.setErrorAndRollback(1, this.#reportCorruption(CORRUPT_AT_ACTIVATION));
+      iterator.setErrorAndRollback(1, this.#reportCorruption(CORRUPT_AT_REHASH));
       return;
     }
     this.#lastWriteIndex = iterator.index();
@@ -286,6 +286,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   /** Executes a command. Returns the reason if this member must stop. */
   #execute(command: Command, index: number, proposal: Proposal | undefined): string | undefined {
     const state = this.#state;
+    const { timeMs } = state;
     switch (command.type) {
       case 'checkpoint':
         this.#checkpoints.record(index, state.hash());
@@ -300,7 +301,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         break;
       case 'configure':
         if (state.configureNow(command.seed, command.settings)) break;
-        return this.#reportCorruption(CORRUPT_AT_ACTIVATION);
+        return this.#reportCorruption(CORRUPT_AT_REHASH);
       case 'registerSession':
         state.sessions.register(index, command.limits);
         break;
@@ -311,6 +312,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         state.sessions.close(command.sessionId);
         break;
     }
+    if (state.timeMs < timeMs) fail(`entry ${index} set the time ${timeMs} to ${state.timeMs}`);
     this.#lastWriteIndex = index;
     return undefined;
   }
@@ -333,26 +335,13 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   ): void {
     let operations = 0;
     for (const { rows } of batches) operations += rows.count;
+    if (requested !== undefined && requested.statuses.length !== operations) {
+      fail(`entry ${index} has ${operations} operations, but ${requested.statuses.length} results`);
+    }
     const results = requested ?? (this.#logAppliedTask ? new Results(operations) : undefined);
-    if (stampMs !== undefined) this.#state.advanceTime(stampMs);
+    this.#state.advanceTime(stampMs);
     this.#state.applyWrites(batches, index, results);
     this.#appliedOperations += operations;
     if (this.#logAppliedTask && results) logWrites(this.#logger, { batches, index, results });
-  }
-}
-
-function needsVersion2(command: Command): boolean {
-  switch (command.type) {
-    case 'writes':
-      return command.stampMs !== undefined;
-    case 'tick':
-    case 'registerForwarder':
-    case 'closeSession':
-      return true;
-    case 'registerSession':
-    case 'checkpoint':
-    case 'verdict':
-    case 'configure':
-      return false;
   }
 }

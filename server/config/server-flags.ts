@@ -309,15 +309,6 @@ const LIMIT_FLAGS = {
         'quarter of the memory budget. The group uses the smallest value among its members.',
     },
   ),
-  mapEntriesMax: integer(
-    { min: 1, max: 1 << 27, fallback: 16_777_216 },
-    {
-      section: limits,
-      help:
-        'Deprecated. Maximum number of counters while the group has members of an older ' +
-        'version; afterwards only --memory_budget_mib applies.',
-    },
-  ),
   messageBytesMax: integer(
     { min: 65_536, max: 8 * MIB, fallback: 4 * MIB },
     { section: limits, help: 'Maximum bytes of operations in one client message.' },

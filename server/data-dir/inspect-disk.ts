@@ -6,7 +6,7 @@ import { RESTORE_REQUEST_FILE } from '../../proto/backup/manifest.ts';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { systemErrorCode } from '../../proto/model/error.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
-import { FORMAT_VERSION_MAX } from '../atomic/service/activation.ts';
+import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { validateSnapshotFiles } from '../atomic/snapshot/files.ts';
 import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import { lockHolder } from '../raft/storage/fs/directory-lock.ts';
@@ -58,7 +58,7 @@ export async function inspectDataPath(dataPath: string): Promise<readonly Inspec
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
   const content = await readDisk(nodeFileSystem, directory, validateSnapshotFiles);
-  const { status, corruption: onDisk } = await inspectedDisk(content, FORMAT_VERSION_MAX);
+  const { status, corruption: onDisk } = await inspectedDisk(content, NEWEST_FORMAT);
   const { incarnation } = content.identity;
   const disk = { incarnation, snapshotIndex: content.snapshot?.lastIncluded.index ?? 0 };
   const corruption = onDisk === '' ? await divergenceOnDisk(directory, disk) : onDisk;

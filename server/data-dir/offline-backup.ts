@@ -1,7 +1,7 @@
 import { basename, resolve } from 'node:path';
 import type { BackupSource } from '../../proto/backup/manifest.ts';
 import { messageOf } from '../../proto/model/error.ts';
-import { FORMAT_VERSION_MAX } from '../atomic/service/activation.ts';
+import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { stateFileOf } from '../atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../atomic/state-machine.ts';
 import type { Proposal } from '../atomic/proposal.ts';
@@ -44,7 +44,7 @@ export async function replayDataPath(
   await checkNotChanging(directory);
   const content = await readDisk(nodeFileSystem, directory);
   const group = groupOf(directory, content, options.group);
-  const { status, corruption } = await inspectedDisk(content, FORMAT_VERSION_MAX);
+  const { status, corruption } = await inspectedDisk(content, NEWEST_FORMAT);
   const doubt = corruption === '' ? await outdatedReason(directory, status) : corruption;
   if (doubt !== undefined && !options.allowStale) {
     const remedy = 'back up another member, or pass --allow-stale to save what can be read';

@@ -1,6 +1,6 @@
 // The API of the Raft library. server/library publishes it as `atomicraft-raft`.
 export { RaftError, type RaftErrorCode } from '../../proto/model/error.ts';
-export { unreachable } from './core/assert.ts';
+export { fail, unreachable } from './core/assert.ts';
 export type { ReadConsistency } from './core/event.ts';
 export type { FormatStatus } from './core/format-version.ts';
 export {

@@ -68,7 +68,7 @@ const RENDERS: Readonly<Record<string, Render>> = {
       annotations: { team: 'storage' },
       image: { repository: 'registry.example/atomicraft', pullSecrets: [{ name: 'registry' }] },
       version: '2.0.0',
-      raft: { mapEntriesMax: 100_000_000 },
+      raft: { memoryBudgetMiB: 1_000_000 },
     },
   },
   'cluster-with-certificates': {

@@ -22,8 +22,9 @@ import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.t
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { LogIndex, RaftError, systemClock } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { OTHER, peer } from '../support/atomic-node.ts';
-import { int64Column, int64Values, writes, type Write } from '../support/atomic-writes.ts';
+import { int64Values, writes, type Write } from '../support/atomic-writes.ts';
 import { LEADER_STATUS } from '../support/leader-status.ts';
 import { SnapshotFolder } from '../support/snapshot-folder.ts';
 
@@ -31,12 +32,12 @@ const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
 const ANY = Consistency.CONSISTENCY_UNSPECIFIED;
 
 function batchOf(number: number, operations: readonly Write[]): OperationBatch {
-  return { ...OperationBatch.create({ number }), ...writes(operations) };
+  return OperationBatch.create({ number, operations: writes(operations).rows.bytes });
 }
 
 function readsOf(number: number, ids: readonly bigint[]): OperationBatch {
-  const kinds = new Uint8Array(ids.length).fill(1);
-  return { ...batchOf(number, []), kinds, ids: int64Column(ids) };
+  const { bytes } = encodeRows(ids.map((key) => ({ type: 'get', key })));
+  return OperationBatch.create({ number, operations: bytes });
 }
 
 describe('atomic.v1.AtomicService', () => {
@@ -48,7 +49,7 @@ describe('atomic.v1.AtomicService', () => {
     const exchanged = called((done) =>
       atomic.exchange(ExchangeRequest.create({ id, value }), done),
     );
-    expect(await exchanged).toEqual({ oldValue: 0n, applied: true });
+    expect(await exchanged).toEqual({ oldValue: 0n, applied: true, existed: false });
     const wrong = { id, expectedValue: 0n, newValue: 1n };
     expect(
       await called((done) => atomic.compareExchange(CompareExchangeRequest.create(wrong), done)),
@@ -146,7 +147,7 @@ describe('atomic.v1.AtomicService', () => {
       const request = { id: 1n, value: 5n, writeId };
       expect(
         await called((done) => rig.atomic.exchange(ExchangeRequest.create(request), done)),
-      ).toEqual({ oldValue: 0n, applied: true });
+      ).toEqual({ oldValue: 0n, applied: true, existed: false });
     }
   });
 });
@@ -172,7 +173,7 @@ describe('Session', () => {
         ]),
         batchOf(2, [['cas', 1n, 5n, -1n]]),
         batchOf(3, []),
-        { ...batchOf(4, [['exchange', 1n, 1n]]), kinds: Uint8Array.of(1, 2) },
+        OperationBatch.create({ number: 4, operations: Uint8Array.of(1, 2) }),
       ],
     });
     await allArrived;
@@ -196,7 +197,7 @@ describe('Session', () => {
       stream.on('data', (response: SessionResponse) => results.push(...response.results));
       stream.on('end', resolve);
     });
-    const large = Array.from({ length: 56_000 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
+    const large = Array.from({ length: 75_000 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
     stream.write({ batches: [1, 2, 3].map((number) => batchOf(number, large)) });
     stream.write({ batches: [batchOf(4, [['exchange', 1n, 5n]])] });
     stream.end();

@@ -7,9 +7,8 @@ import { encodeRows } from '../../proto/counters/row-writer.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
-import { writes } from '../support/atomic-writes.ts';
 
-const { OUTCOME_NOT_PROPOSED, OUTCOME_UNKNOWN } = api.OutcomeDetail_Outcome;
+const { OUTCOME_NOT_PROPOSED } = api.OutcomeDetail_Outcome;
 const MINUTE = { seconds: 60n, nanos: 0 };
 
 let rig: AtomicGrpc;
@@ -17,7 +16,6 @@ let rig: AtomicGrpc;
 beforeEach(async () => {
   const settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: 200_000 };
   rig = await AtomicGrpc.start(22_055, undefined, { settings });
-  await rig.activate();
 });
 
 afterEach(() => rig[Symbol.asyncDispose]());
@@ -223,8 +221,6 @@ describe('a batch of rows', () => {
     ['operations[0]: ', { operations: Uint8Array.of(99) }],
     ['operations: a transaction', { ...MANY, transaction: true }],
     ['request_id: ', { ...MANY, requestId: 'r' }],
-    ['only one encoding', { ...MANY, kinds: Uint8Array.of(1) }],
-    ['columns support neither', { ...writes([['exchange', 1n, 1n]]), transaction: true }],
   ])('is rejected with "%s"', async (message, batch) => {
     const { failure } = await resultOf(batch);
     expect(failure?.status).toBe(status.INVALID_ARGUMENT);
@@ -233,9 +229,6 @@ describe('a batch of rows', () => {
 });
 
 describe('a full memory budget', () => {
-  const OLD = ['exchange', 0n, 1n] as const;
-  const NEW = ['exchange', -1n, 1n] as const;
-
   beforeEach(async () => {
     const keys = Array.from({ length: 20_000 }, (_, id) => BigInt(id));
     const { statuses } = await resultOf(
@@ -254,12 +247,5 @@ describe('a full memory budget', () => {
     expect(code).toBe(status.RESOURCE_EXHAUSTED);
     expect(details).toContain('delete keys');
     expect(metadata.get('grpc-retry-pushback-ms')).toEqual(['-1']);
-  });
-
-  it('fails a batch of columns, whose client does not know the status', async () => {
-    expect((await resultOf(writes([NEW]))).failure?.outcome).toBe(OUTCOME_NOT_PROPOSED);
-    expect((await resultOf(writes([OLD, NEW]))).failure?.outcome).toBe(OUTCOME_UNKNOWN);
-    const { statuses, ttls } = await resultOf(writes([OLD]));
-    expect([[...statuses], ttls.length]).toEqual([[DONE], 0]);
   });
 });

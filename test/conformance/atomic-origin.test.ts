@@ -34,7 +34,6 @@ function originValues(metadata: Metadata): readonly unknown[] {
 
 async function receivedOrigin(call: Pick<ClientUnaryCall, 'once'>): Promise<readonly unknown[]> {
   const [metadata] = (await once(call as ClientUnaryCall, 'metadata')) as [Metadata];
-  expect(metadata.get('atomic-api-version')).toEqual(['2']);
   return originValues(metadata);
 }
 
@@ -44,7 +43,6 @@ async function originOfError(call: Pick<ClientUnaryCall, 'once'>): Promise<reado
     call.once('metadata', () => reject(new Error('the error is not trailers-only')));
     call.once('status', resolve);
   });
-  expect(metadata.get('atomic-api-version')).toEqual(['2']);
   return originValues(metadata);
 }
 
@@ -55,7 +53,7 @@ function metadataWith(seen: Readonly<Record<string, string>>): Metadata {
 }
 
 function exchangeOf(number: number): OperationBatch {
-  return { ...OperationBatch.create({ number }), ...writes([['exchange', 1n, 5n]]) };
+  return OperationBatch.create({ number, operations: writes([['exchange', 1n, 5n]]).rows.bytes });
 }
 
 describe('the origin metadata of counter responses', () => {
@@ -126,7 +124,7 @@ describe('a client that has seen', () => {
     const exchanged = called((done) =>
       rig.atomic.exchange(ExchangeRequest.create(write), metadataWith(seen), done),
     );
-    expect(await exchanged).toEqual({ oldValue: 0n, applied: true });
+    expect(await exchanged).toEqual({ oldValue: 0n, applied: true, existed: false });
   });
 
   it('the previous lineage cannot use sessions, whose ids may now belong to other clients', async () => {

@@ -5,11 +5,10 @@ import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { checkOperation } from '../../proto/counters/validation.ts';
 import { clientOperation } from '../support/client-operation.ts';
 import { MEMBER_ONLY_ROWS } from '../support/member-only-rows.ts';
-import { OPERATIONS, version2Entries, version2State } from './sample-operations.ts';
+import { OPERATIONS, sampleEntries, sampleState } from './sample-operations.ts';
 import {
   CommandError,
   decodeCommand,
-  encodeBatch,
   encodeCloseSession,
   encodeRegisterSession,
   encodeTick,
@@ -33,8 +32,6 @@ import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 import { encodeBraftCommand } from '../support/braft-command.ts';
-
-const WRITE_ID = { sessionId: 7, sequence: 3, lowestPending: 2 };
 
 /** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -93,30 +90,23 @@ function logRecords(): Decoder {
 }
 
 function logCommands(): Decoder {
-  const columns = {
-    kinds: Uint8Array.of(2, 3),
-    ids: new Uint8Array(16),
-    expectedValues: new Uint8Array(16),
-    newValues: new Uint8Array(16),
-  };
   return {
     name: 'commands in the log',
     inputs: mutated([
       encodeBraftCommand({ type: 'get', id: 1n }),
       encodeBraftCommand({ type: 'exchange', id: 1n, value: -1n }),
       encodeBraftCommand({ type: 'compareExchange', id: 1n, expectedValue: 2n, newValue: 3n }),
-      encodeBatch([columns, { ...columns, writeId: WRITE_ID }]),
       encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }),
       encodeVerdict(1, 2n),
-      ...version2Entries(),
+      ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),
       encodeCloseSession(2),
     ]),
     // An entry that decodes must not make the state machine throw or hang.
     decode: (bytes) => {
       const command = decodeCommand(bytes);
-      if (command.type === 'writes') version2State().applyWrites(command.batches, 5, undefined);
-      if (command.type === 'tick') version2State().sweep(command.sweep);
+      if (command.type === 'writes') sampleState().applyWrites(command.batches, 5, undefined);
+      if (command.type === 'tick') sampleState().sweep(command.sweep);
     },
     rejection: CommandError,
   };
@@ -131,7 +121,7 @@ function memberOnlyRows(): Decoder {
     decode: (bytes) => {
       const parsed = parseRows(bytes, 'member');
       assert.deepEqual(asBuffer(encodeRows(decodeRows(parsed)).bytes), asBuffer(bytes));
-      version2State().applyWrites([{ rows: parsed }], 5, undefined);
+      sampleState().applyWrites([{ rows: parsed }], 5, undefined);
     },
     rejection: RowError,
   };

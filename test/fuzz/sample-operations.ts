@@ -23,7 +23,7 @@ const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 const LIMITS = { sessionsMax: 4, resultsMax: 16 };
 const SETTINGS = { memoryBudgetBytes: 4_096, requestWindowMs: 1_000, requestBytesMax: 4_096 };
 
-/** Batches with every kind of ID, for the sessions of `version2Entries`. */
+/** Batches with every kind of ID, for the sessions of `sampleEntries`. */
 export const BATCHES: readonly WriteBatch[] = [
   { rows: encodeRows(OPERATIONS), transaction: true, requestId: 'first' },
   {
@@ -37,7 +37,7 @@ export const BATCHES: readonly WriteBatch[] = [
 ];
 
 /** Returns the entries from index 1 of a log that fills every table of format version 2. */
-export function version2Entries(): readonly Uint8Array[] {
+export function sampleEntries(): readonly Uint8Array[] {
   return [
     encodeConfigure(SEED, SETTINGS),
     encodeRegisterSession(LIMITS),
@@ -46,8 +46,8 @@ export function version2Entries(): readonly Uint8Array[] {
   ];
 }
 
-/** Returns a state like the one that `version2Entries` produce. */
-export function version2State(): AtomicState {
+/** Returns a state like the one that `sampleEntries` produce. */
+export function sampleState(): AtomicState {
   const state = new AtomicState();
   state.configureNow({ low: 1, high: 2 }, SETTINGS);
   state.sessions.register(2, LIMITS);

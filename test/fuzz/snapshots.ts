@@ -10,16 +10,16 @@ import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot/save.t
 import { TurnBudget } from '../../server/atomic/turn-budget.ts';
 import { systemClock } from '../../server/raft/clock/clock.ts';
 import type { Decoder } from './decoder.ts';
-import { version2State } from './sample-operations.ts';
+import { sampleState } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 
-/** Returns decoders for the counters file of a snapshot, in our formats and in braft's. */
+/** Returns decoders for the counters file of a snapshot, in our format and in braft's. */
 export async function snapshotDecoders(): Promise<readonly Decoder[]> {
   return [
-    ...(await decodersOf(usedState())),
-    ...(await decodersOf(version2State())),
+    ...(await decodersOf('snapshots without settings', usedState())),
+    ...(await decodersOf('counter snapshots', sampleState())),
     {
       name: "snapshots of braft's example",
       inputs: mutated([Buffer.from(TEXT)]),
@@ -29,11 +29,10 @@ export async function snapshotDecoders(): Promise<readonly Decoder[]> {
   ];
 }
 
-async function decodersOf(state: AtomicState): Promise<readonly Decoder[]> {
+async function decodersOf(name: string, state: AtomicState): Promise<readonly Decoder[]> {
   const blocks: Uint8Array[] = [];
   for await (const block of snapshotBlocks(freezeState(state), budget())) blocks.push(block);
   const [header = new Uint8Array(0), ...rest] = blocks;
-  const name = `counter snapshots of format ${state.formatVersion}`;
   return [
     {
       name,

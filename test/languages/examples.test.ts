@@ -44,7 +44,6 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
     async () => {
       const { example } = await programs();
       await using rig = await AtomicGrpc.start(27_735);
-      await rig.activate();
       const rejections = [
         notLeader(undefined),
         exhausted('EBUSY', 'busy'),

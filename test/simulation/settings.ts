@@ -81,8 +81,6 @@ export type Settings = {
   readonly namedShare: number;
   /** The share of the run after which servers begin to be upgraded. */
   readonly upgradeAfter: number | undefined;
-  /** The newest format versions that the servers support before their upgrade, in rotation. */
-  readonly oldFormats: readonly number[];
   /** The share of the calls in `namedShare` that use the operations of format version 3. */
   readonly version3Share: number;
   /** Whether servers give some writes a short timeout, and commit a fence after an unknown outcome. */
@@ -189,7 +187,6 @@ export function drawSteadySettings(seed: number): Settings {
 
 function drawVersion3Settings(random: SimulationRandom) {
   return {
-    oldFormats: random.pick([[1], [2], [1, 2]]) ?? [1],
     version3Share: random.pick([0, 0.3, 0.6]) ?? 0,
     fences: random.chance(0.5),
   };

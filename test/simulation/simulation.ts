@@ -95,7 +95,7 @@ const BLACK_BOX_EVERY = 5;
 /** The search knows only the operations of the gRPC API, and each unknown outcome slows it down. */
 const BLACK_BOX_LIMITS: Partial<Settings> = { version3Share: 0, fences: false };
 const RETRIES = ['none', 'session', 'requestId'] as const;
-/** The workload of the client that checks whether writes succeed. Every format supports it. */
+/** The workload of the client that checks whether writes succeed. It works during an upgrade. */
 const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;
 
 /** Runs one seed to completion. Returns a violation in the result instead of rejecting. */

@@ -1,6 +1,5 @@
 import { credentials, type ServiceError } from '@grpc/grpc-js';
 import { OriginMetadata } from '../../server/ports/grpc/counters/origin.ts';
-import { setTimeout } from 'node:timers/promises';
 import {
   AtomicServiceClient,
   MaintenanceServiceService,
@@ -20,6 +19,7 @@ import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { addServedGroups } from '../../server/counter-services.ts';
 import { systemClock } from '../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
+import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
 
 /** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */
@@ -35,6 +35,7 @@ export class AtomicGrpc implements AsyncDisposable {
 
   private constructor(port: number, options: Partial<AtomicServiceOptions>) {
     const { machine: stateMachine, node, clock } = this;
+    stateMachine.state.setSettings(options.settings ?? DEFAULT_SETTINGS);
     this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
     this.address = `127.0.0.1:${port}`;
     this.atomic = new AtomicServiceClient(this.address, credentials.createInsecure());
@@ -59,12 +60,6 @@ export class AtomicGrpc implements AsyncDisposable {
     }
     await server.listen('127.0.0.1', port);
     return rig;
-  }
-
-  /** Enables format version 2. */
-  async activate(): Promise<void> {
-    this.node.formats = { ...this.node.formats, version: 2, older: [], unknown: [] };
-    while (this.core.activation() !== 'active') await setTimeout(5);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

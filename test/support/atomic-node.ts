@@ -1,3 +1,4 @@
+import { FIRST_FORMAT } from '../../proto/counters/format.ts';
 import {
   LogIndex,
   RaftError,
@@ -103,10 +104,13 @@ export class FakeAtomicNode implements Pick<
     lineage: 'a1',
     incarnation: 'disk-1',
   };
-  /** By default, an old member keeps the group at format version 1. */
-  formats: FormatStatus = { version: 1, older: [OTHER], unknown: [], unbound: [], others: [OTHER] };
-  /** Members that are older only with respect to format version 3. */
-  version2Members: PeerId[] = [];
+  formats: FormatStatus = {
+    version: FIRST_FORMAT,
+    older: [],
+    unknown: [],
+    unbound: [],
+    others: [OTHER],
+  };
   /** If set, `apply` throws this instead of proposing. */
   applyError: unknown;
   readError: unknown;
@@ -144,9 +148,8 @@ export class FakeAtomicNode implements Pick<
     return lineage === this.currentOrigin.lineage && (term !== 1 || index > this.#index);
   }
 
-  formatStatus(desired = 3): FormatStatus {
-    if (desired < 3) return this.formats;
-    return { ...this.formats, older: [...this.formats.older, ...this.version2Members] };
+  formatStatus(): FormatStatus {
+    return this.formats;
   }
 
   async apply(task: Task<Proposal>): Promise<{ index: LogIndex; term: Term }> {

@@ -1,18 +1,19 @@
-import type { WriteColumns } from '../../server/atomic/state/command.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
+import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 
 /** `['exchange', id, new]` or `['cas', id, expected, new]`. */
 export type Write = readonly [kind: 'exchange' | 'cas', id: bigint, first: bigint, second?: bigint];
 
-/** Encodes writes as columns. A compare-exchange with one value both expects and stores it. */
-export function writes(operations: readonly Write[]): WriteColumns {
-  return {
-    kinds: Uint8Array.from(operations, ([kind]) => (kind === 'exchange' ? 2 : 3)),
-    ids: int64Column(operations.map(([, id]) => id)),
-    expectedValues: int64Column(
-      operations.map(([kind, , first]) => (kind === 'exchange' ? 0n : first)),
+/** Returns a batch of writes. A compare-exchange with one value both expects and stores it. */
+export function writes(operations: readonly Write[]): WriteBatch {
+  const rows = encodeRows(
+    operations.map(([kind, key, first, second = first]) =>
+      kind === 'exchange'
+        ? { type: 'exchange', key, value: first }
+        : { type: 'compareExchange', key, expectedValue: first, newValue: second },
     ),
-    newValues: int64Column(operations.map(([, , first, second]) => second ?? first)),
-  };
+  );
+  return { rows };
 }
 
 export function int64Column(values: readonly bigint[]): Uint8Array {

@@ -60,8 +60,6 @@ export type FakeServerOptions = {
   readonly state?: FakeState;
   /** Origin reported in response metadata. Default: none, like an older server version. */
   readonly origin?: Partial<ReportedOrigin>;
-  /** Version 1 accepts only batches of columns, and lacks List and CloseSession. Default: 2. */
-  readonly apiVersion?: 1 | 2;
 };
 
 /** A scriptable gRPC server with the atomic, maintenance and CLI services. */
@@ -91,7 +89,6 @@ export class FakeAtomicServer implements AsyncDisposable {
     incarnation: this.address,
     ...this.origin,
   }));
-  readonly #apiVersion: 1 | 2;
   readonly #server: Server;
   readonly #streams = new Set<ServerDuplexStream<SessionRequest, SessionResponse>>();
 
@@ -102,7 +99,6 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.leader = options.leader ?? (() => this.peerId);
     this.peers = options.peers ?? (() => [this.peerId]);
     this.origin = options.origin ?? {};
-    this.#apiVersion = options.apiVersion ?? 2;
     this.incarnations.set(this.peerId, this.address);
     this.#server = new Server();
     this.#addServices();
@@ -157,7 +153,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     const unary = { get: unimplemented, exchange: unimplemented, compareExchange: unimplemented };
     this.#server.addService(AtomicServiceService, {
       ...unary,
-      ...(this.#apiVersion === 2 && this.#version2Methods()),
+      ...this.#counterMethods(),
       session: (stream: ServerDuplexStream<SessionRequest, SessionResponse>) => {
         this.#serve(stream);
       },
@@ -192,7 +188,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.#server.addService(CliServiceService, services);
   }
 
-  #version2Methods(): UntypedServiceImplementation {
+  #counterMethods(): UntypedServiceImplementation {
     return {
       closeSession: (
         call: ServerUnaryCall<CloseSessionRequest, object>,
@@ -256,10 +252,7 @@ export class FakeAtomicServer implements AsyncDisposable {
 
   #headers(): Metadata {
     const hasOrigin = this.origin.lineage !== undefined;
-    const headers = hasOrigin ? this.#originMetadata.current().clone() : new Metadata();
-    if (this.#apiVersion === 2) headers.set('atomic-api-version', '2');
-    else headers.remove('atomic-api-version');
-    return headers;
+    return hasOrigin ? this.#originMetadata.current().clone() : new Metadata();
   }
 
   #sendOrigin(call: CallWithMetadata): void {
@@ -271,10 +264,10 @@ export class FakeAtomicServer implements AsyncDisposable {
     const rejection = isChecked
       ? this.#originMetadata.checkCaller(stream.metadata, true)
       : undefined;
-    if (rejection === undefined || this.#apiVersion === 1) this.#sendOrigin(stream);
+    if (rejection === undefined) this.#sendOrigin(stream);
     if (rejection !== undefined) {
       const error = grpcErrorOf(rejection);
-      if (this.#apiVersion === 2) error.metadata.merge(this.#headers());
+      error.metadata.merge(this.#headers());
       stream.emit('error', error);
       return;
     }
@@ -284,8 +277,7 @@ export class FakeAtomicServer implements AsyncDisposable {
       this.messages.push(message);
       const results: BatchResult[] = [];
       for (const batch of message.batches) {
-        const isUnreadable = this.#apiVersion === 1 && batch.kinds.length === 0;
-        const reply = isUnreadable ? EMPTY_BATCH : this.script(batch);
+        const reply = this.script(batch);
         if (reply.type === 'break' || reply.type === 'applyThenBreak') {
           if (reply.type === 'applyThenBreak') this.state.apply(batch);
           stream.emit('error', BROKEN);
@@ -332,12 +324,6 @@ export type AdminReply =
 
 /** A stream error without an outcome trailer, as a proxy would send. */
 const BROKEN = { code: status.UNAVAILABLE, details: 'connection dropped' };
-
-const EMPTY_BATCH = notProposed({
-  status: status.INVALID_ARGUMENT,
-  reason: 'EINVAL',
-  message: 'kinds: the batch is empty',
-});
 
 const STATUS: Omit<
   GetStatusResponse,

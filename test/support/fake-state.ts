@@ -1,4 +1,3 @@
-import { rowsFromColumns } from '../../proto/counters/columns.ts';
 import { INT64_MAX, INT64_MIN, type Key, type Operation } from '../../proto/counters/operation.ts';
 import {
   CANCELLED,
@@ -16,10 +15,9 @@ import { clientOperation } from './client-operation.ts';
 
 type Row = { readonly status: number; readonly value: bigint; readonly ttl: number };
 
-/** Returns the operations of a batch in either encoding. */
+/** Returns the operations of a batch. */
 export function operationsOf(batch: OperationBatch): Operation[] {
-  const rows =
-    batch.kinds.length > 0 ? rowsFromColumns(batch) : parseRows(batch.operations, 'client');
+  const rows = parseRows(batch.operations, 'client');
   return decodeRows(rows).map(clientOperation);
 }
 

@@ -1,5 +1,5 @@
 // Preloaded into a server with --import, to run its self-check every second instead of every
-// minute. The baseline build has no flag for the interval, and tests must not change its code.
+// minute. The server has no flag for the interval.
 
 const DEFAULT_INTERVAL_MS = 60_000;
 const INTERVAL_MS = 1_000;

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { BaselineClient } from './baseline-build.ts';
+import { AtomicError, type AtomicClient } from '../../client/index.ts';
 
 const PACE_MS = 20;
 
@@ -13,12 +13,12 @@ export class SequentialWriter {
   acknowledged = 0n;
   /** The violation or error that stopped the writer. */
   failure: unknown;
-  readonly #client: BaselineClient;
+  readonly #client: AtomicClient;
   readonly #running: Promise<void>;
   #isStopped = false;
 
   /** With `exactlyOnce`, the client must hide every fault, so any error is a failure. */
-  constructor(client: BaselineClient, { id, exactlyOnce }: { id: bigint; exactlyOnce: boolean }) {
+  constructor(client: AtomicClient, { id, exactlyOnce }: { id: bigint; exactlyOnce: boolean }) {
     this.id = id;
     this.#client = client;
     this.#running = this.#run(exactlyOnce).catch((error: unknown) => {
@@ -54,10 +54,7 @@ export class SequentialWriter {
         const { oldValue } = await this.#client.compareExchange(this.id, values);
         return isRetry && oldValue === newValue ? values.expectedValue : oldValue;
       } catch (error) {
-        // The baseline client has its own AtomicError class, so instanceof does not work.
-        const isUnknown =
-          error instanceof Error && 'outcome' in error && error.outcome === 'unknown';
-        if (!isUnknown) throw error;
+        if (!(error instanceof AtomicError) || error.outcome !== 'unknown') throw error;
       }
     }
   }

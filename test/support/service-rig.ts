@@ -24,16 +24,11 @@ export class ServiceRig {
     this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
   }
 
-  /** Returns a rig whose group uses format version 2. */
-  static async activated(options: Partial<AtomicServiceOptions> = {}): Promise<ServiceRig> {
+  /** Returns a rig whose leader has committed the seed and the settings. */
+  static async configured(options: Partial<AtomicServiceOptions> = {}): Promise<ServiceRig> {
     const rig = new ServiceRig(options);
-    await rig.activate();
+    while (rig.machine.state.settings === undefined) await rig.clock.advance(50);
     return rig;
-  }
-
-  async activate(): Promise<void> {
-    this.node.formats = { ...this.node.formats, version: 2, older: [], unknown: [] };
-    while (this.core.activation() !== 'active') await this.clock.advance(10);
   }
 
   /** Starts a call and resolves with its result or its failure. */

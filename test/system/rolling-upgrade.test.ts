@@ -1,25 +1,18 @@
-// Upgrades a group from the real baseline build, one member at a time, under load from old and new
-// clients. The tests are the steps of one scenario and run in order.
-import { credentials, status } from '@grpc/grpc-js';
+// Upgrades a group from this build to an invented next format version, one member at a time and
+// under load. The tests are the steps of one scenario and run in order.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient, type MemberStatus } from '../../client/index.ts';
-import {
-  AddRequest,
-  AtomicServiceClient,
-  ExchangeRequest,
-  type AddResponse,
-} from '../../proto/gen/atomic/v1/atomic.ts';
-import { FORMAT_VERSION_MAX } from '../../server/atomic/service/activation.ts';
-import { called, failureOf } from '../support/atomic-grpc.ts';
-import { baselineBuild, type BaselineBuild } from '../support/baseline-build.ts';
+import { FIRST_FORMAT } from '../../proto/counters/format.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { programFile } from '../support/programs.ts';
 import { SequentialWriter } from '../support/sequential-writer.ts';
 
 type Build = 'old' | 'new';
 
+const NEXT_FORMAT = FIRST_FORMAT + 1;
+const NEXT_SERVER = join(import.meta.dirname, '../support/next-format-server.ts');
 const MEMBERS = [0, 1, 2];
 const WRITERS_PER_CLIENT = 3;
 const TIMEOUT_MS = 120_000;
@@ -27,13 +20,11 @@ const TIMEOUT_MS = 120_000;
 const builds: Build[] = ['old', 'old', 'old'];
 const writers: SequentialWriter[] = [];
 const resources = new AsyncDisposableStack();
-let baseline: BaselineBuild;
 
 const cluster = new ClusterProcess({
   size: MEMBERS.length,
   firstPort: 28_140,
-  programOf: (number) =>
-    builds[number] === 'old' ? baseline.server : programFile('server/main.ts'),
+  programOf: (number) => (builds[number] === 'old' ? programFile('server/main.ts') : NEXT_SERVER),
   // A periodic snapshot would make a requested one fail as busy.
   flags: ['--snapshot_interval=0'],
   nodeFlags: ['--import', join(import.meta.dirname, '../support/frequent-self-checks.ts')],
@@ -44,16 +35,11 @@ const admin = resources.use(
 const client = resources.use(connect({ servers: cluster.conf, timeoutMs: TIMEOUT_MS }));
 
 beforeAll(async () => {
-  baseline = await baselineBuild();
   await cluster.start();
-  const oldClient = (exactlyOnce: boolean) =>
-    resources.use(baseline.connect({ servers: cluster.conf, timeoutMs: TIMEOUT_MS, exactlyOnce }));
-  const clients = [
-    [oldClient(false), false],
-    [oldClient(true), true],
-    [client, true],
-  ] as const;
-  for (const [target, exactlyOnce] of clients) {
+  for (const exactlyOnce of [false, true]) {
+    const target = resources.use(
+      connect({ servers: cluster.conf, timeoutMs: TIMEOUT_MS, exactlyOnce }),
+    );
     for (let count = 0; count < WRITERS_PER_CLIENT; count++) {
       writers.push(new SequentialWriter(target, { id: BigInt(writers.length), exactlyOnce }));
     }
@@ -71,16 +57,6 @@ afterAll(async () => {
 it('installs a snapshot from an old leader on a new follower', async () => {
   await stopAndCompact(0);
   await start(0, 'new');
-});
-
-it('does not apply a new operation while the leader is old', async () => {
-  await transferLeadership(1);
-  await expect(client.add('visits', 1n)).rejects.toMatchObject({
-    code: 'upgradePending',
-    outcome: 'notProposed',
-    reason: 'UPGRADE_PENDING',
-  });
-  await writesContinue();
 });
 
 it('finds equal state hashes in a self-check by a new leader', async () => {
@@ -101,25 +77,13 @@ it('finds equal state hashes in a self-check by an old leader', async () => {
 
 it('rejects new operations and names the member that is still old', async () => {
   await transferLeadership(0);
-  const stock = stockClient(0);
-  const exchange = (fields: Partial<ExchangeRequest>) =>
-    called((done) => stock.exchange({ ...EMPTY_EXCHANGE, value: 1n, ...fields }, done));
-  const calls = [
-    () => add(stock, { id: 100n }),
-    () => exchange({ name: 'visits' }),
-    () => exchange({ id: 100n, requestId: 'first' }),
-  ];
-  for (const call of calls) {
-    expect(await failureOf(call())).toMatchObject({
-      code: status.FAILED_PRECONDITION,
-      detail: {
-        reason: 'UPGRADE_PENDING',
-        message: expect.stringContaining(`:${cluster.server(2).port}`),
-      },
-    });
-  }
-  await expect(client.add('visits', 1n)).rejects.toMatchObject({ reason: 'UPGRADE_PENDING' });
-  expect([await client.get(100n), await client.get('visits')]).toEqual([0n, 0n]);
+  await client.add('visits', 1n);
+  await expect(client.delete('visits')).rejects.toMatchObject({
+    code: 'upgradePending',
+    outcome: 'notProposed',
+    message: expect.stringContaining(`remove ${cluster.server(2).peer}`),
+  });
+  expect(await client.get('visits')).toBe(1n);
 });
 
 it('allows a downgrade before the last member is upgraded', async () => {
@@ -130,7 +94,7 @@ it('allows a downgrade before the last member is upgraded', async () => {
   await transferLeadership(0);
   await stop(0);
   await start(0, 'new');
-  expect((await statusOf(0)).formatVersion).toBe(1);
+  expect((await statusOf(0)).formatVersion).toBe(FIRST_FORMAT);
 });
 
 it('serves new operations at every member once the last one is upgraded', async () => {
@@ -138,13 +102,14 @@ it('serves new operations at every member once the last one is upgraded', async 
   await start(2, 'new');
   await cluster.until('every member uses the newest format version', async () => {
     const all = await Promise.all(MEMBERS.map(statusOf));
-    return all.every(({ formatVersion }) => formatVersion === FORMAT_VERSION_MAX);
+    return all.every(({ formatVersion }) => formatVersion === NEXT_FORMAT);
   });
   await writesContinue();
-  expect(await client.add('visits', 1n)).toMatchObject({ value: 1n });
   for (const member of MEMBERS) {
-    const response = await add(stockClient(member), { name: 'visits', requestId: 'second' });
-    expect(response.value).toBe(2n);
+    const servers = cluster.server(member).peer;
+    await using pinned = connect({ servers, direct: false, timeoutMs: TIMEOUT_MS });
+    expect(await pinned.delete('visits')).toMatchObject({ existed: true });
+    await pinned.add('visits', 2n);
   }
 });
 
@@ -160,7 +125,7 @@ it('does not start the old build on an upgraded directory, and says why', async 
     await cluster.until('the old build exits', () => Promise.resolve(!isRunning(1)));
     expect(server.child.exitCode).not.toBe(0);
     expect(readFileSync(server.log, 'utf8').slice(logged)).toContain(
-      `the group writes format version ${FORMAT_VERSION_MAX}; this program supports up to 1: upgrade it`,
+      `the group writes format version ${NEXT_FORMAT}; this program supports up to ${FIRST_FORMAT}: upgrade it`,
     );
     await start(1, 'new');
   }
@@ -177,23 +142,6 @@ it('has lost no write and applied none twice', async () => {
   expect(await client.get('visits')).toBe(2n);
   expect(MEMBERS.filter(isRunning)).toEqual(MEMBERS);
 });
-
-const EMPTY_ADD = AddRequest.decode(new Uint8Array(0));
-const EMPTY_EXCHANGE = ExchangeRequest.decode(new Uint8Array(0));
-
-function stockClient(member: number): AtomicServiceClient {
-  const address = `127.0.0.1:${cluster.server(member).port}`;
-  return resources.adopt(
-    new AtomicServiceClient(address, credentials.createInsecure()),
-    (stock) => {
-      stock.close();
-    },
-  );
-}
-
-function add(stock: AtomicServiceClient, fields: Partial<AddRequest>): Promise<AddResponse> {
-  return called((done) => stock.add({ ...EMPTY_ADD, ...fields }, done));
-}
 
 function statusOf(member: number): Promise<MemberStatus> {
   return admin.getStatus(cluster.server(member).peer);

@@ -7,8 +7,6 @@ const PAUSE_MS = 300_000;
 type LeadershipTransferDependencies = {
   readonly node: Pick<NodeApi<unknown>, 'group' | 'status' | 'transferLeadershipTo'>;
   readonly logger: Logger;
-  /** Whether the followers are new enough to ping. */
-  readonly expectsPings: () => boolean;
 };
 
 /**
@@ -31,10 +29,10 @@ export class LeadershipTransfer {
 
   /** Call it every `TICK_INTERVAL_MS`. */
   tick(): void {
-    const { node, logger, expectsPings } = this.#deps;
+    const { node, logger } = this.#deps;
     const status = node.status();
     // With a tolerance, a quorum of the followers keep up and reach each other.
-    const canTakeOver = (faultTolerance(status) ?? 0) > 0 && expectsPings();
+    const canTakeOver = (faultTolerance(status) ?? 0) > 0;
     this.#silentMs = canTakeOver ? this.#silentMs + TICK_INTERVAL_MS : 0;
     this.#pauseMs -= TICK_INTERVAL_MS;
     if (this.#silentMs < cutOffMs(status) || this.#pauseMs > 0) return;

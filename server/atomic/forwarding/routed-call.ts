@@ -1,7 +1,6 @@
 import type { Rows } from '../../../proto/counters/rows.ts';
 import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
-import type { ActivationPhase } from '../service/activation.ts';
 import type { Call } from '../../../proto/counters/service.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 import type { Reservation } from './forwarder-session.ts';
@@ -17,15 +16,6 @@ export type Attempt = {
   readonly failed: (failure: Failure) => void;
 };
 
-/** What a caller of the router requires of the group. */
-export type Requirements = {
-  /**
-   * Fails the call in format version 1, where a follower redirects instead of forwarding, and the
-   * result of a write does not say whether its key existed.
-   */
-  readonly needsActivation?: boolean;
-};
-
 /** The constant description of a call. */
 export type CallRequest = {
   /**
@@ -38,15 +28,8 @@ export type CallRequest = {
   readonly rows?: Rows;
   /** A write that gets its numbers only after all earlier writes have completed. */
   readonly isFence?: boolean;
-  readonly caller: Pick<Call<never>, 'deadline' | 'failed' | 'isPinned'> & Requirements;
+  readonly caller: Pick<Call<never>, 'deadline' | 'failed' | 'isPinned'>;
   readonly send: (attempt: Attempt) => void;
-};
-
-/** The service that decides whether the group uses format version 2 and executes calls. */
-export type LocalService = LeaderService & {
-  activation(): ActivationPhase;
-  checkActive(): Failure | undefined;
-  checkRows(rows: Rows): Failure | undefined;
 };
 
 /** A call from its arrival at the router until its caller has a result. */

@@ -9,7 +9,6 @@ import {
   notProposed,
   type Failure,
 } from '../../../proto/counters/failure.ts';
-import type { ActivationPhase } from '../service/activation.ts';
 import { LinkedList } from '../../../proto/model/linked-list.ts';
 import type {
   Call,
@@ -20,15 +19,7 @@ import type {
 } from '../../../proto/counters/service.ts';
 import type { Availability } from './availability.ts';
 import { ForwarderSession } from './forwarder-session.ts';
-import {
-  RoutedCall,
-  isTransient,
-  replyTo,
-  type Attempt,
-  type CallRequest,
-  type LocalService,
-  type Requirements,
-} from './routed-call.ts';
+import { RoutedCall, isTransient, replyTo, type Attempt, type CallRequest } from './routed-call.ts';
 import type { ForwardingTransport, LeaderLink, LeaderService } from './transport.ts';
 
 /** Limits of the calls that one router has accepted and not yet completed. */
@@ -51,7 +42,7 @@ const DEFAULT_LIMITS: RouterLimits = {
 
 export type RouterOptions = {
   readonly node: Pick<NodeApi<unknown>, 'peer' | 'leaderId' | 'origin'>;
-  readonly local: LocalService;
+  readonly local: LeaderService;
   readonly transport: ForwardingTransport;
   readonly clock: Clock;
   /** Default: the member always serves. */
@@ -142,7 +133,7 @@ export class ForwardingRouter implements CounterService {
     return { forwarded: this.#forwarded, resent: this.#resent, held: this.#held.size };
   }
 
-  write(caller: WriteCall & Requirements): void {
+  write(caller: WriteCall): void {
     this.#write(caller, false);
   }
 
@@ -172,7 +163,7 @@ export class ForwardingRouter implements CounterService {
     });
   }
 
-  read(caller: ReadCall & Requirements): void {
+  read(caller: ReadCall): void {
     const { rows, consistency } = caller;
     this.#accept({
       kind: 'read',
@@ -210,11 +201,11 @@ export class ForwardingRouter implements CounterService {
    * this member forwards nothing. It is not retried, and never completes if the link is silent.
    */
   ping(caller: Call<void>): void {
-    const { node, local, clock } = this.#options;
+    const { node, clock } = this.#options;
     this.#abandonSilentLink();
     this.#observeNode();
     if (this.#leader === undefined || this.#isClosed) return;
-    if (this.#leader === node.peer || local.activation() === 'blocked') {
+    if (this.#leader === node.peer) {
       caller.succeeded();
       return;
     }
@@ -305,33 +296,10 @@ export class ForwardingRouter implements CounterService {
 
   /** Sends or fails a call. Returns false if it must be held. */
   #route(call: RoutedCall): boolean {
-    const activation = this.#options.local.activation();
-    const rejection = this.#checkFormat(call.request, activation);
-    if (rejection === undefined) return this.#routeReadable(call, activation);
-    this.#fail(call, rejection);
-    return true;
-  }
-
-  /** An older leader could not parse the rows, so the leader's own check is not enough. */
-  #checkFormat({ rows, caller }: CallRequest, activation: ActivationPhase): Failure | undefined {
-    const { local } = this.#options;
-    switch (activation) {
-      case 'blocked':
-        return caller.needsActivation === true ? local.checkActive() : undefined;
-      case 'imminent':
-        return undefined;
-      case 'active':
-        // Without a leader, the call is held. The first leader of a restored group raises the version.
-        return rows === undefined || this.#leader === undefined ? undefined : local.checkRows(rows);
-    }
-  }
-
-  #routeReadable(call: RoutedCall, activation: ActivationPhase): boolean {
     const { local, availability } = this.#options;
-    if (activation === 'blocked') return this.#routeUnnumbered(call);
     const isNewRead = call.request.kind === 'read' && call.lastFailure === undefined;
     if (isNewRead && availability?.isBehind() !== true) return this.#send(call, local);
-    if (activation === 'imminent' || this.#leader === undefined) return false;
+    if (this.#leader === undefined) return false;
     if (this.#needsNumbers(call)) return this.#routeWithNewNumbers(call, this.#leader);
     return this.#send(call, this.#serviceOf(this.#leader));
   }
@@ -339,17 +307,6 @@ export class ForwardingRouter implements CounterService {
   #needsNumbers({ request, reservation }: RoutedCall): boolean {
     if (request.kind !== 'write') return false;
     return reservation === undefined || reservation.session !== this.#session;
-  }
-
-  /** While old members remain, the local service's result is final, including a redirect. */
-  #routeUnnumbered(call: RoutedCall): boolean {
-    if (call.mayBeApplied) {
-      this.#fail(call, SESSION_LOST);
-      return true;
-    }
-    if (call.reservation !== undefined) call.reservation.isReleased = true;
-    call.reservation = undefined;
-    return this.#send(call, this.#options.local, 'final');
   }
 
   #routeWithNewNumbers(call: RoutedCall, leader: PeerId): boolean {
@@ -405,7 +362,7 @@ export class ForwardingRouter implements CounterService {
     return this.#link;
   }
 
-  #send(call: RoutedCall, service: LeaderService, failures?: 'final'): true {
+  #send(call: RoutedCall, service: LeaderService): true {
     const { clock } = this.#options;
     const link = service === this.#link?.link ? this.#link : undefined;
     const isAwaited = (): boolean => {
@@ -428,8 +385,7 @@ export class ForwardingRouter implements CounterService {
       failed: (failure) => {
         if (!isAwaited()) return;
         call.endAttempt(failure);
-        if (failures === 'final') this.#fail(call, failure);
-        else this.#retryOrFail(call, service, failure);
+        this.#retryOrFail(call, service, failure);
       },
     };
     this.#count(call, link);

@@ -1,11 +1,7 @@
-import type { Columns } from '../../../proto/counters/columns.ts';
 import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
 } from '../../../proto/counters/operation.ts';
-import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
-import { readInt64 } from '../../../proto/counters/words.ts';
-import type { Counters } from '../state/counters.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
@@ -25,8 +21,6 @@ export type ServiceLimits = {
   readonly inFlightOperationsMax: number;
   /** Bytes of writes admitted and not yet completed. */
   readonly inFlightBytesMax: number;
-  /** Counters in the map, until the memory budget of format version 2 replaces this limit. */
-  readonly mapEntriesMax: number;
 };
 
 export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
@@ -36,29 +30,18 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
   // A higher limit would only add queueing delay and memory use.
   inFlightOperationsMax: 100_000,
   inFlightBytesMax: 64 * (1 << 20),
-  mapEntriesMax: 16_777_216,
 };
 
 /** Admission control: counts in-flight operations and rejects requests that exceed a limit. */
 export class Admission {
   readonly #limits: ServiceLimits;
-  readonly #counters: () => Counters;
   readonly #released: (operations: number) => void;
   #operations = 0;
   #bytes = 0;
-  #writes = 0;
 
-  /**
-   * @param counters - returns the current map, which loading a snapshot replaces.
-   * @param released - called with the number of operations that are no longer in flight.
-   */
-  constructor(
-    limits: ServiceLimits,
-    counters: () => Counters,
-    released: (operations: number) => void,
-  ) {
+  /** @param released - called with the number of operations that are no longer in flight. */
+  constructor(limits: ServiceLimits, released: (operations: number) => void) {
     this.#limits = limits;
-    this.#counters = counters;
     this.#released = released;
   }
 
@@ -74,27 +57,19 @@ export class Admission {
     return invalid(`${text}: send smaller batches or raise message_bytes_max at the servers`);
   }
 
-  /**
-   * Admits a batch of writes, or returns why it must not be proposed. `columns` is the batch in
-   * format version 1, if the group still uses that.
-   */
-  admitWrite(batch: WriteBatch, columns: Columns | undefined): Failure | undefined {
+  /** Admits a batch of writes, or returns why it must not be proposed. */
+  admitWrite(batch: WriteBatch): Failure | undefined {
     const operations = batch.rows.count;
     const bytes = batchBytes(batch);
-    const rejection =
-      checkBatch(batch) ??
-      this.#checkCapacity(operations, bytes) ??
-      (columns && this.#checkSize(columns));
+    const rejection = checkBatch(batch) ?? this.#checkCapacity(operations, bytes);
     if (rejection !== undefined) return rejection;
     this.#operations += operations;
-    this.#writes += operations;
     this.#bytes += bytes;
     return undefined;
   }
 
   /** Releases the capacity of a write that has completed or failed. */
   releaseWrite(batch: WriteBatch): void {
-    this.#writes -= batch.rows.count;
     this.#bytes -= batchBytes(batch);
     this.release(batch.rows.count);
   }
@@ -134,29 +109,9 @@ export class Admission {
     }
     return undefined;
   }
-
-  /**
-   * Rejects a batch that could grow the map beyond its limit, assuming that every in-flight write
-   * creates a counter. IDs are looked up only near the limit; writes to existing IDs always pass.
-   */
-  #checkSize({ ids, kinds }: Columns): Failure | undefined {
-    const { mapEntriesMax } = this.#limits;
-    const counters = this.#counters();
-    const freeEntries = mapEntriesMax - counters.size - this.#writes;
-    if (kinds.length <= freeEntries) return undefined;
-    let absent = 0;
-    for (let at = 0; at < ids.length; at += FIELD_BYTES) {
-      if (counters.get(readInt64(ids, at)) === undefined) absent++;
-    }
-    if (absent === 0 || absent <= freeEntries) return undefined;
-    return exhausted(
-      'ENOSPC',
-      `the map is full: the limit is ${mapEntriesMax} counters; raise map_entries_max`,
-    );
-  }
 }
 
-/** Returns an upper bound of the size of a batch in an entry of format version 2. */
+/** Returns an upper bound of the size of a batch in an entry. */
 export function batchBytes({ rows, requestId }: WriteBatch): number {
   const idBytes = requestId === undefined ? 0 : Buffer.byteLength(requestId);
   return BATCH_HEADER_BYTES + rows.bytes.length + idBytes;

@@ -35,37 +35,6 @@ export const REQUEST_TABLE_FULL: Failure = exhausted(
     'request_window_s at the servers',
 );
 
-/** Returns the failure of a request that needs format version 2 before it is active. */
-export function upgradePending(oldMembers: readonly string[]): Failure {
-  const remedy = upgradeRemedy(oldMembers);
-  return notActivated(`every member has confirmed that it supports them: ${remedy}`);
-}
-
-/** Returns the failure of a request that needs format version 3 before all members support it. */
-export function version3Pending(oldMembers: readonly string[]): Failure {
-  return notProposed({
-    code: 'precondition',
-    reason: 'UPGRADE_PENDING',
-    message:
-      'this command needs format version 3, which is enabled only after every member has ' +
-      `confirmed that it supports it: ${upgradeRemedy(oldMembers)}`,
-  });
-}
-
-function upgradeRemedy(oldMembers: readonly string[]): string {
-  if (oldMembers.length === 0) return 'try again shortly';
-  return `upgrade, start or remove ${oldMembers.join(', ')}`;
-}
-
-/** Returns the failure of a request that needs format version 2, which waits for `condition`. */
-export function notActivated(condition: string): Failure {
-  return notProposed({
-    code: 'precondition',
-    reason: 'UPGRADE_PENDING',
-    message: `add, delete, expiry, names, transactions and request IDs are enabled only after ${condition}`,
-  });
-}
-
 export const WRITE_TIMED_OUT: Failure = {
   outcome: 'unknown',
   code: 'unknown',

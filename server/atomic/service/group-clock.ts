@@ -18,7 +18,7 @@ export class GroupClock {
   /** Returns whole milliseconds. A member that is not the leader returns the last applied stamp. */
   now(): number {
     const { leaderTerm: term, state } = this.#stateMachine;
-    if (term === undefined || state.formatVersion === 1) return state.timeMs;
+    if (term === undefined) return state.timeMs;
     const localMs = this.#clock.now();
     // `leaderTerm` is set only after all entries of earlier terms have been applied.
     if (this.#start?.term !== term) this.#start = { term, groupMs: state.timeMs, localMs };

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import type { Rows } from '../../../proto/counters/rows.ts';
 import {
   silentLogger,
   type Clock,
@@ -15,7 +14,6 @@ import {
 } from '../state/command.ts';
 import type { Settings } from '../state/settings.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
-import { Activation, type ActivationPhase } from './activation.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } from './admission.ts';
 import { Backpressure } from './backpressure.ts';
 import type {
@@ -35,14 +33,15 @@ import {
   invalid,
   type Failure,
 } from '../../../proto/counters/failure.ts';
-import { WRITE_TIMED_OUT, failureOfWrite, notActivated, notLeader } from './failures.ts';
+import { WRITE_TIMED_OUT, failureOfWrite, notLeader } from './failures.ts';
+import { FormatCheck, type Formats } from './format-check.ts';
 import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
 import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
 import { ReadBatcher } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
-import { WriteBatcher, columnsOf } from './writes.ts';
+import { WriteBatcher } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
 export type AtomicServiceOptions = {
@@ -59,8 +58,10 @@ export type AtomicServiceOptions = {
   readonly settings?: Settings;
   /** Fetches the settings that another member desires. If absent, the leader's own apply. */
   readonly fetchSettings?: (peer: PeerId) => Promise<Settings>;
-  /** 8 bytes that seed the group's key hash if this member activates it. Default: random. */
+  /** 8 bytes that seed the group's key hash if this member is its first leader. Default: random. */
   readonly hashSeed?: Uint8Array;
+  /** Default: those of this build. */
+  readonly formats?: Formats;
   readonly logger?: Logger;
   /** Receives ClientAhead. */
   readonly problems?: Problems;
@@ -80,7 +81,6 @@ const HELD_MS_MAX = 250;
 const HASH_SEED_BYTES = 8;
 /** How often the service checks whether it must propose an entry of its own. */
 const POLL_MS = 250;
-const ACTIVATION_POLL_MS = 10;
 
 /**
  * The protocol-independent counter service of one group. It admits requests, combines those that
@@ -90,7 +90,7 @@ const ACTIVATION_POLL_MS = 10;
 export class AtomicServiceCore implements CounterService {
   readonly counts = new OperationCounts();
   readonly #options: AtomicServiceOptions;
-  readonly #activation: Activation;
+  readonly #formats: FormatCheck;
   readonly #expiry: Expiry;
   readonly #settings: SettingsSync;
   readonly #admission: Admission;
@@ -108,15 +108,14 @@ export class AtomicServiceCore implements CounterService {
     const limits = { ...DEFAULT_SERVICE_LIMITS, ...options.limits };
     this.#deadlines = new DeadlineSweep(clock);
     this.#backpressure = new Backpressure(this.#deadlines);
-    const counters = () => stateMachine.state.counters;
-    this.#admission = new Admission(limits, counters, (operations) => {
+    this.#admission = new Admission(limits, (operations) => {
       this.#backpressure.release(this.operationsInFlight === 0 ? Infinity : operations);
     });
     const groupClock = new GroupClock(clock, stateMachine);
-    this.#activation = new Activation(node, stateMachine, clock);
+    this.#formats = new FormatCheck(node, options.formats);
     this.#expiry = new Expiry({ node, stateMachine, clock, groupClock });
     this.#settings = settingsSyncOf(options);
-    this.#cancelPoll = clock.after(ACTIVATION_POLL_MS, this.#poll);
+    this.#cancelPoll = clock.after(POLL_MS, this.#poll);
     const shared = {
       groupClock,
       expiry: this.#expiry,
@@ -131,7 +130,7 @@ export class AtomicServiceCore implements CounterService {
     };
     this.#writes = new WriteBatcher({
       ...shared,
-      checkTerm: options.checkTerm ?? true,
+      apply: this.#apply,
       entryOperationsMax: limits.entryOperationsMax,
       ...(options.onWriteLatency === undefined ? {} : { onLatency: options.onWriteLatency }),
     });
@@ -184,24 +183,21 @@ export class AtomicServiceCore implements CounterService {
 
   #write(call: WriteCall): void {
     const { batch } = call;
-    const columns = this.#isActive() ? undefined : columnsOf(batch);
     const rejection =
       this.#checkLeader(call.deadline) ??
-      (columns === undefined ? this.checkActive() : undefined) ??
-      this.checkRows(batch.rows) ??
-      this.#admission.admitWrite(batch, columns);
+      this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
+      this.#admission.admitWrite(batch);
     if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#writes.add(call, columns);
+    else this.#writes.add(call);
   }
 
   /**
    * Reads once the state is confirmed to be recent enough. A follower redirects a read of a key
-   * with a TTL and, before activation, every read that is not a `member` read.
+   * with a TTL.
    */
   read(call: ReadCall): void {
     const isLeader = this.#options.node.isLeader();
-    const readsAnywhere = this.#isActive() && call.leaderOnly !== true;
-    const canServe = isLeader || readsAnywhere || call.consistency === 'member';
+    const canServe = isLeader || call.leaderOnly !== true;
     const rejection =
       this.#checkAvailable(call.deadline) ??
       (canServe ? this.#admission.admit(call.rows.count) : notLeader(this.leader()));
@@ -224,45 +220,20 @@ export class AtomicServiceCore implements CounterService {
 
   registerSession(call: RegisterCall): void {
     if (call.isMember === true) {
-      const rejection = this.#checkLeader(call.deadline) ?? this.checkActive();
-      if (rejection !== undefined) this.#reject(call, rejection);
-      else this.#propose(call, encodeRegisterForwarder());
+      this.#propose(call, encodeRegisterForwarder());
       return;
     }
     const limits = this.#options.sessionLimits ?? DEFAULT_SESSION_LIMITS;
     this.#propose(call, encodeRegisterSession(limits));
   }
 
-  /** Format version 1 cannot close a session: the call succeeds, and the table evicts it later. */
   closeSession(call: Call<void> & { readonly sessionId: number }): void {
     const { sessionId, deadline, seen, failed } = call;
     const succeeded = (_index?: number, position?: CommitPosition): void => {
       call.succeeded(undefined, position);
     };
     if (!isUnsigned(sessionId)) failed(invalid('session_id: use the ID from RegisterSession'));
-    else if (!this.#isActive()) succeeded();
     else this.#propose({ deadline, seen, succeeded, failed }, encodeCloseSession(sessionId));
-  }
-
-  activation(): ActivationPhase {
-    return this.#activation.phase();
-  }
-
-  /** Returns a failure until format version 2 is active. */
-  checkActive(): Failure | undefined {
-    if (this.#isActive()) return undefined;
-    const condition = this.#settings.awaitedCondition;
-    return condition === undefined ? this.#activation.rejection() : notActivated(condition);
-  }
-
-  /** Whether every member can read the operations of format version 3. */
-  hasVersion3(): boolean {
-    return this.#activation.hasVersion3();
-  }
-
-  /** Returns a failure if the group's format version cannot hold the rows. */
-  checkRows(rows: Rows): Failure | undefined {
-    return this.#activation.checkRows(rows);
   }
 
   /**
@@ -287,9 +258,16 @@ export class AtomicServiceCore implements CounterService {
   }
 
   readonly #poll = (): void => {
-    const delayMs = this.activation() === 'imminent' ? ACTIVATION_POLL_MS : POLL_MS;
     this.#settings.poll();
-    this.#cancelPoll = this.clock.after(Math.min(delayMs, this.#expiry.poll()), this.#poll);
+    this.#cancelPoll = this.clock.after(Math.min(POLL_MS, this.#expiry.poll()), this.#poll);
+  };
+
+  /** Proposes a caller's entry. No such entry precedes the group's seed and settings. */
+  readonly #apply: ServiceNode['apply'] = (task) => {
+    const { node, stateMachine, checkTerm = true } = this.#options;
+    const expectedTerm = stateMachine.leaderTerm;
+    const checked = checkTerm && expectedTerm !== undefined ? { ...task, expectedTerm } : task;
+    return this.#settings.configuring()?.then(() => node.apply(checked)) ?? node.apply(checked);
   };
 
   #lacksSeen({ seen }: Call<never>): boolean {
@@ -317,7 +295,7 @@ export class AtomicServiceCore implements CounterService {
   }
 
   #proposeNow(call: Call<number>, data: Uint8Array): void {
-    const { node, stateMachine, checkTerm = true } = this.#options;
+    const { node } = this.#options;
     const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(1);
     if (rejection !== undefined) {
       this.#reject(call, rejection);
@@ -336,8 +314,7 @@ export class AtomicServiceCore implements CounterService {
       if (typeof result === 'number') call.succeeded(result, node.commitPosition());
       else call.failed(result);
     };
-    const term = checkTerm ? stateMachine.leaderTerm : undefined;
-    node.apply({ data, ...(term === undefined ? {} : { expectedTerm: term }) }).then(
+    this.#apply({ data }).then(
       ({ index }) => {
         finish(index);
       },
@@ -350,10 +327,6 @@ export class AtomicServiceCore implements CounterService {
   #reject(call: Pick<Call<never>, 'failed'>, rejection: Failure): void {
     this.counts.recordRejection(rejection);
     call.failed(rejection);
-  }
-
-  #isActive(): boolean {
-    return this.#options.stateMachine.state.formatVersion > 1;
   }
 
   #checkLeader(deadline: number): Failure | undefined {

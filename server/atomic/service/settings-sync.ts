@@ -1,9 +1,8 @@
-import { messageOf } from '../../../proto/model/error.ts';
+import { RaftError, asRaftError, messageOf } from '../../../proto/model/error.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeConfigure } from '../state/command.ts';
 import type { Settings } from '../state/settings.ts';
-import { STATE_FORMAT_VERSION } from './activation.ts';
 import { BUDGET_MIB_MIN, MIB } from './desired-settings.ts';
 import type { ServiceNode } from './service-node.ts';
 
@@ -18,11 +17,10 @@ export type SettingsSyncDependencies = {
 };
 
 const REFRESH_INTERVAL_MS = 5_000;
-const RETRY_MS = 200;
 
 /**
- * Activates format version 2 and keeps the replicated settings in line with the members' flags and
- * memory limits. The result does not depend on which member is the leader.
+ * Commits the group's hash seed and first settings, and then keeps the settings in line with the
+ * members' flags and memory limits. The result does not depend on which member is the leader.
  */
 export class SettingsSync {
   readonly #deps: SettingsSyncDependencies;
@@ -30,15 +28,29 @@ export class SettingsSync {
   #refreshedFor = '';
   #dueAt = -Infinity;
   #isRunning = false;
-  #awaitedCondition: string | undefined;
+  /** The attempt in progress to commit the first `configure` entry. */
+  #configuring: Promise<void> | undefined;
+  #hasWarned = false;
 
   constructor(deps: SettingsSyncDependencies) {
     this.#deps = deps;
   }
 
-  /** What activation waits for although every member supports it, with the remedy. */
-  get awaitedCondition(): string | undefined {
-    return this.#awaitedCondition;
+  /**
+   * Returns undefined if the group has its seed and settings. Otherwise the leader commits them, and
+   * the promise resolves once they are applied. It rejects with a RaftError whose outcome is
+   * `notProposed`, which is that of the writes that waited for it.
+   */
+  configuring(): Promise<void> | undefined {
+    const { state, leaderTerm } = this.#deps.stateMachine;
+    if (this.#configuring !== undefined || state.settings !== undefined) return this.#configuring;
+    this.#configuring = this.#configureFirst(leaderTerm)
+      .catch((cause: unknown) => {
+        const { code, message } = asRaftError(cause);
+        throw new RaftError(code, message, { cause });
+      })
+      .finally(() => (this.#configuring = undefined));
+    return this.#configuring;
   }
 
   /** Starts a refresh if this member is the leader and one is due. */
@@ -46,8 +58,7 @@ export class SettingsSync {
     const { node, stateMachine, clock } = this.#deps;
     const term = stateMachine.leaderTerm;
     if (term === undefined || this.#isRunning) return;
-    const { version, others } = node.formatStatus();
-    if (version < STATE_FORMAT_VERSION) return;
+    const { others } = node.formatStatus();
     const subject = [term, ...others].join();
     if (subject === this.#refreshedFor && clock.now() < this.#dueAt) return;
     this.#refreshedFor = subject;
@@ -58,35 +69,36 @@ export class SettingsSync {
     const { stateMachine, clock, logger } = this.#deps;
     this.#isRunning = true;
     try {
-      const current = stateMachine.state.settings ?? (await this.#activate(term));
+      await this.configuring();
+      const current = stateMachine.state.settings;
       if (current !== undefined) await this.#update(term, current);
-      this.#dueAt = clock.now() + REFRESH_INTERVAL_MS;
     } catch (error) {
       logger.debug('cannot replicate the settings now', { reason: messageOf(error) });
-      const isActive = stateMachine.state.settings !== undefined;
-      this.#dueAt = clock.now() + (isActive ? REFRESH_INTERVAL_MS : RETRY_MS);
     } finally {
+      this.#dueAt = clock.now() + REFRESH_INTERVAL_MS;
       this.#isRunning = false;
     }
   }
 
   /**
-   * Activates format version 2, unless the existing counters exceed the memory budget. Converting
-   * them could then exhaust the memory of all members at the same entry, again after each restart.
+   * Fails if counters that were imported from braft exceed the memory budget. Rehashing them could
+   * then exhaust the memory of all members at the same entry, again after each restart.
    */
-  async #activate(term: Term): Promise<Settings | undefined> {
+  async #configureFirst(term: Term | undefined): Promise<void> {
     const { stateMachine, logger, desired } = this.#deps;
+    if (term === undefined) throw new RaftError('EPERM', 'not the leader');
     const { keyBytes } = stateMachine.state.usage();
     // Callers of a new group are waiting, so it does not wait for the other members.
     if (keyBytes <= BUDGET_MIB_MIN * MIB) return this.#configure(term, desired);
     const settings = await this.#agreedSettings(desired);
-    const previous = this.#awaitedCondition;
-    this.#awaitedCondition = budgetCondition(keyBytes, settings);
-    if (this.#awaitedCondition === undefined) return this.#configure(term, settings);
-    if (previous === undefined) {
-      logger.warn(`format version 2 is activated only after ${this.#awaitedCondition}`);
-    }
-    return undefined;
+    if (keyBytes <= settings.memoryBudgetBytes) return this.#configure(term, settings);
+    const message =
+      `the group accepts no writes, because the imported counters (${Math.ceil(keyBytes / MIB)} ` +
+      `MiB) exceed the memory budget (${Math.floor(settings.memoryBudgetBytes / MIB)} MiB): raise ` +
+      'the memory limit or memory_budget_mib of every member';
+    if (!this.#hasWarned) logger.warn(message);
+    this.#hasWarned = true;
+    throw new RaftError('ENOSPC', message);
   }
 
   async #update(term: Term, current: Settings): Promise<void> {
@@ -94,11 +106,10 @@ export class SettingsSync {
     if (!areEqual(agreed, current)) await this.#configure(term, agreed);
   }
 
-  async #configure(term: Term, settings: Settings): Promise<Settings> {
+  async #configure(term: Term, settings: Settings): Promise<void> {
     const { node, logger, hashSeed } = this.#deps;
     await node.apply({ data: encodeConfigure(hashSeed, settings), expectedTerm: term });
-    logger.info('the group uses format version 2 with these settings', settings);
-    return settings;
+    logger.info('the group uses these settings', settings);
   }
 
   /**
@@ -121,15 +132,6 @@ export class SettingsSync {
       requestBytesMax: Math.min(...all.map((each) => each.requestBytesMax)),
     };
   }
-}
-
-function budgetCondition(keyBytes: number, { memoryBudgetBytes }: Settings): string | undefined {
-  if (keyBytes <= memoryBudgetBytes) return undefined;
-  return (
-    `the existing counters (${Math.ceil(keyBytes / MIB)} MiB) fit in the memory budget ` +
-    `(${Math.floor(memoryBudgetBytes / MIB)} MiB): raise the memory limit or memory_budget_mib ` +
-    'of every member'
-  );
 }
 
 function areEqual(first: Settings, second: Settings): boolean {

@@ -1,4 +1,3 @@
-import { columnsFromRows } from '../../../proto/counters/columns.ts';
 import {
   MEMORY_FULL,
   REQUEST_ID_REUSED as ID_REUSED,
@@ -6,10 +5,9 @@ import {
   SESSION_UNKNOWN,
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
-import { GET } from '../../../proto/counters/rows.ts';
 import type { CommitPosition, Term } from '../../raft/index.ts';
 import { Results } from '../state/results.ts';
-import { encodeBatch, encodeWrites, type WriteColumns } from '../state/command.ts';
+import { encodeWrites } from '../state/command.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
 import { withRelativeTimes } from './absolute-times.ts';
@@ -18,6 +16,7 @@ import { BatchPacer, type Load } from './batch-pacer.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { WriteCall } from '../../../proto/counters/service.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
+import type { ServiceNode } from './service-node.ts';
 import type { Waiting } from './deadlines.ts';
 import {
   REQUEST_ID_REUSED,
@@ -40,16 +39,8 @@ const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
   [TABLE_FULL, REQUEST_TABLE_FULL],
 ]);
 
-/** Converts a batch to format version 1, or returns undefined if that cannot express it. */
-export function columnsOf(batch: WriteBatch): WriteColumns | undefined {
-  const { rows, transaction, requestId, writeId } = batch;
-  if (transaction === true || requestId !== undefined) return undefined;
-  const columns = rows.bytes[0] === GET ? undefined : columnsFromRows(rows);
-  return columns && { ...columns, writeId };
-}
-
 export type WriteBatcherDependencies = BatcherDependencies & {
-  readonly checkTerm: boolean;
+  readonly apply: ServiceNode['apply'];
   readonly entryOperationsMax: number;
 };
 
@@ -69,10 +60,10 @@ export class WriteBatcher {
     });
   }
 
-  /** Queues an admitted request. `columns` is required while the group uses format version 1. */
-  add(request: WriteCall, columns: WriteColumns | undefined): void {
+  /** Queues an admitted request. */
+  add(request: WriteCall): void {
     if (this.#waiting.length === 0) this.#waitingTerm = this.#deps.stateMachine.leaderTerm;
-    this.#waiting.push(new PendingWrite(request, columns, this.#deps));
+    this.#waiting.push(new PendingWrite(request, this.#deps));
     this.#operationsWaiting += request.batch.rows.count;
     this.#pacer.schedule(this.#waitingLoad());
   }
@@ -107,7 +98,7 @@ export class WriteBatcher {
   }
 
   async #proposeEntry(writes: readonly PendingWrite[], operations: number): Promise<void> {
-    const { node, stateMachine, clock, leader, checkTerm, onLatency } = this.#deps;
+    const { apply, stateMachine, clock, leader, onLatency } = this.#deps;
     const term = stateMachine.leaderTerm;
     // The checks of an earlier term, such as that of the lineage, may no longer hold.
     if (term === undefined || term !== this.#waitingTerm) {
@@ -121,8 +112,7 @@ export class WriteBatcher {
     const load = { requests: writes.length, operations };
     this.#pacer.started(load);
     try {
-      const expected = checkTerm ? { expectedTerm: term } : {};
-      const applying = node.apply({ data, context: proposal, ...expected });
+      const applying = apply({ data, context: proposal });
       this.#deps.expiry.recordWrites(operations);
       await applying;
     } catch (error) {
@@ -144,14 +134,10 @@ export class WriteBatcher {
   }
 
   #encode(writes: readonly PendingWrite[]): Uint8Array {
-    const { stateMachine, groupClock } = this.#deps;
-    if (stateMachine.state.formatVersion === 1) {
-      return encodeBatch(writes.flatMap((write) => write.columns ?? []));
-    }
     // The wall clock is read first, so that a pause before the stamp makes keys expire later.
     const wallTimeMs = Date.now();
     return encodeWrites(
-      groupClock.now(),
+      this.#deps.groupClock.now(),
       writes.map(({ batch }) => {
         const rows = withRelativeTimes(batch.rows, wallTimeMs);
         return rows === batch.rows ? batch : { ...batch, rows };
@@ -181,18 +167,12 @@ export class WriteBatcher {
  * deadline.
  */
 class PendingWrite implements Waiting {
-  readonly columns: WriteColumns | undefined;
   readonly #request: WriteCall;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
   readonly #deadlineLink: Link<Waiting>;
   #notified = false;
 
-  constructor(
-    request: WriteCall,
-    columns: WriteColumns | undefined,
-    deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>,
-  ) {
-    this.columns = columns;
+  constructor(request: WriteCall, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
     this.#request = request;
     this.#deps = deps;
     this.#deadlineLink = deps.deadlines.add(this);

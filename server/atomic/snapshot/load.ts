@@ -45,16 +45,15 @@ export async function loadBraftText(chunks: FileChunks, budget: TurnBudget): Pro
 
 function emptyState(header: SnapshotHeader): AtomicState {
   const capacity = Math.min(header.counters, CAPACITY_HINT_MAX);
-  const state = new AtomicState(header.version2 === undefined ? capacity : 0);
-  state.sessions.restoreLimits(header.limits);
-  if (header.version2 === undefined) return state;
-  const { seed, settings, timeMs, forwarderLimits, counterBytes } = header.version2;
+  const { seed, settings, timeMs, forwarderLimits, counterBytes } = header;
+  const state = new AtomicState();
   // Chunks of the final size need no rebuilding, which would leave garbage of that size behind.
   const words = Math.min(counterBytes / WORD_BYTES, WORDS_HINT_MAX);
   const recordWords = capacity === 0 ? 0 : words / capacity;
-  state.activate(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
-  state.setSettings(settings);
+  state.setSeed(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
+  if (settings !== undefined) state.setSettings(settings);
   state.advanceTime(timeMs);
+  state.sessions.restoreLimits(header.limits);
   state.forwarders.restoreLimits(forwarderLimits);
   return state;
 }

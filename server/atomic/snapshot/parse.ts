@@ -1,17 +1,8 @@
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { readWord } from '../../../proto/counters/words.ts';
-import {
-  ID_RECORD_WORDS,
-  INT64_WORDS,
-  WORD_BYTES,
-  recordEnd,
-  setHeader,
-  setKey,
-} from '../state/record.ts';
+import { WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { Session } from '../state/sessions.ts';
 import {
-  COUNTERS_BLOCK,
-  COUNTER_BYTES,
   END_BLOCK,
   FORWARDER_BLOCK,
   HEADER_BLOCK,
@@ -115,10 +106,8 @@ class BlockParser<Sink extends SnapshotSink> {
       return;
     }
     if (this.#started === undefined) throw new SnapshotFormatError('the header is missing');
-    const { header, sink } = this.#started;
     if (type === END_BLOCK) this.#ended = true;
-    else if (header.version2 === undefined) restoreVersion1(sink, type, payload);
-    else restoreVersion2(sink, type, payload);
+    else restoreBlock(this.#started.sink, type, payload);
   }
 
   finish(): Sink {
@@ -133,31 +122,12 @@ class BlockParser<Sink extends SnapshotSink> {
   }
 }
 
-function restoreVersion1(sink: SnapshotSink, type: number, payload: Uint8Array): void {
-  if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload, 1));
-  else if (type === COUNTERS_BLOCK) storeCounters(sink.counters, payload);
-  else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
-}
-
-function restoreVersion2(sink: SnapshotSink, type: number, payload: Uint8Array): void {
-  if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload, 2));
-  else if (type === FORWARDER_BLOCK) sink.forwarders.restore(decodeSession(payload, 2));
+function restoreBlock(sink: SnapshotSink, type: number, payload: Uint8Array): void {
+  if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
+  else if (type === FORWARDER_BLOCK) sink.forwarders.restore(decodeSession(payload));
   else if (type === KEYS_BLOCK) storeRecords(sink.counters, payload);
   else if (type === REQUESTS_BLOCK) storeRecords(sink.requests, payload);
   else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
-}
-
-function storeCounters(table: RecordSink, payload: Uint8Array): void {
-  if (payload.length % COUNTER_BYTES !== 0) {
-    throw new SnapshotFormatError('a counter is truncated');
-  }
-  const record = new Int32Array(ID_RECORD_WORDS);
-  setHeader(record, 0, INT64_WORDS);
-  for (let at = 0; at < payload.length; at += COUNTER_BYTES) {
-    // The value follows the ID in a record as it does here, so one copy sets both.
-    setKey(record, payload, at, COUNTER_BYTES);
-    table.set(record, 0);
-  }
 }
 
 /** Holds the words of any block that this server writes, so that loading leaves little garbage. */

@@ -1,7 +1,7 @@
 import { writeWord } from '../../../proto/counters/words.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import type { FrozenTable } from '../state/key-table.ts';
-import { KEY_AT, WORD_BYTES, recordEnd } from '../state/record.ts';
+import { WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { Session } from '../state/sessions.ts';
 import {
   StateVerifier,
@@ -11,8 +11,6 @@ import {
 } from '../state/verifier.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import {
-  COUNTERS_BLOCK,
-  COUNTER_BYTES,
   END_BLOCK,
   FORWARDER_BLOCK,
   KEYS_BLOCK,
@@ -26,7 +24,6 @@ import {
 
 /** A point-in-time view of the state. Release it after writing the snapshot. */
 export type FrozenState = {
-  readonly formatVersion: 1 | 2;
   /** The encoded header block. */
   readonly header: Uint8Array;
   readonly expected: ExpectedState;
@@ -39,24 +36,16 @@ export type FrozenState = {
 
 /** Captures the state for a snapshot. Later writes do not affect the result. */
 export function freezeState(state: AtomicState): FrozenState {
-  const { formatVersion, sessions, forwarders, settings, seed, timeMs } = state;
+  const { sessions, forwarders } = state;
   const header = encodeHeader({
+    ...state.scalars(),
     counters: state.counters.size,
-    sessions: sessions.size,
-    limits: sessions.limits,
+    counterBytes: state.counters.table.recordBytes,
     hash: state.hash(),
-    version2: settings && {
-      seed,
-      settings,
-      timeMs,
-      forwarderLimits: forwarders.limits,
-      counterBytes: state.counters.table.recordBytes,
-    },
   });
   const counters = state.counters.table.freeze();
   const requests = state.requests.table.freeze();
   return {
-    formatVersion,
     header,
     expected: expectedState(state),
     sessions: sessions.freeze(),
@@ -71,8 +60,7 @@ export function freezeState(state: AtomicState): FrozenState {
 }
 
 /** Returns the approximate size of the snapshot file. Sessions are not counted. */
-export function snapshotBytes({ formatVersion, counters, requests }: AtomicState): number {
-  if (formatVersion === 1) return counters.size * COUNTER_BYTES;
+export function snapshotBytes({ counters, requests }: AtomicState): number {
   return counters.table.recordBytes + requests.table.recordBytes;
 }
 
@@ -118,7 +106,6 @@ export async function* snapshotBlocks(
   frozen: FrozenState,
   budget: TurnBudget,
 ): AsyncGenerator<Uint8Array> {
-  const { formatVersion } = frozen;
   const verifier = new StateVerifier(frozen.expected);
   yield frozen.header;
   for (const [type, table] of [
@@ -127,12 +114,11 @@ export async function* snapshotBlocks(
   ] as const) {
     for (const session of frozen[table]) {
       verifier[table].addWithResults(session);
-      yield encodeBlock(type, encodeSession(session, formatVersion));
+      yield encodeBlock(type, encodeSession(session));
       if (budget.spent) await budget.pause();
     }
   }
-  const countersType = formatVersion === 1 ? COUNTERS_BLOCK : KEYS_BLOCK;
-  yield* recordBlocks(frozen.counters, verifier.counters, countersType, budget);
+  yield* recordBlocks(frozen.counters, verifier.counters, KEYS_BLOCK, budget);
   yield* recordBlocks(frozen.requests, verifier.requests, REQUESTS_BLOCK, budget);
   verifier.finish();
   yield encodeBlock(END_BLOCK, new Uint8Array(0));
@@ -159,14 +145,11 @@ async function* recordBlocks(
 class RecordBlocks {
   readonly complete: Uint8Array[] = [];
   readonly #type: number;
-  /** Format version 1 has only the ID and the value of each record. */
-  readonly #skippedWords: number;
   #payload = new Uint8Array(0);
   #length = 0;
 
   constructor(type: number) {
     this.#type = type;
-    this.#skippedWords = type === COUNTERS_BLOCK ? KEY_AT : 0;
   }
 
   add(words: Int32Array, at: number): void {
@@ -177,7 +160,7 @@ class RecordBlocks {
       larger.set(this.#payload);
       this.#payload = larger;
     }
-    for (let from = at + this.#skippedWords; from < end; from++) {
+    for (let from = at; from < end; from++) {
       writeWord(this.#payload, this.#length, words[from] ?? 0);
       this.#length += WORD_BYTES;
     }

@@ -1,5 +1,5 @@
 import { SessionDigest, TableDigest, combinedHash } from '../state/digest.ts';
-import { KeyedHashing, UNKEYED_HASHING, type Hashing } from '../state/hashing.ts';
+import { KeyedHashing, type Hashing } from '../state/hashing.ts';
 import { KEY_AT, compareKeys, valueAt } from '../state/record.ts';
 import type { Session } from '../state/sessions.ts';
 import type { TurnBudget } from '../turn-budget.ts';
@@ -17,8 +17,7 @@ const KEY_WORDS_MAX = KEY_AT + 256;
  */
 export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<number> {
   const sink = await parseSnapshot(chunks, budget, (header) => {
-    const { version2 } = header;
-    const hashing = version2 === undefined ? UNKEYED_HASHING : new KeyedHashing(version2.seed);
+    const hashing = new KeyedHashing(header.seed);
     const counters = new RecordValidator(hashing);
     const requests = new RecordValidator(hashing);
     const sessions = new SessionValidator();

@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
+import { fail } from '../../raft/index.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
 import { TableDigest, combinedHash, type StateDigests, type StateScalars } from './digest.ts';
-import { KeyedHashing, UNKEYED_HASHING, type Seed } from './hashing.ts';
+import { KeyedHashing, type Seed } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { listPage, type ListQuery } from './list.ts';
@@ -14,6 +15,7 @@ import { Sessions } from './sessions.ts';
 import type { Settings } from './settings.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
+/** The seed until the first `configure` entry. Only imported counters exist before it. */
 const NO_SEED: Seed = { low: 0, high: 0 };
 
 /** The size of the state. Keys and request IDs include expired ones that have not been swept. */
@@ -37,15 +39,13 @@ type Usage = {
  * an entry depends only on this state and the entry, so all members reach the same state.
  */
 export class AtomicState {
-  /** 2 from the first `configure` entry on. */
-  formatVersion: 1 | 2 = 1;
-  /** Undefined in format version 1. */
+  /** Undefined until the first `configure` entry, which a leader commits before any write. */
   settings: Settings | undefined;
   /** The highest applied stamp, in milliseconds of group time. */
   timeMs = 0;
-  /** The key of the hash that orders the keys in format version 2. */
+  /** The key of the hash that orders the keys. */
   seed = NO_SEED;
-  /** Activation replaces `counters` and `requests`. */
+  /** The first `configure` entry replaces `counters` and `requests`. */
   counters: Counters;
   requests = new Requests(NO_SEED, this);
   readonly sessions = new Sessions();
@@ -62,7 +62,7 @@ export class AtomicState {
   /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
     this.#capacity = capacity;
-    this.counters = new Counters(new KeyTable(UNKEYED_HASHING, capacity), this);
+    this.counters = new Counters(new KeyTable(new KeyedHashing(NO_SEED), capacity), this);
   }
 
   usage(): Usage {
@@ -96,10 +96,7 @@ export class AtomicState {
 
   scalars(): StateScalars {
     const { seed, settings, timeMs, sessions, forwarders } = this;
-    return {
-      limits: sessions.limits,
-      version2: settings && { seed, settings, timeMs, forwarderLimits: forwarders.limits },
-    };
+    return { seed, settings, timeMs, limits: sessions.limits, forwarderLimits: forwarders.limits };
   }
 
   /** Returns false if one of the scalars has changed without a log entry. */
@@ -156,13 +153,13 @@ export class AtomicState {
   }
 
   /**
-   * Applies a `configure` entry. The first one activates format version 2, which moves every
-   * counter to its position under `seed`. The generator yields after each chunk of that work and
+   * Applies a `configure` entry. The first one sets the seed, and moves every imported counter to
+   * its position under it. The generator yields after each chunk of that work and
    * changes the state only in its last step, so reads may run between the steps. Writes may not.
    * Returns false, and changes nothing, if the counters do not match their running hash.
    */
   *configure(seed: Seed, settings: Settings): Generator<void, boolean> {
-    if (this.formatVersion === 1) {
+    if (this.settings === undefined) {
       const capacity = Math.max(this.#capacity, this.counters.size);
       const table = new KeyTable(new KeyedHashing(seed), capacity);
       const { digest } = this.counters.table;
@@ -173,7 +170,7 @@ export class AtomicState {
       }
       // The new table computes its hash from the copies, so a corrupt value would then seem valid.
       if (copied.hash.value() !== digest.hash.value()) return false;
-      this.activate(seed, table);
+      this.setSeed(seed, table);
     }
     this.setSettings(settings);
     return true;
@@ -187,13 +184,14 @@ export class AtomicState {
     return step.value;
   }
 
-  /** Switches to format version 2. `table` holds the counters and is keyed with `seed`. */
-  activate(seed: Seed, table: KeyTable): void {
+  /** Sets the group's seed. `table` holds the counters and is keyed with `seed`. */
+  setSeed(seed: Seed, table: KeyTable): void {
+    const { size } = this.requests.table;
+    if (size > 0) fail(`a new seed would drop ${size} request IDs`);
     this.counters = new Counters(table, this);
     this.requests = new Requests(seed, this);
     this.seed = seed;
     this.#seedCopy = { ...seed };
-    this.formatVersion = 2;
   }
 
   #scratchResults(count: number): Results {

@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { rowsFromColumns, type Columns } from '../../../proto/counters/columns.ts';
 import { REQUEST_ID_BYTES_MAX, type Operation } from '../../../proto/counters/operation.ts';
 import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
@@ -15,6 +14,7 @@ import {
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
+import { DEVELOPMENT_DATA } from '../../../proto/model/development-data.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { DEFAULT_FORWARDER_LIMITS, type SessionLimits } from '../limits.ts';
 import {
@@ -28,22 +28,20 @@ import { SEED_BYTES, type Seed } from './hashing.ts';
 import { POSITIONS, type PositionRange } from './key-table.ts';
 import type { Settings } from './settings.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
-import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 // Command types, the first byte of a log entry's data. An entry in braft's format starts with its
 // `OperationKind` (1 to 3) instead. Never reuse a number.
-const BATCH = 16;
-const REGISTER_SESSION = 17;
-const CHECKPOINT = 18;
-const VERDICT = 19;
-// Format version 2.
-const CONFIGURE = 20;
-const WRITES = 21;
-const TICK = 22;
-const REGISTER_FORWARDER = 23;
-const CLOSE_SESSION = 24;
+const DEVELOPMENT_TYPES = { first: 16, last: 24 };
+const CONFIGURE = 32;
+const WRITES = 33;
+const TICK = 34;
+const CHECKPOINT = 35;
+const VERDICT = 36;
+const REGISTER_SESSION = 37;
+const REGISTER_FORWARDER = 38;
+const CLOSE_SESSION = 39;
 
-// The flags of a batch. Format version 1 has only the first.
+// The flags of a batch.
 const HAS_WRITE_ID = 1;
 const HAS_REQUEST_ID = 4;
 const IS_TRANSACTION = 8;
@@ -53,20 +51,13 @@ const TYPE_BYTES = 1;
 const COUNT_BYTES = 4;
 /** A length (4 bytes) and the flags (1). */
 const BATCH_HEADER_BYTES = 5;
-const COLUMNS_BYTES_PER_OPERATION = 1 + 3 * FIELD_BYTES;
-
-/** One caller's exchanges and compare-exchanges, in the columns of format version 1. */
-export type WriteColumns = Columns & {
-  /** Present for exactly-once writes. */
-  readonly writeId?: WriteId | undefined;
-};
 
 /** The decoded data of a log entry. Rows may refer to the data without copying it. */
 export type Command =
   | {
       readonly type: 'writes';
-      /** Undefined if the entry is in format version 1 or in braft's format. */
-      readonly stampMs: number | undefined;
+      /** 0 for an entry in braft's format. */
+      readonly stampMs: number;
       readonly batches: readonly WriteBatch[];
     }
   | { readonly type: 'registerSession'; readonly limits: SessionLimits }
@@ -82,31 +73,12 @@ export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
-/** Returns the size in bytes of `operations` writes within an entry of format version 1. */
-function sectionBytes(operations: number, writeId: WriteId | undefined): number {
-  const id = writeId === undefined ? 0 : WRITE_ID_BYTES;
-  return BATCH_HEADER_BYTES + id + operations * COLUMNS_BYTES_PER_OPERATION;
-}
-
-/** Returns the size in bytes of a batch within an entry of format version 2. */
+/** Returns the size in bytes of a batch within an entry. */
 function batchBytes({ rows, writeId, requestId }: WriteBatch): number {
   let bytes = BATCH_HEADER_BYTES + rows.bytes.length;
   if (writeId !== undefined) bytes += WRITE_ID_BYTES;
   if (requestId !== undefined) bytes += 1 + Buffer.byteLength(requestId);
   return bytes;
-}
-
-/** Encodes the writes of several callers, in the given order, in format version 1. */
-export function encodeBatch(sections: readonly WriteColumns[]): Uint8Array {
-  let bytes = TYPE_BYTES + COUNT_BYTES;
-  for (const { kinds, writeId } of sections) bytes += sectionBytes(kinds.length, writeId);
-  const writer = new FieldWriter(bytes).byte(BATCH).word(sections.length);
-  for (const { kinds, ids, expectedValues, newValues, writeId } of sections) {
-    writer.word(kinds.length).byte(writeId === undefined ? 0 : HAS_WRITE_ID);
-    if (writeId !== undefined) writer.writeId(writeId);
-    writer.bytes(kinds).bytes(ids).bytes(expectedValues).bytes(newValues);
-  }
-  return writer.data;
 }
 
 /** Encodes valid batches, in the given order, with the group time at which they are executed. */
@@ -128,9 +100,9 @@ export function encodeWrites(stampMs: number, batches: readonly WriteBatch[]): U
 }
 
 /**
- * Encodes the group's settings. The first such entry activates format version 2.
+ * Encodes the group's settings.
  *
- * @param seed - 8 random bytes. Members ignore the seed of all later entries.
+ * @param seed - 8 random bytes. Only the seed of the group's first such entry counts.
  */
 export function encodeConfigure(seed: Uint8Array, settings: Settings): Uint8Array {
   if (seed.length !== SEED_BYTES) throw new RangeError(`the seed must have ${SEED_BYTES} bytes`);
@@ -177,9 +149,9 @@ export function decodeCommand(data: Uint8Array): Command {
   const type = data[0];
   if (type === GET || type === EXCHANGE || type === COMPARE_EXCHANGE) {
     const rows = encodeRows([decodeBraftOperation(type, data.subarray(1))]);
-    return { type: 'writes', stampMs: undefined, batches: [{ rows }] };
+    return { type: 'writes', stampMs: 0, batches: [{ rows }] };
   }
-  if (type === undefined) throw unknownCommand('of an empty entry');
+  if (type === undefined) throw new CommandError('the entry is empty');
   const reader = new FieldReader(data, CommandError);
   const command = readCommand(reader);
   reader.end();
@@ -190,9 +162,7 @@ function readCommand(reader: FieldReader): Command {
   const type = reader.byte();
   switch (type) {
     case WRITES:
-      return { type: 'writes', stampMs: reader.number(), batches: readAll(reader, readBatch) };
-    case BATCH:
-      return { type: 'writes', stampMs: undefined, batches: readAll(reader, readSection) };
+      return { type: 'writes', stampMs: reader.number(), batches: readBatches(reader) };
     case REGISTER_SESSION:
       return { type: 'registerSession', limits: reader.limits() };
     case CHECKPOINT:
@@ -208,14 +178,14 @@ function readCommand(reader: FieldReader): Command {
     case CLOSE_SESSION:
       return { type: 'closeSession', sessionId: reader.number() };
     default:
-      throw unknownCommand(String(type));
+      throw unknownCommand(type);
   }
 }
 
-function unknownCommand(name: string): CommandError {
-  return new CommandError(
-    `the operation ${name} is unknown: a newer version wrote it; run at least that version`,
-  );
+function unknownCommand(type: number): CommandError {
+  const isOld = type >= DEVELOPMENT_TYPES.first && type <= DEVELOPMENT_TYPES.last;
+  const cause = isOld ? DEVELOPMENT_DATA : 'a newer version wrote it; run at least that version';
+  return new CommandError(`the operation ${type} is unknown: ${cause}`);
 }
 
 function flagsOf({ writeId, requestId, transaction }: WriteBatch): number {
@@ -234,24 +204,19 @@ function readRange(reader: FieldReader): PositionRange {
   return { from: reader.number(), to: Math.min(reader.number(), POSITIONS) };
 }
 
-function readAll(reader: FieldReader, read: (reader: FieldReader) => WriteBatch): WriteBatch[] {
+function readBatches(reader: FieldReader): WriteBatch[] {
   const count = reader.word();
   if (count === 0) return [];
   // Many entries have one batch, and a push onto an empty array would allocate 17 slots.
-  const batches = [read(reader)];
-  while (batches.length < count) batches.push(read(reader));
+  const batches = [readBatch(reader)];
+  while (batches.length < count) batches.push(readBatch(reader));
   return batches;
-}
-
-function readFlags(reader: FieldReader, known: number): number {
-  const flags = reader.byte();
-  if ((flags & ~known) === 0) return flags;
-  throw new CommandError(`a section of the log entry has unknown flags ${flags}`);
 }
 
 function readBatch(reader: FieldReader): WriteBatch {
   const length = reader.word();
-  const flags = readFlags(reader, ALL_FLAGS);
+  const flags = reader.byte();
+  if ((flags & ~ALL_FLAGS) !== 0) throw new CommandError(`a batch has unknown flags ${flags}`);
   const writeId = (flags & HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
   const requestId =
     (flags & HAS_REQUEST_ID) === 0 ? undefined : reader.text(checkedIdLength(reader.byte()));
@@ -266,21 +231,6 @@ function checkedRows(bytes: Uint8Array): Rows {
     if (!(error instanceof RowError)) throw error;
     throw new CommandError(`a batch is not valid: ${error.message}`);
   }
-}
-
-/** Reads a batch of format version 1 and converts it to rows. */
-function readSection(reader: FieldReader): WriteBatch {
-  const count = reader.word();
-  const writeId = readFlags(reader, HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
-  const kinds = reader.bytes(count);
-  for (const kind of kinds) {
-    if (kind === EXCHANGE || kind === COMPARE_EXCHANGE) continue;
-    throw new CommandError(`a batch holds a write of unknown kind ${kind}`);
-  }
-  const ids = reader.bytes(count * FIELD_BYTES);
-  const expectedValues = reader.bytes(count * FIELD_BYTES);
-  const newValues = reader.bytes(count * FIELD_BYTES);
-  return { rows: rowsFromColumns({ kinds, ids, expectedValues, newValues }), writeId };
 }
 
 function decodeBraftOperation(

@@ -51,11 +51,10 @@ import {
   setKey,
   valueAt,
 } from './record.ts';
-import { Results, TTL_NOT_RECORDED } from './results.ts';
+import { Results } from './results.ts';
 
 /** The parts of the replicated state that operations depend on. */
 type Environment = {
-  readonly formatVersion: 1 | 2;
   readonly timeMs: number;
   readonly settings: { readonly memoryBudgetBytes: number } | undefined;
 };
@@ -140,7 +139,7 @@ export class Counters {
   get(key: Key): bigint | undefined {
     const { results } = this.read(encodeRows([{ type: 'get', key }]), 0);
     const { exists, value } = resultAt(results, 0);
-    return exists === true ? value : undefined;
+    return exists ? value : undefined;
   }
 
   /** Stores a value without going through the log, for importing data. */
@@ -318,9 +317,8 @@ export class Counters {
   }
 
   #report(results: Results, at: number, status: number): void {
-    const { formatVersion, timeMs } = this.#environment;
     results.set(at, status, this.#low, this.#high);
-    results.setTtl(at, formatVersion === 1 ? TTL_NOT_RECORDED : this.#ttl(timeMs));
+    results.setTtl(at, this.#ttl(this.#environment.timeMs));
   }
 
   #ttl(timeMs: number): number {

@@ -36,9 +36,10 @@ export class TableDigest {
 
   /** Adds (`sign` 1) or removes (-1) a record. */
   count(words: Int32Array, at: number, sign: 1 | -1): void {
-    this.hashing.count(this.hash, words, at, sign);
+    const end = recordEnd(words, at);
+    this.hash.countWords(words, at, end, sign);
     this.size += sign;
-    this.words += sign * (recordEnd(words, at) - at);
+    this.words += sign * (end - at);
     if (expiryOf(words, at) !== NEVER) this.expiring += sign;
   }
 }
@@ -76,14 +77,11 @@ export class SessionDigest {
     for (let index = 0; index < statuses.length; index++) {
       const at = index * FIELD_BYTES;
       const status = statuses[index] ?? 0;
-      // Both are 0 for a result of format version 1, whose hash must not change.
-      const statusBits = Math.imul(status >>> 2, ODD_MULTIPLIER);
-      const ttlBits = ttls.length === 0 ? 0 : foldInt64(ttls, at);
       this.resultHash[change](
         sessionId | 0,
         (firstSequence + index) | 0,
-        readWord(values, at) ^ (status << 30) ^ statusBits,
-        readWord(values, at + 4) ^ ttlBits,
+        readWord(values, at) ^ Math.imul(status, ODD_MULTIPLIER),
+        readWord(values, at + 4) ^ foldInt64(ttls, at),
       );
     }
     this.results += change === 'add' ? statuses.length : -statuses.length;
@@ -101,31 +99,28 @@ export type StateDigests = {
 export type StateScalars = {
   /** The limits of the clients' sessions. */
   readonly limits: SessionLimits;
-  /** Undefined in format version 1. */
-  readonly version2:
-    | {
-        readonly seed: Seed;
-        readonly settings: Settings;
-        readonly timeMs: number;
-        readonly forwarderLimits: SessionLimits;
-      }
-    | undefined;
+  readonly forwarderLimits: SessionLimits;
+  readonly seed: Seed;
+  /** Undefined before the first `configure` entry. */
+  readonly settings: Settings | undefined;
+  readonly timeMs: number;
 };
 
 /** Returns the 64-bit hash of a whole state. Snapshots contain it, so it must never change. */
-export function combinedHash(digests: StateDigests, { limits, version2 }: StateScalars): bigint {
+export function combinedHash(digests: StateDigests, scalars: StateScalars): bigint {
+  const { limits, forwarderLimits, seed, settings, timeMs } = scalars;
   const { counters, requests } = digests;
   const combined = new StateHash(COMBINED_HASH_SEED);
   // The last word of each item identifies the part of the state.
   combined.add(counters.hash.low, counters.hash.high, counters.size, 0);
   addSessions(combined, digests.sessions, limits, 1);
-  if (version2 === undefined) return combined.value();
-  const { seed, settings, timeMs, forwarderLimits } = version2;
   combined.add(requests.hash.low, requests.hash.high, requests.size, 4);
   addSessions(combined, digests.forwarders, forwarderLimits, 5);
   combined.add(seed.low, seed.high, 0, 8);
-  const { memoryBudgetBytes, requestWindowMs, requestBytesMax } = settings;
-  const numbers = [timeMs, memoryBudgetBytes, requestWindowMs, requestBytesMax];
+  const numbers = [timeMs];
+  if (settings !== undefined) {
+    numbers.push(settings.memoryBudgetBytes, settings.requestWindowMs, settings.requestBytesMax);
+  }
   for (const [at, number] of numbers.entries()) {
     combined.add(number | 0, Math.floor(number / 2 ** 32), 0, 9 + at);
   }

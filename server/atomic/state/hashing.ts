@@ -1,41 +1,17 @@
-import {
-  ID_RECORD_HEADER,
-  KEY_AT,
-  WORD_BYTES,
-  INT64_WORDS,
-  nameLength,
-  recordEnd,
-} from './record.ts';
-import { hashOfId, type StateHash } from './state-hash.ts';
+import { KEY_AT, WORD_BYTES, INT64_WORDS, nameLength } from './record.ts';
 
 export const SEED_BYTES = 8;
 
 /** The 64-bit key of the keyed hash, as two signed 32-bit halves. */
 export type Seed = { readonly low: number; readonly high: number };
 
-/** The hash functions of a format version. They determine snapshots and must never change. */
+/** Places keys in a table. The order of the keys in a snapshot depends on it. */
 export type Hashing = {
   /** Returns the signed 32-bit hash of a record's key. As unsigned, it is the key's position. */
   ofKey(words: Int32Array, at: number): number;
-  /** Adds a record to the hash of a table (`sign` 1) or subtracts it (-1). */
-  count(sum: StateHash, words: Int32Array, at: number, sign: 1 | -1): void;
 };
 
-/** The hashing of format version 1, whose records are counters with an ID and no TTL. */
-export const UNKEYED_HASHING: Hashing = {
-  ofKey: (words, at) => hashOfId(words[at + KEY_AT] ?? 0, words[at + KEY_AT + 1] ?? 0) | 0,
-  count(sum, words, at, sign) {
-    // The header and the expiry time change the hash only if they are corrupt.
-    const idLow = (words[at + KEY_AT] ?? 0) ^ (words[at] ?? 0) ^ ID_RECORD_HEADER;
-    const idHigh = (words[at + KEY_AT + 1] ?? 0) ^ (words[at + 1] ?? 0) ^ (words[at + 2] ?? 0);
-    const low = words[at + KEY_AT + 2] ?? 0;
-    const high = words[at + KEY_AT + 3] ?? 0;
-    if (sign === 1) sum.add(idLow, idHigh, low, high);
-    else sum.subtract(idLow, idHigh, low, high);
-  },
-};
-
-/** The hashing of format version 2. Callers who do not know the seed cannot make keys collide. */
+/** Callers who do not know the seed cannot make keys collide. */
 export class KeyedHashing implements Hashing {
   readonly #seed: Seed;
 
@@ -47,10 +23,6 @@ export class KeyedHashing implements Hashing {
     const length = nameLength(words, at);
     const bytes = length === 0 ? INT64_WORDS * WORD_BYTES : length;
     return halfSipHash(this.#seed, words, at + KEY_AT, bytes);
-  }
-
-  count(sum: StateHash, words: Int32Array, at: number, sign: 1 | -1): void {
-    sum.countWords(words, at, recordEnd(words, at), sign);
   }
 }
 

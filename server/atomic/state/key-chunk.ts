@@ -19,7 +19,7 @@ const SLOT_RANGE = 2 ** 21;
 /**
  * Returns the logical size in bytes of `records` records of `words` words in total: the most that
  * chunks allocate for them, apart from a few hundred bytes per chunk. The memory budget is checked
- * against it during apply, so the formula is part of format version 2 and must never change.
+ * against it during apply, so the formula is part of the data format and must never change.
  */
 export function logicalBytes(records: number, words: number): number {
   // 32 bytes are a slot at LOAD_MIN, and 6 bytes are a word at ARENA_RATIO_MAX.

@@ -14,7 +14,7 @@ const SPLIT_RECORDS = 1_400;
 const SPLIT_WORDS = 65_536;
 /** A few large records do not justify a split. */
 const SPLIT_RECORDS_MIN = 16;
-/** Prefix length at which chunks only grow. Only colliding IDs of format version 1 reach it. */
+/** Prefix length at which chunks only grow. Only keys whose hashes collide reach it. */
 const DEPTH_MAX = 20;
 
 /** The hash positions from `from` up to but excluding `to`, both from 0 to 2^32. */

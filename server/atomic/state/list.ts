@@ -1,6 +1,7 @@
 import type { CounterPage } from '../../../proto/counters/service.ts';
 import type { KeyTable } from './key-table.ts';
 import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from './record.ts';
+import type { Settings } from './settings.ts';
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */
 const EXAMINED_MAX = 4_096;
@@ -14,18 +15,18 @@ export type ListQuery = {
   readonly pageSize: number;
 };
 
-type View = { readonly formatVersion: 1 | 2; readonly timeMs: number };
+type View = { readonly settings: Settings | undefined; readonly timeMs: number };
 
 /**
  * Returns the live counters with the prefix, in hash order.
  *
- * Activation changes that order. Pages therefore end between pairs of positions, and the lowest bit
- * of `nextPosition` tells the format version. A scan that crosses the activation starts again, so
- * it repeats keys instead of missing them.
+ * The first `configure` entry changes that order for imported counters. Pages therefore end between
+ * pairs of positions, and the lowest bit of `nextPosition` is set before that entry. A scan that
+ * crosses it starts again, so it repeats keys instead of missing them.
  */
 export function listPage(table: KeyTable, query: ListQuery, view: View): CounterPage {
-  const formatBit = view.formatVersion % 2;
-  const from = query.position % 2 === formatBit ? query.position - formatBit : 0;
+  const orderBit = view.settings === undefined ? 1 : 0;
+  const from = query.position % 2 === orderBit ? query.position - orderBit : 0;
   const counters: CounterPage['counters'][number][] = [];
   let examined = 0;
   let namesLength = 0;
@@ -35,7 +36,7 @@ export function listPage(table: KeyTable, query: ListQuery, view: View): Counter
       counters.length >= Math.max(1, query.pageSize) ||
       examined >= EXAMINED_MAX ||
       namesLength >= NAMES_LENGTH_MAX;
-    if (isFull && pair !== previousPair) return { counters, nextPosition: pair * 2 + formatBit };
+    if (isFull && pair !== previousPair) return { counters, nextPosition: pair * 2 + orderBit };
     previousPair = pair;
     examined++;
     const expiresAt = expiryOf(words, at);

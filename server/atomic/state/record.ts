@@ -3,8 +3,8 @@
 //   header (1 word), expiry time (2), key, value
 //
 // The header holds the name's length in bytes (10 bits; 0 for an ID) and the value's length in
-// words (22 bits). An ID takes two words. A name is padded with zeros to whole words. Snapshots of
-// format version 2 contain these words, so the layout must never change.
+// words (22 bits). An ID takes two words. A name is padded with zeros to whole words. Snapshots
+// contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
 import { readWord, writeWord } from '../../../proto/counters/words.ts';
 
@@ -21,9 +21,6 @@ export const ID_RECORD_WORDS = KEY_AT + 2 * INT64_WORDS;
 const NAME_LENGTH_BITS = 10;
 const NAME_LENGTH_MASK = (1 << NAME_LENGTH_BITS) - 1;
 const TWO_32 = 2 ** 32;
-
-/** The header of the record of a counter whose key is an ID. */
-export const ID_RECORD_HEADER = INT64_WORDS << NAME_LENGTH_BITS;
 
 /** Returns the length of the record's name in bytes, or 0 if its key is an ID. */
 export function nameLength(words: Int32Array, at: number): number {

@@ -1,12 +1,6 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
-import { readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
-
-/** The `ttls` column of results that have none. */
-export const NO_TTLS = new Uint8Array(0);
-
-/** Marks a result that has no TTL column. A remaining TTL is at least 1 ms. */
-export const TTL_NOT_RECORDED = 0;
+import { writeSigned, writeWord } from '../../../proto/counters/words.ts';
 
 /** The results of the operations of one log entry, in columns. */
 export class Results {
@@ -44,24 +38,22 @@ export class Results {
     const { at, count } = to;
     const start = from * FIELD_BYTES;
     const end = (from + count) * FIELD_BYTES;
-    this.reject(at, count, 0);
     this.statuses.set(stored.statuses.subarray(from, from + count), at);
     this.values.set(stored.values.subarray(start, end), at * FIELD_BYTES);
     this.ttls.set(stored.ttls.subarray(start, end), at * FIELD_BYTES);
   }
 
-  /** Returns a view of `count` results. `ttls` is empty unless all of them record a TTL. */
+  /** Returns a view of `count` results. */
   columns(at: number, count: number): ResultColumns {
-    const hasTtls = this.#hasTtls(at, count);
     if (count === this.statuses.length) {
-      return { statuses: this.statuses, values: this.values, ttls: hasTtls ? this.ttls : NO_TTLS };
+      return { statuses: this.statuses, values: this.values, ttls: this.ttls };
     }
     const start = at * FIELD_BYTES;
     const end = (at + count) * FIELD_BYTES;
     return {
       statuses: this.statuses.subarray(at, at + count),
       values: this.values.subarray(start, end),
-      ttls: hasTtls ? this.ttls.subarray(start, end) : NO_TTLS,
+      ttls: this.ttls.subarray(start, end),
     };
   }
 
@@ -72,15 +64,7 @@ export class Results {
     return {
       statuses: this.statuses.slice(at, at + count),
       values: this.values.slice(start, end),
-      ttls: this.#hasTtls(at, count) ? this.ttls.slice(start, end) : NO_TTLS,
+      ttls: this.ttls.slice(start, end),
     };
-  }
-
-  #hasTtls(first: number, count: number): boolean {
-    const { ttls } = this;
-    for (let at = first * FIELD_BYTES; at < (first + count) * FIELD_BYTES; at += FIELD_BYTES) {
-      if ((readWord(ttls, at) | readWord(ttls, at + 4)) === TTL_NOT_RECORDED) return false;
-    }
-    return true;
   }
 }

@@ -1,19 +1,6 @@
 const GOLDEN = 0x9e3779b9;
 
 /**
- * Hashes an ID, given as two halves, in format version 1. The hash determines the order of IDs in
- * snapshots, which must be the same on all members, so it must never change.
- */
-export function hashOfId(low: number, high: number): number {
-  let hash = Math.imul(low ^ GOLDEN, 0x85ebca6b);
-  hash ^= hash >>> 15;
-  hash = Math.imul(hash ^ high, 0xc2b2ae35);
-  hash ^= hash >>> 13;
-  hash = Math.imul(hash, 0x27d4eb2f);
-  return (hash ^ (hash >>> 16)) >>> 0;
-}
-
-/**
  * An incremental, order-independent 64-bit hash of a set of items: the sum of the items' hashes.
  */
 export class StateHash {

@@ -6,7 +6,7 @@ import type { AtomicState } from '../../atomic/state/atomic-state.ts';
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {
   readonly group: string;
-  readonly state: Pick<AtomicState, 'formatVersion' | 'settings' | 'timeMs' | 'usage'>;
+  readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage'>;
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
 };
@@ -20,11 +20,6 @@ const STATE_GAUGES: readonly (readonly [
   (state: CounterMeasurements['state']) => number | undefined,
 ])[] = [
   [
-    'atomic_format_version',
-    'Format version of the state: 2 once all gRPC operations are enabled; 1 while the group waits for members to be upgraded.',
-    (state) => state.formatVersion,
-  ],
-  [
     'atomic_counters',
     'Keys, including expired ones that have not been reclaimed.',
     (state) => state.usage().keys,
@@ -37,7 +32,7 @@ const STATE_GAUGES: readonly (readonly [
   ],
   [
     'atomic_memory_budget_bytes',
-    'Replicated memory budget. Absent in format version 1.',
+    'Replicated memory budget. Absent until the first leader commits it.',
     (state) => state.settings?.memoryBudgetBytes,
   ],
   [
@@ -53,12 +48,12 @@ const STATE_GAUGES: readonly (readonly [
   ],
   [
     'atomic_request_capacity_bytes',
-    'Replicated capacity of the request table. Absent in format version 1.',
+    'Replicated capacity of the request table. Absent until the first leader commits it.',
     (state) => state.settings?.requestBytesMax,
   ],
   [
     'atomic_request_window_seconds',
-    'Time for which a request ID is remembered. Absent in format version 1.',
+    'Time for which a request ID is remembered. Absent until the first leader commits it.',
     ({ settings }) => settings && settings.requestWindowMs / 1_000,
   ],
   ['atomic_sessions', 'Open client sessions.', (state) => state.usage().sessions],

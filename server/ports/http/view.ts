@@ -64,7 +64,7 @@ export type MemberActivityView = {
   readonly appliedOperations: number;
   readonly counters: number;
   readonly keyBytes: number;
-  /** 0 until format version 2 is active. */
+  /** 0 until the first leader has committed the settings. */
   readonly memoryBudgetBytes: number;
   readonly samples: readonly ActivitySample[];
 };

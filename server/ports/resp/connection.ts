@@ -283,11 +283,10 @@ export class Connection implements MemoryHolder {
   #execute(first: OperationsPlan): void {
     const { dispatcher } = this.#context;
     const deadline = this.#deadline();
-    const isIsolated = dispatcher.mayBeUnsupported(first.operations);
     const batch = new Batch();
     batch.add(first);
     this.#plans.advance();
-    if (!isIsolated) this.#fill(batch, deadline);
+    this.#fill(batch, deadline);
     const failed = (failure: Failure): void => {
       this.#needsFence ||= failure.outcome === 'unknown';
       this.#count(batch, failure.outcome === 'unknown' ? 'unknown' : 'not_applied');
@@ -297,7 +296,6 @@ export class Connection implements MemoryHolder {
       dispatcher.submit(batch.hasWrites ? 'write' : 'read', {
         operations: batch.operations,
         deadline,
-        isIsolated,
         succeeded: (results, at) => {
           this.#count(batch, 'succeeded');
           if (this.#isStreaming) this.#restartedAt = this.#context.clock.now();
@@ -314,9 +312,7 @@ export class Connection implements MemoryHolder {
     while (batch.isOpen && Math.max(batch.commands, batch.operations.length) < size) {
       const plan = this.#plans.peek();
       if (plan === undefined || this.#deadline() > deadline + DEADLINE_SPREAD_MS_MAX) return;
-      if (typeof plan !== 'string') {
-        if ('query' in plan || this.#context.dispatcher.mayBeUnsupported(plan.operations)) return;
-      }
+      if (typeof plan !== 'string' && 'query' in plan) return;
       batch.add(plan);
       this.#plans.advance();
     }
@@ -349,7 +345,6 @@ export class Connection implements MemoryHolder {
     this.#context.dispatcher.submit('fence', {
       operations: [],
       deadline,
-      isIsolated: false,
       succeeded: () => {
         this.#needsFence = false;
         proceed();

@@ -1,8 +1,6 @@
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { RowOperation, Rows } from '../../../proto/counters/rows.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
 import type { ForwardingRouter } from '../../atomic/forwarding/router.ts';
 import { exhausted } from '../../../proto/counters/failure.ts';
 import type { Call, ListCall } from '../../../proto/counters/service.ts';
@@ -23,8 +21,6 @@ const BUSY = exhausted('EBUSY', 'too many operations are waiting; try again late
 
 export type DispatcherOptions = {
   readonly router: Pick<ForwardingRouter, 'write' | 'read' | 'list' | 'fence'>;
-  /** Whether every member can read the operations of format version 3. */
-  readonly hasVersion3: () => boolean;
   /** The size above which the leader rejects a call. */
   readonly callBytesMax: number;
   /** The memory for operations that wait for their turn. Default: 64 MiB. */
@@ -38,7 +34,6 @@ export class Dispatcher {
   readonly batchSizeMax: number;
   readonly #options: DispatcherOptions;
   readonly #lanes: Readonly<Record<'write' | 'read' | 'fence', Lane>>;
-  #hasVersion3 = false;
 
   constructor(options: DispatcherOptions) {
     const { router, clock, callBytesMax } = options;
@@ -55,7 +50,6 @@ export class Dispatcher {
           failed,
           isPinned: true,
           batch: { rows },
-          needsActivation: true,
         });
       }),
       read: lane((rows, { deadline, succeeded, failed }) => {
@@ -66,7 +60,6 @@ export class Dispatcher {
           isPinned: true,
           rows,
           consistency: 'linearizable',
-          needsActivation: true,
         });
       }),
       fence: lane((_rows, call) => {
@@ -77,15 +70,6 @@ export class Dispatcher {
 
   get isOverloaded(): boolean {
     return this.#operationsWaiting() > OVERLOAD_OPERATIONS;
-  }
-
-  /**
-   * Whether the group may reject these operations because of its format version. A rejection applies
-   * to a whole call, so they must not share one with other commands.
-   */
-  mayBeUnsupported(operations: readonly RowOperation[]): boolean {
-    this.#hasVersion3 ||= this.#options.hasVersion3();
-    return !this.#hasVersion3 && isMemberOnly(encodeRows(operations));
   }
 
   /** Never completes synchronously. A fence has no operations; see `ForwardingRouter.fence`. */

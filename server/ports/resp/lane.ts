@@ -12,8 +12,6 @@ export type Submission = {
   readonly operations: readonly RowOperation[];
   /** Milliseconds on the service's clock. */
   readonly deadline: number;
-  /** Sends the batch in a call of its own. */
-  readonly isIsolated: boolean;
   /** The batch's results start at `at`. */
   readonly succeeded: (results: ResultColumns, at: number) => void;
   readonly failed: (failure: Failure) => void;
@@ -167,6 +165,5 @@ export class Lane {
 }
 
 function canMerge(first: Submission, other: Submission): boolean {
-  if (first.isIsolated || other.isIsolated) return false;
   return Math.abs(first.deadline - other.deadline) <= DEADLINE_SPREAD_MS_MAX;
 }

@@ -55,7 +55,8 @@ export function commonFormat(
     const isSkipped = skipsAbsent && !configuration.incarnations.has(peer);
     common = Math.min(common, state.announcedFormats.get(peer) ?? (isSkipped ? common : 0));
   }
-  return common;
+  // The transport rejects servers that lack the lowest version, so it needs no announcement.
+  return Math.max(common, state.options.formatVersionMin);
 }
 
 /** Returns why `peer` cannot join, if it has announced that it cannot read the group's format. */

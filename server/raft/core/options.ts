@@ -27,6 +27,8 @@ export type CoreOptions = {
   readonly inFlightBytesMax: number;
   /** Target size in bytes of the applied entries that stay in memory for lagging followers. */
   readonly recentBytesMax: number;
+  /** The lowest format version that this program writes. A leader raises the group's to it. */
+  readonly formatVersionMin: number;
   /** The highest format version that this program can read. */
   readonly formatVersionMax: number;
 };
@@ -45,5 +47,6 @@ export const CORE_DEFAULTS: Omit<CoreOptions, 'id' | 'incarnation' | 'seed'> = {
   inFlightEntriesMax: 4_096,
   inFlightBytesMax: 8_388_608,
   recentBytesMax: 2_097_152,
+  formatVersionMin: 1,
   formatVersionMax: 1,
 };

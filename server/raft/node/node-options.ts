@@ -77,6 +77,11 @@ export type NodeOptions<Context> = {
    * lower value cannot start or be added. Default: 1.
    */
   readonly formatVersionMax?: number;
+  /**
+   * The version in which a new group starts, at most `formatVersionMax`. The transport rejects
+   * servers whose `formatVersionMax` is lower. Default: 1.
+   */
+  readonly formatVersionMin?: number;
 };
 
 /** One task to replicate (braft Task). Do not modify `data` after passing it to `apply`. */

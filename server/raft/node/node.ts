@@ -71,7 +71,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const { incarnation } = options.storage.identity.current();
     const announcement = {
       incarnation,
-      formatVersionMin: 1,
+      formatVersionMin: engine.state.options.formatVersionMin,
       formatVersionMax: engine.state.options.formatVersionMax,
     };
     const local = { group: this.group, peer: this.peer, announcement };

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, status, type ClientDuplexStream } from '@grpc/grpc-js';
-import { EXCHANGE } from '../../../proto/counters/rows.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { Latencies } from '../../../client/testing/latencies.ts';
 import {
   AtomicServiceClient,
@@ -155,14 +155,7 @@ class Writers implements Disposable {
 /** Returns a batch of exchanges on counters that no other connection writes. */
 function batchOf(connection: number): OperationBatch {
   const first = connection * BATCH_OPERATIONS;
-  const ids = BigInt64Array.from({ length: BATCH_OPERATIONS }, (_, at) => BigInt(first + at));
-  const column = new Uint8Array(ids.buffer);
-  const kinds = new Uint8Array(BATCH_OPERATIONS).fill(EXCHANGE);
-  return {
-    ...OperationBatch.decode(new Uint8Array(0)),
-    kinds,
-    ids: column,
-    expectedValues: column,
-    newValues: column,
-  };
+  const keys = Array.from({ length: BATCH_OPERATIONS }, (_, at) => BigInt(first + at));
+  const rows = encodeRows(keys.map((key) => ({ type: 'exchange', key, value: key })));
+  return OperationBatch.create({ operations: rows.bytes });
 }

@@ -18,7 +18,7 @@ spec:
     - name: registry
     repository: registry.example/atomicraft
   raft:
-    mapEntriesMax: 100000000
+    memoryBudgetMiB: 1000000
   version: 2.0.0
 ---
 # Source: atomic-cluster/templates/tests/round-trip.yaml

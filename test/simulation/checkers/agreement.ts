@@ -1,4 +1,4 @@
-import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
+import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { ReportedTolerance } from '../mutants/bug.ts';
 import { missingTolerance } from './fault-tolerance.ts';
@@ -18,7 +18,6 @@ export function disagreement(
   if (observer !== lineages.newest()) return `${leader.peer} leads a superseded lineage`;
   const { voters, learners, outgoing } = observer.configurations.latest();
   if (outgoing !== undefined) return 'joint consensus has not ended';
-  if (!observer.counters.isActivated()) return 'format version 2 is not active';
   for (const peer of [...voters, ...learners]) {
     const member = servers.find((server) => server.peer === peer);
     const problem = memberProblem(member, observer);
@@ -27,7 +26,7 @@ export function disagreement(
   const status = leader.node()?.node.status();
   if (status === undefined) return undefined;
   const { formatVersion } = status.configuration;
-  if (formatVersion < FORMAT_VERSION_MAX)
+  if (formatVersion < NEXT_RELEASE.newest)
     return `the configuration has format version ${formatVersion}`;
   return missingTolerance(status, toleranceOf);
 }

@@ -53,11 +53,6 @@ export class CounterHistory {
         : before.#attempts;
   }
 
-  /** Whether the group has switched to format version 2. */
-  isActivated(): boolean {
-    return this.#model.isActivated();
-  }
-
   /** Whether the entry at `index` only advances the group time. */
   isTick(index: number): boolean {
     return this.#ticks.has(index);
@@ -197,7 +192,7 @@ export class CounterHistory {
     executed.add(identity);
     this.#fenced.executed(identity, execution);
     this.#atMostOnce.executed(identity, execution);
-    if (this.isActivated()) this.#time.wasCalledAt(calledAtMs.get(identity) ?? 0);
+    this.#time.wasCalledAt(calledAtMs.get(identity) ?? 0);
   }
 
   /** Returns the versions that `key` had during `span`, newest first. */

@@ -1,11 +1,11 @@
-import { isMemberOnly } from '../../../proto/counters/row-reader.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
+import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
 import { check } from './violation.ts';
 
-/** Checks that a server which is not upgraded writes no rows of format version 3 to its log. */
-export function checkNoVersion3(peer: PeerId, effects: readonly Effect[]): void {
+/** Checks that a server writes no operation of a version above `supported` to its log. */
+export function checkReadable(peer: PeerId, supported: number, effects: readonly Effect[]): void {
   const entries = effects.flatMap((effect) =>
     effect.type === 'persist' ? effect.write.entries : [],
   );
@@ -13,9 +13,9 @@ export function checkNoVersion3(peer: PeerId, effects: readonly Effect[]): void 
     const command = entry.kind === 'data' ? decodeCommand(entry.data) : undefined;
     if (command?.type !== 'writes') continue;
     check(
-      command.batches.every(({ rows }) => !isMemberOnly(rows)),
-      'activation',
-      () => `${peer} is not upgraded, but got rows of format version 3 at ${entry.id.index}`,
+      command.batches.every(({ rows }) => NEXT_RELEASE.ofRows(rows) <= supported),
+      'readable log',
+      () => `${peer} is not upgraded, but got an operation of the next format at ${entry.id.index}`,
     );
   }
 }

@@ -46,7 +46,7 @@ export type ClientProfile = {
 
 /** Several clients may write the same value to these IDs, unlike to a register. */
 const COUNTERS = [100n, 101n] as const;
-/** Transactions connect these keys. `'101'` is also a counter, with data from format version 1. */
+/** Transactions connect these keys. `'101'` is also a counter. */
 const STOCK = ['stock/a', 'stock/é', '101'] as const;
 /** Short-lived keys of different sizes, which compete for a small memory budget. */
 const WINDOWS = [
@@ -103,7 +103,7 @@ export class ClientWorkload {
     }
   }
 
-  /** Draws a call that format version 1 supports. */
+  /** Draws one of braft's operations. */
   #drawPlain(): () => CounterOperation {
     const choice = this.#random.fraction();
     const key = BigInt(this.#random.integer(1, this.#profile.registers));

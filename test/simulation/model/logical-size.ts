@@ -1,5 +1,5 @@
-// The logical sizes that the memory budget and the request capacity limit. They are part of format
-// version 2, so the model states them independently of the server.
+// The logical sizes that the memory budget and the request capacity limit. They are part of the
+// data format, so the model states them independently of the server.
 import { Buffer } from 'node:buffer';
 import type { Key } from '../../../proto/counters/operation.ts';
 

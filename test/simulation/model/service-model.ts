@@ -37,10 +37,6 @@ export class ServiceModel {
   #requestBytes = 0;
   #settings: Settings | undefined;
 
-  isActivated(): boolean {
-    return this.#settings !== undefined;
-  }
-
   /** Applies the data of an entry. Must be called in log order. */
   apply(index: number, data: Uint8Array): Applied {
     const command = decodeCommand(data);
@@ -89,7 +85,7 @@ export class ServiceModel {
       index,
       write,
       timeMs: this.keys.timeMs,
-      results: this.isActivated() ? results : results.map((one) => ({ ...one, exists: undefined })),
+      results,
       repeatableAtMs:
         requestId === undefined ? Infinity : this.#record(requestId, results, hasChanged),
     };

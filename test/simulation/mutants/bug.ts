@@ -1,6 +1,7 @@
 import type { decide } from '../../../client/routing/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
+import type { Formats } from '../../../server/atomic/service/format-check.ts';
+import type { LeaderService } from '../../../server/atomic/forwarding/transport.ts';
 import type { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { CounterService } from '../../../proto/counters/service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
@@ -17,6 +18,8 @@ import type { flipSomeBit } from '../faults/corruption.ts';
 
 /** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
 export type Bug = {
+  /** Replaces the format versions by which the leader checks operations. */
+  readonly formats?: Formats;
   readonly step?: typeof step;
   /** Rewrites an incoming message. `own` is the lineage of the receiver's disk. */
   readonly receive?: (message: AddressedMessage, own: Lineage | undefined) => AddressedMessage;
@@ -31,7 +34,7 @@ export type Bug = {
   /** Replaces the router's fence. */
   readonly fence?: (router: ForwardingRouter) => ForwardingRouter['fence'];
   /** Wraps the local service, which receives the routers' calls. */
-  readonly local?: (local: LocalService) => LocalService;
+  readonly local?: (local: LeaderService) => LeaderService;
   /** Replaces the fault tolerance that a leader reports. */
   readonly faultTolerance?: ReportedTolerance;
   /** Replaces the handler of the `reset_peer` command. */

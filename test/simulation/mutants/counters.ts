@@ -1,3 +1,4 @@
+import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { LINKED } from '../../../proto/counters/rows.ts';
@@ -10,10 +11,12 @@ import { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
+import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
 import type { Mutant } from './mutant.ts';
 
 const NAMED: Partial<Settings> = { namedShare: 0.9 };
 const VERSION_3: Partial<Settings> = { ...NAMED, version3Share: 0.6 };
+const UPGRADE: Partial<Settings> = { ...NAMED, upgradeAfter: 0.3 };
 /** Forwarded writes often arrive after their timeout. */
 const LATE_WRITES: Partial<Settings> = {
   servers: 3,
@@ -61,7 +64,7 @@ export const COUNTERS: readonly Mutant[] = [
       machine: (machine, clock) =>
         replaced(machine, {
           onLeaderStart: (term) => {
-            if (machine.state.formatVersion > 1) machine.state.advanceTime(Math.floor(clock.now()));
+            machine.state.advanceTime(Math.floor(clock.now()));
             machine.onLeaderStart(term);
           },
         }),
@@ -79,12 +82,22 @@ export const COUNTERS: readonly Mutant[] = [
     settings: { ...VERSION_3, memoryBudgetBytes: 600 },
   },
   {
-    name: 'enables format version 3 before the last upgrade',
+    name: 'raises the format version before the last upgrade',
     bug: {
       step: (state, event) =>
-        step(state, event.type === 'peerAnnounced' ? { ...event, formatVersionMax: 3 } : event),
+        step(
+          state,
+          event.type === 'peerAnnounced'
+            ? { ...event, formatVersionMax: NEXT_RELEASE.newest }
+            : event,
+        ),
     },
-    settings: { ...VERSION_3, upgradeAfter: 0.3, oldFormats: [3, 3, 2] },
+    settings: UPGRADE,
+  },
+  {
+    name: 'proposes a new operation before the last upgrade',
+    bug: { formats: { ...NEXT_RELEASE, ofRows: () => FIRST_FORMAT } },
+    settings: UPGRADE,
   },
   {
     name: 'fences with a read',

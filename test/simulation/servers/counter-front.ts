@@ -3,7 +3,7 @@ import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
 import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwarding/availability.ts';
-import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
+import type { LeaderService } from '../../../server/atomic/forwarding/transport.ts';
 import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
 import { detailOf } from '../../../proto/grpc/failure.ts';
@@ -29,6 +29,7 @@ import { isUnique, type Write } from '../clients/write-identity.ts';
 import { replaced, type Bug } from '../mutants/bug.ts';
 import type { Settings } from '../settings.ts';
 import { Fencer } from './fencer.ts';
+import { NEXT_RELEASE } from './rolling-upgrade.ts';
 
 /** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -46,8 +47,6 @@ export type FrontParts = {
   readonly problems: Problems;
   readonly settings: Settings;
   readonly hashSeed: Uint8Array;
-  /** The newest format version of the release that the server stands for. */
-  readonly formatVersionMax: number;
   readonly onFenced: (write: Write) => void;
   readonly verifier: Verifier;
   readonly bug: Bug;
@@ -58,7 +57,7 @@ export class CounterFront {
   readonly core: AtomicServiceCore;
   readonly origin: OriginMetadata;
   /** The local service as the routers see it. */
-  readonly local: LocalService;
+  readonly local: LeaderService;
   readonly #availability: Availability;
   readonly #router: ForwardingRouter;
   readonly #service: CounterService;
@@ -76,7 +75,6 @@ export class CounterFront {
     problems,
     settings,
     hashSeed,
-    formatVersionMax,
     onFenced,
     verifier,
     bug,
@@ -87,14 +85,13 @@ export class CounterFront {
       stateMachine: machine,
       clock,
       hashSeed,
+      formats: bug.formats ?? NEXT_RELEASE,
       problems,
       sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
     });
     this.origin = new OriginMetadata(() => node.origin());
-    const local =
-      formatVersionMax === 1 ? replaced(this.core, { activation: () => 'blocked' }) : this.core;
-    this.local = bug.local?.(local) ?? local;
+    this.local = bug.local?.(this.core) ?? this.core;
     this.#availability = new Availability({
       node,
       problems,

@@ -1,9 +1,9 @@
+import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
 import { resultAt, type Result } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Key } from '../../../proto/counters/operation.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import { check } from '../checkers/violation.ts';
 import type { ForwardingTarget } from '../runtime/forwarding.ts';
 import { CounterFront, type FrontParts } from './counter-front.ts';
 import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
@@ -31,7 +31,8 @@ import { checkBounded } from '../checkers/bounded-resources.ts';
 import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
-import { checkNoVersion3 } from '../checkers/readable-log.ts';
+import { checkReadable } from '../checkers/readable-log.ts';
+import { NEXT_RELEASE } from './rolling-upgrade.ts';
 import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { FaultKind, Settings } from '../settings.ts';
@@ -164,8 +165,6 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
       checkCanary(peer, readKeys(machine, [CANARY.key])[0]);
     const { state } = machine;
     const { machines, counters } = tracker.observer;
-    const isReadable = state.formatVersion <= formatVersionMax;
-    check(isReadable, 'activation', () => `${peer} is not upgraded, but got format version 2`);
     const isFirst = machines.stateReached(peer, index, state.hash().toString(16));
     if (isFirst) counters.stateReached(index, (keys) => readKeys(machine, keys));
   };
@@ -173,6 +172,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
   await node.init({
     ...timingOf(settings, server.starts),
+    formatVersionMin: FIRST_FORMAT,
     formatVersionMax,
     stateMachine: auditedStateMachine(bug.machine?.(machine, clock) ?? machine, audit),
     storage: auditedStorage(storage, { peer, tracker, verifier, checkTruncation }),
@@ -252,9 +252,9 @@ function observedStep(parts: CounterNodeParts): typeof step {
     const before = observer.beforeStep(state);
     const effects = inner(state, event);
     observer.stepped(state, before, effects);
-    if (formatVersionMax < 3) {
+    if (formatVersionMax < NEXT_RELEASE.newest) {
       verifier.tryVerify(() => {
-        checkNoVersion3(peer, effects);
+        checkReadable(peer, formatVersionMax, effects);
       });
     }
     onStep({ before, event, effects, state });

@@ -1,15 +1,26 @@
-import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
+import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import type { Formats } from '../../../server/atomic/service/format-check.ts';
 import { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Settings } from '../settings.ts';
 import type { SimulatedServer } from './simulated-server.ts';
 
+/** An invented next release, in which `expire` and `delete` are new operations. */
+export const NEXT_RELEASE: Formats = {
+  newest: FIRST_FORMAT + 1,
+  ofRows: (rows) =>
+    decodeRows(rows).some(({ type }) => type === 'expire' || type === 'delete')
+      ? NEXT_RELEASE.newest
+      : FIRST_FORMAT,
+};
+
 /** The share of the run within which all servers are upgraded. */
 const UPGRADE_SHARE = 0.2;
 
-/** Starts the servers with older format versions and upgrades them at random times, if the seed says so. */
+/** Starts the servers with the first format version and upgrades them at random times, if the seed says so. */
 export class RollingUpgrade {
-  readonly #old = new Map<SimulatedServer, number | undefined>();
+  readonly #old = new Set<SimulatedServer>();
 
   /** `restart` is called when a server's next process is to have the new version. */
   constructor(options: {
@@ -19,11 +30,11 @@ export class RollingUpgrade {
     readonly runMs: number;
     readonly restart: (server: SimulatedServer) => void;
   }) {
-    const { seed, upgradeAfter, oldFormats } = options.settings;
+    const { seed, upgradeAfter } = options.settings;
     if (upgradeAfter === undefined) return;
     const random = new SimulationRandom(seed, 'upgrade');
     for (const server of options.servers) {
-      this.#old.set(server, oldFormats[server.number % oldFormats.length]);
+      this.#old.add(server);
       const share = upgradeAfter + random.between(0, UPGRADE_SHARE);
       options.scheduler.after(share * options.runMs, () => {
         this.#old.delete(server);
@@ -34,6 +45,6 @@ export class RollingUpgrade {
 
   /** Returns the newest format version that the server's next process supports. */
   formatVersionMaxOf(server: SimulatedServer): number {
-    return this.#old.get(server) ?? FORMAT_VERSION_MAX;
+    return this.#old.has(server) ? FIRST_FORMAT : NEXT_RELEASE.newest;
   }
 }

@@ -15,7 +15,6 @@ import { serverFacts } from './server-facts.ts';
 /** One connection's parser and commands on real counters, without a group and with manual clocks. */
 export class MemorySession {
   readonly state = {
-    formatVersion: 2 as const,
     timeMs: 1,
     settings: { memoryBudgetBytes: Infinity },
   };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodeBatch } from '../../../server/atomic/state/command.ts';
+import { encodeWrites } from '../../../server/atomic/state/command.ts';
 import { SelfCheck, type StateCheckResult } from '../../../server/atomic/self-check.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { Problems, silentLogger, systemClock, type PeerId } from '../../../server/raft/index.ts';
@@ -39,7 +39,7 @@ class Group {
   }
 
   async write(value: bigint): Promise<void> {
-    await this.leader.apply({ data: encodeBatch([writes([['exchange', 1n, value]])]) });
+    await this.leader.apply({ data: encodeWrites(0, [writes([['exchange', 1n, value]])]) });
   }
 }
 

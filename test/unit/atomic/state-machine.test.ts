@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { SATURATE } from '../../../proto/counters/rows.ts';
 import fc from 'fast-check';
-import { encodeBatch, encodeRegisterSession } from '../../../server/atomic/state/command.ts';
+import { encodeWrites, encodeRegisterSession } from '../../../server/atomic/state/command.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
@@ -16,7 +16,7 @@ import { encodeBraftCommand, type BraftCommand } from '../../support/braft-comma
  */
 function applyBatch(machine: AtomicStateMachine, index: number, operations: readonly Write[]) {
   const results = new Results(operations.length);
-  const data = encodeBatch([writes(operations)]);
+  const data = encodeWrites(0, [writes(operations)]);
   const entry = new OneEntry(index, { data, context: { results, applied: false } });
   void machine.onApply(entry);
   return { statuses: [...results.statuses], old: int64Values(results.values) };
@@ -93,9 +93,9 @@ describe('results', () => {
 describe('entries that stop the node', () => {
   it.each([
     ['an unknown operation', Uint8Array.of(99), /index 9 .* operation 99 is unknown/],
-    ['an empty entry', new Uint8Array(0), /index 9 .* empty entry is unknown/],
+    ['an empty entry', new Uint8Array(0), /index 9 .* is empty/],
     ['a corrupt request', Uint8Array.of(2, 8), /index 9 .* corrupt/],
-    ['a corrupt batch', Uint8Array.of(16, 1), /index 9 .* truncated/],
+    ['a corrupt batch', Uint8Array.of(33, 1), /index 9 .* truncated/],
   ])('%s', (_, data, message) => {
     const machine = new AtomicStateMachine();
     applyBatch(machine, 8, [['exchange', 1n, 1n]]);
@@ -107,7 +107,7 @@ describe('entries that stop the node', () => {
 
   it('applies nothing of a batch whose last section is corrupt', () => {
     const machine = new AtomicStateMachine();
-    const data = encodeBatch([writes([['exchange', 1n, 1n]]), writes([['exchange', 2n, 1n]])]);
+    const data = encodeWrites(0, [writes([['exchange', 1n, 1n]]), writes([['exchange', 2n, 1n]])]);
     expect(applyData(machine, 1, data.subarray(0, -1))).toMatch(/truncated/);
     expect(machine.state.counters.size).toBe(0);
   });
@@ -131,7 +131,7 @@ describe('determinism', () => {
           const data =
             at < 4
               ? encodeRegisterSession(limits)
-              : encodeBatch([{ ...writes(operations), writeId }]);
+              : encodeWrites(0, [{ ...writes(operations), writeId }]);
           for (const machine of machines) expect(applyData(machine, at + 1, data)).toBeUndefined();
         }
         expect(new Set(machines.map((machine) => machine.state.hash())).size).toBe(1);
@@ -190,5 +190,20 @@ describe('logAppliedTask', () => {
       'Handled operation add on name="a\\nb" at log_index=2 success=0 old_value=3 new_value=3',
       'Handled operation delete on name="a\\nb" at log_index=2 success=1 old_value=3 new_value=0',
     ]);
+  });
+});
+
+describe('a bug in the caller of the state machine', () => {
+  const data = encodeWrites(0, [writes([['exchange', 1n, 1n]])]);
+
+  it('is detected if an index does not increase', () => {
+    const machine = new AtomicStateMachine();
+    applyData(machine, 7, data);
+    expect(() => applyData(machine, 7, data)).toThrow('cannot apply 7 after 7');
+  });
+
+  it('is detected if the results do not match the operations', () => {
+    const entry = new OneEntry(3, { data, context: { results: new Results(2), applied: false } });
+    expect(() => new AtomicStateMachine().onApply(entry)).toThrow('1 operations, but 2 results');
   });
 });

@@ -167,40 +167,9 @@ describe('invalid arguments', () => {
 });
 
 describe('a group that is not upgraded', () => {
-  it('serves the old operations and rejects the new ones at an old server', async () => {
-    const client = clientOf([await serve({ apiVersion: 1 })]);
-    const first = client.exchange('1', 5);
-    const errors = [
-      client.add(1n),
-      client.get('name'),
-      client.lookup(1n),
-      client.exchange(1n, 6, { requestId: 'one' }),
-      client.exchange(1n, 6, { ttlMs: 6 }),
-      client.transaction([{ type: 'exchange', key: 1n, value: 6 }]),
-      client.listPage(),
-    ].map(errorOf);
-    expect(await Promise.all([first, client.exchange(1n, 7), client.get(2n)])).toEqual([
-      0n,
-      5n,
-      0n,
-    ]);
-    for (const error of await Promise.all(errors)) {
-      expect(error).toMatchObject({ code: 'upgradePending', reason: 'UPGRADE_PENDING' });
-      expect(error.message).toContain('upgrade all members');
-    }
-  });
-
-  it('keeps the old operations out of batches that a new server rejects', async () => {
-    const server = await serve({
-      script: (batch) =>
-        operationsOf(batch).some(({ type }) => type === 'add')
-          ? notProposed({ reason: 'UPGRADE_PENDING' })
-          : { type: 'apply' },
-    });
-    const client = clientOf([server]);
-    await client.exchange(1n, 1);
-    const calls = [client.exchange(1n, 2), errorOf(client.add(1n)), client.exchange(1n, 3)];
-    expect(await Promise.all(calls)).toMatchObject([1n, { code: 'upgradePending' }, 2n]);
+  it('fails a call with upgradePending', async () => {
+    const server = await serve({ script: () => notProposed({ reason: 'UPGRADE_PENDING' }) });
+    expect(await errorOf(clientOf([server]).add(1n))).toMatchObject({ code: 'upgradePending' });
   });
 });
 

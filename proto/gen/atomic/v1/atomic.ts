@@ -56,8 +56,7 @@ export const protobufFileName = "atomic/v1/atomic.proto";
  * sequence of resets, and the incarnation identifies the server's disk (see GetReplicaResponse). A
  * server that knows that it was superseded by a reset reports the new lineage, with
  * `atomic-superseded` in place of `atomic-incarnation`. If a client sends the lineage and cluster id
- * that it last saw, a server of an older lineage rejects the call without executing it. The same
- * metadata holds `atomic-api-version: 2`; servers without it support only the columns of a batch.
+ * that it last saw, a server of an older lineage rejects the call without executing it.
  *
  * Commit positions. The headers of a successful unary call hold `atomic-position`: a committed log
  * entry, at or after all that the response reflects, as text that begins with LINEAGE:TERM:INDEX. A
@@ -75,10 +74,7 @@ export const Consistency = {
   CONSISTENCY_LINEARIZABLE: 1,
   /** CONSISTENCY_LEASE - Served under the leader lease if it is enabled and valid. Requires bounded clock drift. */
   CONSISTENCY_LEASE: 2,
-  /**
-   * CONSISTENCY_MEMBER - Linearizable. Unlike the other levels, a follower also serves it during an upgrade from a
-   * version in which followers redirect to the leader.
-   */
+  /** CONSISTENCY_MEMBER - Linearizable. The project's client sends such reads to any member instead of the leader. */
   CONSISTENCY_MEMBER: 3,
   UNRECOGNIZED: -1,
 } as const;
@@ -179,7 +175,7 @@ export interface ExchangeResponse {
   applied?:
     | boolean
     | undefined;
-  /** Whether the key existed before the call. Absent until all members are upgraded. */
+  /** Whether the key existed before the call. */
   existed?: boolean | undefined;
 }
 
@@ -204,7 +200,7 @@ export interface CompareExchangeResponse {
   oldValue?:
     | bigint
     | undefined;
-  /** Whether the key existed before the call. Absent until all members are upgraded. */
+  /** Whether the key existed before the call. */
   existed?: boolean | undefined;
 }
 
@@ -345,23 +341,11 @@ export interface SessionRequest {
 
 /**
  * A batch of operations. A batch that contains a write goes into one log entry, is proposed entirely
- * or not at all, and is applied in order. The operations are either in `operations` or, as in format
- * version 1, in the columns `kinds` to `new_values`.
- *
- * The columns hold one element per operation. Int64 columns use 8 bytes per element, little-endian.
- * This is the encoding of a packed `repeated sfixed64`, so a client may declare them as that type.
+ * or not at all, and is applied in order.
  */
 export interface OperationBatch {
   /** Chosen by the client, unique within the stream. */
   number: number;
-  /** One byte per operation: 1 get, 2 exchange, 3 compare-exchange. Either all or none are gets. */
-  kinds: Uint8Array;
-  /** Int64 column. */
-  ids: Uint8Array;
-  /** Int64 column: the expected value of a compare-exchange; 0 for exchanges. Absent for reads. */
-  expectedValues: Uint8Array;
-  /** Int64 column: the value to store. Absent for reads. */
-  newValues: Uint8Array;
   /** For reads. */
   consistency: Consistency;
   /**
@@ -387,13 +371,14 @@ export interface SessionResponse {
   position?: string | undefined;
 }
 
+/**
+ * The columns hold one element per operation. Int64 columns use 8 bytes per element, little-endian.
+ * This is the encoding of a packed `repeated sfixed64`, so a client may declare them as that type.
+ */
 export interface BatchResult {
   /** The number of the request's batch. */
   number: number;
-  /**
-   * One byte per operation; see proto/counters/results.ts. A batch that was sent as columns gets
-   * only 1 (done) and 2 (compare-exchange found a different value).
-   */
+  /** One byte per operation; see proto/counters/results.ts. */
   statuses: Uint8Array;
   /** Int64 column: the value after a get, add or expire, and the value before any other operation. */
   values: Uint8Array;
@@ -2738,10 +2723,6 @@ export const SessionRequest: MessageFns<SessionRequest> = {
 function createBaseOperationBatch(): OperationBatch {
   return {
     number: 0,
-    kinds: new Uint8Array(0),
-    ids: new Uint8Array(0),
-    expectedValues: new Uint8Array(0),
-    newValues: new Uint8Array(0),
     consistency: 0,
     firstWriteId: undefined,
     timeoutMs: 0,
@@ -2755,18 +2736,6 @@ export const OperationBatch: MessageFns<OperationBatch> = {
   encode(message: OperationBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.number !== 0) {
       writer.uint32(8).uint32(message.number);
-    }
-    if (message.kinds.length !== 0) {
-      writer.uint32(18).bytes(message.kinds);
-    }
-    if (message.ids.length !== 0) {
-      writer.uint32(26).bytes(message.ids);
-    }
-    if (message.expectedValues.length !== 0) {
-      writer.uint32(34).bytes(message.expectedValues);
-    }
-    if (message.newValues.length !== 0) {
-      writer.uint32(42).bytes(message.newValues);
     }
     if (message.consistency !== 0) {
       writer.uint32(48).int32(message.consistency);
@@ -2808,38 +2777,6 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             }
 
             message.number = reader.uint32();
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.kinds = reader.bytes();
-            continue;
-          }
-          case 3: {
-            if (tag !== 26) {
-              break;
-            }
-
-            message.ids = reader.bytes();
-            continue;
-          }
-          case 4: {
-            if (tag !== 34) {
-              break;
-            }
-
-            message.expectedValues = reader.bytes();
-            continue;
-          }
-          case 5: {
-            if (tag !== 42) {
-              break;
-            }
-
-            message.newValues = reader.bytes();
             continue;
           }
           case 6: {
@@ -2908,10 +2845,6 @@ export const OperationBatch: MessageFns<OperationBatch> = {
   fromPartial<I extends Exact<DeepPartial<OperationBatch>, I>>(object: I): OperationBatch {
     const message = createBaseOperationBatch();
     message.number = object.number ?? 0;
-    message.kinds = object.kinds ?? new Uint8Array(0);
-    message.ids = object.ids ?? new Uint8Array(0);
-    message.expectedValues = object.expectedValues ?? new Uint8Array(0);
-    message.newValues = object.newValues ?? new Uint8Array(0);
     message.consistency = object.consistency ?? 0;
     message.firstWriteId = (object.firstWriteId !== undefined && object.firstWriteId !== null)
       ? WriteId.fromPartial(object.firstWriteId)

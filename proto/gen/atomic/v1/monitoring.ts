@@ -46,7 +46,7 @@ export interface GetActivityResponse {
   samples: ActivitySample[];
   /** Logical size of the keys, which the memory budget limits. */
   keyBytes: number;
-  /** 0 until format version 2 is active. */
+  /** 0 until the first leader has committed the settings. */
   memoryBudgetBytes: number;
 }
 

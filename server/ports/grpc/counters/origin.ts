@@ -15,9 +15,6 @@ const KEYS = {
   superseded: 'atomic-superseded',
 } as const;
 
-/** Tells clients that Session accepts rows. Servers of version 1 do not send this key. */
-const API_VERSION = { key: 'atomic-api-version', value: '2' } as const;
-
 /** Read access to a call's metadata. */
 export type CallMetadata = Pick<Metadata, 'get'>;
 
@@ -47,7 +44,7 @@ const SESSIONS_INVALIDATED: Failure = notProposed({
 export class OriginMetadata {
   readonly #origin: () => NodeOrigin;
   #cachedOrigin: NodeOrigin = { clusterId: '', lineage: '', incarnation: '' };
-  #metadata = versionMetadata();
+  #metadata = new Metadata();
 
   constructor(origin: () => NodeOrigin) {
     this.#origin = origin;
@@ -67,7 +64,7 @@ export class OriginMetadata {
       origin.superseded === superseded;
     if (same) return this.#metadata;
     this.#cachedOrigin = origin;
-    this.#metadata = versionMetadata();
+    this.#metadata = new Metadata();
     for (const name of ['lineage', 'clusterId', 'incarnation', 'superseded'] as const) {
       const value = origin[name] ?? '';
       if (value !== '') this.#metadata.set(KEYS[name], percentEncoded(value));
@@ -93,12 +90,6 @@ export class OriginMetadata {
     const message = `${text}, and the caller has seen ${originText(seen)}`;
     return notProposed({ code: 'precondition', reason: 'ESTALE', message });
   }
-}
-
-function versionMetadata(): Metadata {
-  const metadata = new Metadata();
-  metadata.set(API_VERSION.key, API_VERSION.value);
-  return metadata;
 }
 
 function originOf(metadata: CallMetadata): Origin {

@@ -16,7 +16,7 @@ import {
 import type { CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { consistencyOf } from './arguments.ts';
-import { bytesOf, failureOfColumnResults, parseBatch, usesColumns } from './batch.ts';
+import { parseBatch } from './batch.ts';
 import type { ServedGroup } from './groups.ts';
 import { INVALID_POSITION } from './origin.ts';
 import { STOPPING, invalid, type Failure } from '../../../../proto/counters/failure.ts';
@@ -82,7 +82,7 @@ export class SessionStream {
       // Batches accepted earlier still get their results, because the new lineage contains their
       // entries.
       if (origin.current() !== opened) this.#closeReason ??= LINEAGE_CHANGED;
-      const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
+      const bytes = batches.reduce((sum, batch) => sum + batch.operations.length, 0);
       const seen = parsePosition(position);
       const malformed = position !== '' && seen === undefined ? INVALID_POSITION : undefined;
       const rejection = this.#closeReason ?? core.checkMessage(bytes) ?? malformed;
@@ -124,9 +124,8 @@ export class SessionStream {
     rejection: Failure | undefined,
   ): void {
     this.#waiting++;
-    // The callbacks must not keep `batch`, whose columns are views of the whole message.
+    // The callbacks must not keep `batch`, whose operations are a view of the whole message.
     const { number } = batch;
-    const isColumns = usesColumns(batch);
     const parsed = rejection ?? parseBatch(batch);
     if ('outcome' in parsed) {
       this.#fail(number, parsed);
@@ -136,7 +135,8 @@ export class SessionStream {
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
       this.#position = laterPosition(this.#position, position);
-      this.#succeed(number, results, isColumns);
+      const { statuses, values, ttls } = results;
+      this.#finish({ number, statuses, values, ttls });
     };
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);
@@ -148,17 +148,6 @@ export class SessionStream {
     } else {
       this.#service.write({ batch: parsed, deadline, seen, succeeded, failed });
     }
-  }
-
-  #succeed(number: number, results: ResultColumns, isColumns: boolean): void {
-    const { statuses, values, ttls } = results;
-    if (!isColumns) {
-      this.#finish({ number, statuses, values, ttls });
-      return;
-    }
-    const failure = failureOfColumnResults(results);
-    if (failure === undefined) this.#finish({ number, statuses, values, ttls: NO_BYTES });
-    else this.#fail(number, failure);
   }
 
   #countBusyRejection(operations: number): void {

@@ -122,5 +122,5 @@ export function resultOf(results: readonly Result[], index: number): Result {
 
 /** Returns a function that replies with a result's value as text, or with null if it is absent. */
 export function valueReply({ protocol }: Client): (result: Result) => Reply {
-  return ({ exists, value }) => (exists === true ? bulk(String(value)) : nil(protocol));
+  return ({ exists, value }) => (exists ? bulk(String(value)) : nil(protocol));
 }

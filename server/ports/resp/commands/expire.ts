@@ -26,7 +26,6 @@ import {
   isTimeUnit,
   optionExpiryOf,
   type ExpiryTime,
-  type RowExpiry,
   type TimeUnit,
 } from './expiry-time.ts';
 
@@ -62,20 +61,11 @@ function expireCommand(name: string, unit: TimeUnit): Command {
       const expiry = expiryOf({ unit, text: argument(request, 2) }, name, client);
       const key = firstKey(request);
       const marginMs = (conditions & (IF_LATER | IF_EARLIER)) === 0 ? undefined : MARGINS_MS[unit];
-      const operation: RowOperation =
-        conditions === 0
-          ? expireOrDelete(key, expiry)
-          : { type: 'expire', key, ...expiry, modifiers: expiry.modifiers | conditions, marginMs };
-      return planOne(operation, ({ status, exists }) =>
-        integer(status === DONE && exists === true ? 1 : 0),
-      );
+      const modifiers = expiry.modifiers | conditions;
+      const operation: RowOperation = { type: 'expire', key, ...expiry, modifiers, marginMs };
+      return planOne(operation, ({ status, exists }) => integer(status === DONE && exists ? 1 : 0));
     },
   };
-}
-
-/** A delete does not need format version 3, unlike a TTL of 0. */
-function expireOrDelete(key: string, expiry: RowExpiry): RowOperation {
-  return expiry.ttlMs === 0 ? { type: 'delete', key } : { type: 'expire', key, ...expiry };
 }
 
 function conditionsOf(options: readonly string[]): number {
@@ -110,7 +100,7 @@ function planGetAndExpire(request: Request, client: Client): Plan {
   const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'getex', client) : NO_EXPIRY;
   const key = firstKey(request);
   const operation: RowOperation =
-    expiry === undefined ? { type: 'get', key } : expireOrDelete(key, time);
+    expiry === undefined ? { type: 'get', key } : { type: 'expire', key, ...time };
   return planOne(operation, valueReply(client));
 }
 
@@ -132,7 +122,7 @@ function ttlCommand(unitMs: number): Command {
     arity: 2,
     plan: (request) =>
       planOne({ type: 'get', key: firstKey(request) }, ({ exists, ttlMs }) => {
-        if (exists !== true) return integer(KEY_ABSENT);
+        if (!exists) return integer(KEY_ABSENT);
         return integer(ttlMs === undefined ? NO_TTL : Math.round(ttlMs / unitMs));
       }),
   };

@@ -56,11 +56,11 @@ function onEachKey(
 }
 
 function typeReply({ exists }: Result): Reply {
-  return simple(exists === true ? 'string' : 'none');
+  return simple(exists ? 'string' : 'none');
 }
 
 function countExisting(results: readonly Result[]): Reply {
-  return integer(results.filter(({ exists }) => exists === true).length);
+  return integer(results.filter(({ exists }) => exists).length);
 }
 
 function planDeleteIfEqual(request: Request): Plan {
@@ -68,6 +68,6 @@ function planDeleteIfEqual(request: Request): Plan {
   const expectedValue = parseInteger(argument(request, 2));
   if (expectedValue === undefined) return integer(0);
   return planOne({ type: 'delete', key, expectedValue }, ({ status, exists }) =>
-    integer(status === DONE && exists === true ? 1 : 0),
+    integer(status === DONE && exists ? 1 : 0),
   );
 }

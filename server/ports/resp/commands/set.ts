@@ -15,7 +15,6 @@ import {
   linked,
   planAll,
   planOne,
-  resultOf,
   valueReply,
   type Client,
   type Command,
@@ -70,10 +69,9 @@ function setWithTtl(name: string, unit: TimeUnit): Command {
   };
 }
 
-/** Stores a value and clears the TTL. Two operations do that without format version 3. */
+/** Stores a value and clears the TTL. */
 function planOverwrite(exchange: Exchange, reply: (old: Result) => Reply): Plan {
-  const clearTtl: RowOperation = { type: 'expire', key: exchange.key };
-  return planAll([exchange, clearTtl], (results) => reply(resultOf(results, 0)));
+  return planOne({ ...exchange, modifiers: REPLACE_TTL }, reply);
 }
 
 function planSet(request: Request, client: Client): Plan {

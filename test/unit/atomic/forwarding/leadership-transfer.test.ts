@@ -33,7 +33,6 @@ function leader(unreachableVoters: PeerId[] = []) {
   const leadershipTransfer = new LeadershipTransfer({
     node,
     logger: silentLogger,
-    expectsPings: () => true,
   });
   const transfersAfter = async (durationMs: number): Promise<number> => {
     for (let ms = 0; ms < durationMs; ms += TICK_INTERVAL_MS) leadershipTransfer.tick();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
-import type { LocalService } from '../../../../server/atomic/forwarding/routed-call.ts';
+import type { LeaderService } from '../../../../server/atomic/forwarding/transport.ts';
 import {
   CALL_BYTES,
   ForwardingRouter,
@@ -11,7 +11,6 @@ import {
   SESSION_EXPIRED,
   failureOfWrite,
   notLeader,
-  upgradePending,
 } from '../../../../server/atomic/service/failures.ts';
 import { STOPPING, exhausted, type Failure } from '../../../../proto/counters/failure.ts';
 import type { Call } from '../../../../proto/counters/service.ts';
@@ -50,9 +49,7 @@ class Member {
   readonly closedLinks: PeerId[] = [];
   leader: PeerId | undefined = A;
   lineage = 'first';
-  activation: ReturnType<LocalService['activation']> = 'active';
   rejection: Failure | undefined;
-  formatRejection: Failure | undefined;
   candidates: PeerId[] = [];
   isBehind = false;
 
@@ -138,7 +135,7 @@ class Member {
     return call;
   }
 
-  #serviceAt(at: PeerId): LocalService {
+  #serviceAt(at: PeerId): LeaderService {
     const record =
       <Value>(method: string, valueOf: (sessionId: number) => Value) =>
       ({ succeeded, failed, batch }: Call<Value> & { batch?: WriteBatch }) => {
@@ -148,9 +145,6 @@ class Member {
         this.received.push({ at, method, batch, succeed, failed });
       };
     return {
-      checkActive: () => this.formatRejection,
-      checkRows: () => this.formatRejection,
-      activation: () => this.activation,
       write: record('write', () => RESULTS),
       read: record('read', () => RESULTS),
       list: record('list', () => ({ counters: [], nextPosition: undefined })),
@@ -161,44 +155,6 @@ class Member {
     };
   }
 }
-
-describe('a call that needs a newer format', () => {
-  const PENDING = upgradePending([A]);
-
-  it('is not forwarded to a leader that may be old', async () => {
-    const member = await Member.registered();
-    member.formatRejection = PENDING;
-    expect(member.write().result).toBe(PENDING);
-    expect(member.received).toEqual([]);
-  });
-
-  it('waits for a leader, which may raise the version', async () => {
-    const member = await Member.registered();
-    member.formatRejection = PENDING;
-    member.leader = undefined;
-    const outcome = member.write();
-    member.formatRejection = undefined;
-    member.leader = A;
-    await member.clock.advance(RETRY_MS);
-    member.next('write').succeed();
-    expect(outcome.result).toBe('succeeded');
-  });
-
-  it('is not executed in format version 1 after it has waited for activation', async () => {
-    const member = new Member();
-    member.formatRejection = PENDING;
-    member.activation = 'imminent';
-    const batch = { rows: encodeRows([{ type: 'exchange', key: 1n, value: 1n }]) };
-    const outcome = member.call((call) => {
-      member.router.write({ ...call, batch, needsActivation: true });
-    });
-    expect(outcome.result).toBeUndefined();
-    member.activation = 'blocked';
-    await member.clock.advance(RETRY_MS);
-    expect(outcome.result).toBe(PENDING);
-    expect(member.received).toEqual([]);
-  });
-});
 
 describe('numbering', () => {
   it('registers one session at the first write and numbers writes in order', async () => {
@@ -417,29 +373,19 @@ describe('holding', () => {
     },
   );
 
-  it('holds writes while activation is imminent, also before the first lineage', async () => {
+  it('holds writes until there is a leader, also before the first lineage', async () => {
     const member = new Member();
     member.lineage = '';
-    member.activation = 'imminent';
+    member.leader = undefined;
     const write = member.write();
     await member.clock.advance(RETRY_MS);
     expect(member.received).toEqual([]);
     member.lineage = 'first';
-    member.activation = 'active';
+    member.leader = A;
     await member.clock.advance(10);
     await member.register(7);
     member.next('write').succeed();
     expect(write.result).toBe('succeeded');
-  });
-
-  it('passes on the redirect of the local service while old members remain', () => {
-    const member = new Member();
-    member.activation = 'blocked';
-    const write = member.write();
-    const local = member.next('write');
-    expect([local.at, local.batch?.writeId]).toEqual([SELF, undefined]);
-    local.failed(notLeader(A));
-    expect(write.result).toEqual(notLeader(A));
   });
 
   it('rejects new and held calls once the member is cut off', async () => {
@@ -546,7 +492,7 @@ describe('a ping', () => {
 
   it('succeeds at once while nothing is forwarded', () => {
     const member = new Member();
-    member.activation = 'blocked';
+    member.leader = SELF;
     expect(ping(member).result).toBe('succeeded');
   });
 });

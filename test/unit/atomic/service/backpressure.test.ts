@@ -28,8 +28,8 @@ class Call extends EventEmitter {
   }
 
   async send(length: number): Promise<void> {
-    const columns = writes(Array.from({ length }, () => ['exchange', 1n, 5n] as const));
-    this.emit('data', { batches: [{ ...OperationBatch.create({ number: 1 }), ...columns }] });
+    const { rows } = writes(Array.from({ length }, () => ['exchange', 1n, 5n] as const));
+    this.emit('data', { batches: [OperationBatch.create({ number: 1, operations: rows.bytes })] });
     await settled();
   }
 }

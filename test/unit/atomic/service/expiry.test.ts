@@ -19,7 +19,7 @@ async function entriesDuring(rig: ServiceRig, durationMs: number): Promise<numbe
 
 describe('ticks', () => {
   it('are written about once a second, and only while something can expire', async () => {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     await rig.write([add('total')]);
     expect(await entriesDuring(rig, 10_000)).toBe(0);
     await rig.write([add('window', 15_000)]);
@@ -30,7 +30,7 @@ describe('ticks', () => {
   });
 
   it('remove a request ID after its window', async () => {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     await rig.write([add('total')], { requestId: 'a' });
     await rig.clock.advance(119_000, 250);
     expect(rig.machine.state.usage().requestIds).toBe(1);
@@ -39,7 +39,7 @@ describe('ticks', () => {
   });
 
   it('reclaim keys that expire together quickly, but in bounded steps', async () => {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     for (let batch = 0; batch < 4; batch++) await rig.write(manyAdds(`${batch}`, 50_000, 500));
     await rig.clock.advance(3_000, 25);
     expect(rig.machine.state.usage().keys).toBe(0);
@@ -48,7 +48,7 @@ describe('ticks', () => {
   });
 
   it('keep up with a million new keys a second', async () => {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     for (let batch = 0; batch < 40; batch++) {
       await rig.write(manyAdds(`${batch}`, 50_000, 10));
       await rig.clock.advance(50, 50);
@@ -59,7 +59,7 @@ describe('ticks', () => {
 
 describe('group time', () => {
   it('stands still between two leaders', async () => {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     await rig.write([add('window', 5_000)]);
     rig.node.stepDown(undefined);
     await rig.clock.advance(60_000, 1_000);
@@ -73,7 +73,7 @@ describe('group time', () => {
 
 describe('a read of a key that is due', () => {
   async function rigWithDueKey(): Promise<ServiceRig> {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     await rig.write([add('other', 60_000)]);
     await rig.clock.advance(300);
     await rig.write([add('window', 20)]);

@@ -7,7 +7,7 @@ const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 
 describe('a batch that exceeds the limit of bytes in flight by itself', () => {
   it('is rejected permanently, so that no router holds other writes behind it', async () => {
-    const rig = await ServiceRig.activated({ limits: { inFlightBytesMax: 1_000 } });
+    const rig = await ServiceRig.configured({ limits: { inFlightBytesMax: 1_000 } });
     const failure = await rig.write(Array.from({ length: 100 }, () => ADD));
     expect(failure).toMatchObject({
       outcome: 'notProposed',
@@ -20,17 +20,17 @@ describe('a batch that exceeds the limit of bytes in flight by itself', () => {
   it('includes every batch whose entry the node would reject as too large', async () => {
     const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
     const options = { writeId, requestId: '€'.repeat(21) };
-    const unlimited = await ServiceRig.activated();
+    const unlimited = await ServiceRig.configured();
     await unlimited.write([ADD], options);
     const entryBytes = unlimited.node.proposed.at(-1)?.data.length ?? 0;
-    const rig = await ServiceRig.activated({ limits: { inFlightBytesMax: entryBytes - 1 } });
+    const rig = await ServiceRig.configured({ limits: { inFlightBytesMax: entryBytes - 1 } });
     expect(await rig.write([ADD], options)).toMatchObject({ code: 'invalid' });
   });
 });
 
 describe('many concurrent list calls', () => {
   it('do not keep the event loop from a write that arrives after them', async () => {
-    const rig = await ServiceRig.activated();
+    const rig = await ServiceRig.configured();
     let pages = 0;
     const lists = Array.from({ length: 100 }, async () => {
       await rig.call<CounterPage>((call) => {

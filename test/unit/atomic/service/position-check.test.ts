@@ -10,7 +10,7 @@ const batch = { rows: encodeRows([{ type: 'exchange', key: 1n, value: 5n }]) };
 
 async function setUp() {
   const problems = new Problems(new ManualClock());
-  const rig = await ServiceRig.activated({ problems });
+  const rig = await ServiceRig.configured({ problems });
   const write = (seen: CommitPosition) =>
     rig.call((call) => {
       rig.core.write({ ...call, batch, seen });

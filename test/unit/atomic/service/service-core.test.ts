@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { rowsFromColumns } from '../../../../proto/counters/columns.ts';
 import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import type { WriteColumns } from '../../../../server/atomic/state/command.ts';
+import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
 import type { Failure } from '../../../../proto/counters/failure.ts';
+import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import type { ServiceLimits } from '../../../../server/atomic/service/admission.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
@@ -21,13 +21,13 @@ class Rig {
 
   constructor(limits: Partial<ServiceLimits> = {}) {
     const { machine: stateMachine, node, clock } = this;
+    stateMachine.state.setSettings(DEFAULT_SETTINGS);
     this.core = new AtomicServiceCore({ node, stateMachine, clock, limits });
   }
 
-  write(columns: WriteColumns, timeoutMs = 10_000): Promise<Outcome> {
+  write(batch: WriteBatch, timeoutMs = 10_000): Promise<Outcome> {
     const deadline = this.clock.now() + timeoutMs;
     return settled((calls) => {
-      const batch = { rows: rowsFromColumns(columns), writeId: columns.writeId };
       this.core.write({ batch, deadline, ...calls });
     });
   }
@@ -43,7 +43,7 @@ class Rig {
     const deadline = this.clock.now() + timeoutMs;
     return settled((calls) => {
       const rows = encodeRows(int64Values(ids).map((key) => ({ type: 'get', key })));
-      this.core.read({ rows, consistency: 'linearizable', deadline, ...calls });
+      this.core.read({ rows, consistency: 'linearizable', leaderOnly: true, deadline, ...calls });
     });
   }
 }
@@ -168,30 +168,6 @@ const WRITE_ROWS: readonly Row[] = [
     rejection('exhausted', 'EBUSY'),
   ],
   [
-    'map full',
-    async (rig) => {
-      await rig.write(FOUR);
-      await rig.write(writes([['exchange', 9n, 0n]]));
-      return rig.write(writes([['exchange', 10n, 0n]]));
-    },
-    rejection('exhausted', 'ENOSPC'),
-    2,
-  ],
-  [
-    'map full including in-flight writes',
-    (rig) => {
-      rig.node.held = true;
-      void rig.write(FOUR);
-      return rig.write(
-        writes([
-          ['exchange', 9n, 0n],
-          ['exchange', 10n, 0n],
-        ]),
-      );
-    },
-    rejection('exhausted', 'ENOSPC'),
-  ],
-  [
     'node rejects: busy',
     (rig) => {
       rig.node.applyError = new RaftError('EBUSY', 'busy');
@@ -290,18 +266,17 @@ const WRITE_ROWS: readonly Row[] = [
   ],
 ];
 const FOUR = writes([1n, 2n, 3n, 4n].map((id): Write => ['exchange', id, 0n]));
-const WITH_ID: WriteColumns = { ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 1 } };
+const WITH_ID: WriteBatch = { ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 1 } };
 const LIMITS = {
   batchOperationsMax: 4,
   inFlightOperationsMax: 8,
-  inFlightBytesMax: 380,
-  mapEntriesMax: 100,
+  inFlightBytesMax: 300,
 };
 
 describe('early returns of a write', () => {
   it.each(WRITE_ROWS)('%s', async (...row) => {
-    const [point, act, expected, proposals = 0] = row;
-    const rig = new Rig(point.startsWith('map full') ? { mapEntriesMax: 5 } : LIMITS);
+    const [, act, expected, proposals = 0] = row;
+    const rig = new Rig(LIMITS);
     expect(await act(rig)).toMatchObject(expected);
     expect(rig.node.proposed).toHaveLength(proposals);
     rig.node.release();
@@ -339,8 +314,8 @@ const READ_ROWS: readonly Row[] = [
   [
     'too much in flight',
     (rig) => {
-      void rig.read(FOUR.ids);
-      void rig.read(FOUR.ids);
+      void rig.read(new Uint8Array(32));
+      void rig.read(new Uint8Array(32));
       return rig.read(ID);
     },
     rejection('exhausted', 'EBUSY'),
@@ -430,12 +405,6 @@ describe('batching', () => {
     expect(outcomes[0]).toEqual({ old: [0n] });
     expect(outcomes[1]).toMatchObject({ reason: 'SESSION_EXPIRED' });
     expect(outcomes[2]).toEqual({ old: [5n] });
-  });
-
-  it('writes to existing ids when the map is full', async () => {
-    const rig = new Rig({ mapEntriesMax: 1 });
-    await rig.write(ONE);
-    expect(await rig.write(ONE)).toEqual({ old: [5n] });
   });
 
   it('frees the capacity of completed and failed operations', async () => {

@@ -3,7 +3,9 @@ import {
   DEFAULT_SETTINGS,
   desiredSettings,
 } from '../../../../server/atomic/service/desired-settings.ts';
+import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import type { Settings } from '../../../../server/atomic/state/settings.ts';
+import { RaftError } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/atomic-node.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
 
@@ -39,7 +41,7 @@ describe('the replicated settings', () => {
 
   async function groupWithSmallMember() {
     const member: { desired: Settings | undefined } = { desired: SMALL };
-    const rig = await ServiceRig.activated({
+    const rig = await ServiceRig.configured({
       fetchSettings: () =>
         member.desired ? Promise.resolve(member.desired) : Promise.reject(new Error('down')),
     });
@@ -74,23 +76,48 @@ describe('the replicated settings', () => {
   });
 });
 
-describe('a group whose counters exceed the budget of a member', () => {
-  it('keeps format version 1 until the budget is raised', async () => {
+describe('the first leader of a group', () => {
+  const ADD = { type: 'add', key: 1n, delta: 1n } as const;
+  const typesOf = ({ node }: ServiceRig) =>
+    node.proposed.map(({ data }) => decodeCommand(data).type);
+
+  it('commits the settings once before its first entries, without waiting for a timer', async () => {
+    const rig = new ServiceRig();
+    const [first, second] = await Promise.all([
+      rig.write([{ ...ADD, ttlMs: 9 }], { requestId: 'a' }),
+      rig.write([ADD]),
+      rig.call<number>(rig.core.registerSession.bind(rig.core)),
+    ]);
+    expect([first, second]).toMatchObject([[{ value: 1n, ttlMs: 9 }], [{ value: 2n }]]);
+    expect(typesOf(rig)).toEqual(['configure', 'registerSession', 'writes']);
+  });
+
+  it('commits the settings of an idle group', async () => {
+    expect(typesOf(await ServiceRig.configured())).toEqual(['configure']);
+  });
+
+  it('reports a write as not proposed if the outcome of the settings is unknown', async () => {
+    const rig = new ServiceRig();
+    rig.node.applyError = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
+    expect(await rig.write([ADD])).toMatchObject({ outcome: 'notProposed', code: 'unavailable' });
+    rig.node.applyError = undefined;
+    expect(await rig.write([ADD])).toMatchObject([{ value: 1n }]);
+  });
+
+  it('serves only reads while imported counters exceed the budget of a member', async () => {
     let desired: Settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: MIB };
     const rig = new ServiceRig({ fetchSettings: () => Promise.resolve(desired) });
-    const exchangeOf = (id: number) => ({ type: 'exchange', key: BigInt(id), value: 1n }) as const;
-    await rig.write(Array.from({ length: 30_000 }, (_, id) => exchangeOf(id)));
-    rig.node.formats = { ...rig.node.formats, version: 2, older: [], unknown: [] };
+    for (let id = 1n; id <= 19_000n; id++) rig.machine.state.counters.set(id, 7n);
     await rig.clock.advance(12_000, 250);
-    expect(rig.core.activation()).toBe('blocked');
-    expect(await rig.write([{ type: 'add', key: 1n, delta: 1n }])).toMatchObject({
-      reason: 'UPGRADE_PENDING',
+    expect(await rig.write([ADD])).toMatchObject({
+      outcome: 'notProposed',
+      reason: 'ENOSPC',
       message: expect.stringContaining('raise the memory limit'),
     });
-    expect(await rig.write([exchangeOf(-1)])).toMatchObject([{ value: 0n }]);
+    expect(await rig.get('1')).toMatchObject([{ value: 7n }]);
+    expect(rig.node.proposed).toEqual([]);
 
     desired = DEFAULT_SETTINGS;
-    await rig.activate();
-    expect(rig.machine.state.settings).toEqual(DEFAULT_SETTINGS);
+    expect(await rig.write([ADD])).toMatchObject([{ value: 8n }]);
   });
 });

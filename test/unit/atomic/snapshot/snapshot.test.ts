@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { encodeBatch, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
+import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { SnapshotFormatError } from '../../../../server/atomic/snapshot/format.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
@@ -24,7 +24,8 @@ function logEntries(entries: number): Uint8Array[] {
     ]);
     const writeId = { sessionId: 1 + (at % 3), sequence: at, lowestPending: Math.max(1, at - 2) };
     const batch = writes(operations);
-    return encodeBatch(
+    return encodeWrites(
+      0,
       at % 5 === 0 ? [batch, { ...writes(operations.slice(0, 3)), writeId }] : [batch],
     );
   });

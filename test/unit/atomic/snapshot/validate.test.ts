@@ -11,7 +11,7 @@ import {
   encodeBlock,
 } from '../../../../server/atomic/snapshot/format.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { encodeBatch, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
+import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
@@ -25,7 +25,7 @@ function version1(): StateLog {
     ['exchange', 1n, 5n],
     ['exchange', 2n, 6n],
   ]);
-  log.apply(encodeBatch([{ ...batch, writeId: { sessionId, sequence: 1, lowestPending: 1 } }]));
+  log.apply(encodeWrites(0, [{ ...batch, writeId: { sessionId, sequence: 1, lowestPending: 1 } }]));
   return log;
 }
 

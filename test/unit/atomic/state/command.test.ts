@@ -6,7 +6,6 @@ import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import {
   CommandError,
   decodeCommand,
-  encodeBatch,
   encodeCheckpoint,
   encodeRegisterSession,
   encodeTick,
@@ -16,6 +15,9 @@ import {
 import { AtomicResponse } from '../../../../proto/gen/example/atomic.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { encodeBraftCommand } from '../../../support/braft-command.ts';
+
+/** The type and the stamp of an entry of writes. */
+const WRITES = '210000000000000000';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'hex'));
@@ -55,25 +57,20 @@ describe('decodeCommand', () => {
     ['an exchange without value', '020806'],
     ['a compare-exchange without new value', '0308051000'],
     ['a truncated request', '0108'],
-    ['a batch without header', '1000'],
-    ['a batch without its section', '1001000000'],
-    ['a batch with trailing bytes', '100000000000'],
-    ['a section with unknown flags', '10010000000000000002'],
-    ['a section longer than the entry', '1001000000ffffffff00'],
-    ['a checkpoint with trailing bytes', '1200'],
-    ['a truncated verdict', '1300'],
-    ['a truncated registration', '110000'],
+    ['writes without a header', '2100'],
+    ['writes without their batch', `${WRITES}01000000`],
+    ['writes with trailing bytes', `${WRITES}0000000000`],
+    ['a batch with unknown flags', `${WRITES}010000000000000080`],
+    ['a batch longer than the entry', `${WRITES}01000000ffffffff00`],
+    ['a checkpoint with trailing bytes', '2300'],
+    ['a truncated verdict', '2400'],
+    ['a truncated registration', '250000'],
   ])('rejects %s', (_, text) => {
     expect(() => decodeCommand(bytes(text))).toThrow(CommandError);
   });
 
-  it('rejects a batch that contains a get, is truncated or has a trailing byte', () => {
-    const data = encodeBatch([writes([['exchange', 1n, 2n]])]);
-    expect(() => decodeCommand(data.with(10, 1))).toThrow(/unknown kind 1/);
-    for (let end = 0; end < data.length; end++) {
-      expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
-    }
-    expect(() => decodeCommand(Buffer.concat([data, bytes('00')]))).toThrow(CommandError);
+  it.each([16, 20, 24])('rejects the type %i of a development build', (type) => {
+    expect(() => decodeCommand(Uint8Array.of(type))).toThrow(/a development build wrote it/);
   });
 
   it('rejects writes that are truncated or hold an invalid row', () => {
@@ -108,31 +105,7 @@ describe('decodeCommand', () => {
     });
   });
 
-  it('keeps the encoding of a batch stable', () => {
-    const writeId = { sessionId: 3, sequence: 2, lowestPending: 1 };
-    const data = encodeBatch([
-      writes([['exchange', 1n, 2n]]),
-      { ...writes([['cas', -1n, 4n, 5n]]), writeId },
-    ]);
-    expect(hex(data)).toBe(
-      '1002000000' +
-        '0100000000' +
-        '02' +
-        '0100000000000000' +
-        '0000000000000000' +
-        '0200000000000000' +
-        '0100000001' +
-        '0300000000000000' +
-        '0200000000000000' +
-        '0100000000000000' +
-        '03' +
-        'ffffffffffffffff' +
-        '0400000000000000' +
-        '0500000000000000',
-    );
-  });
-
-  it('finds the columns of every section at any buffer offset', () => {
+  it('finds the rows of every batch at any buffer offset', () => {
     const operation = fc.tuple(
       fc.constantFrom('exchange' as const, 'cas' as const),
       fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
@@ -140,7 +113,8 @@ describe('decodeCommand', () => {
     const section = fc.array(operation, { minLength: 1, maxLength: 5 });
     fc.assert(
       fc.property(fc.array(section, { maxLength: 4 }), fc.nat(9), (sections, shift) => {
-        const encoded = encodeBatch(
+        const encoded = encodeWrites(
+          0,
           sections.map((ops) => writes(ops.map(([k, id]) => [k, id, id]))),
         );
         const data = Buffer.concat([Buffer.alloc(shift), encoded]).subarray(shift);

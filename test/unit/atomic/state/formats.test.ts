@@ -4,7 +4,6 @@ import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import {
-  encodeBatch,
   encodeCloseSession,
   encodeConfigure,
   encodeRegisterForwarder,
@@ -14,46 +13,24 @@ import {
 } from '../../../../server/atomic/state/command.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { EntryIterator } from '../../../../server/raft/node/entry-iterator.ts';
-import { writes } from '../../../support/atomic-writes.ts';
-import { format1Log } from '../../../support/format-1-log.ts';
+import { encodeBraftCommand } from '../../../support/braft-command.ts';
 import { SEED, SETTINGS, StateLog, increment } from '../../../support/state-log.ts';
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-function format1State(): StateLog {
+/** Returns a state with counters from braft's log, before its first `configure` entry. */
+function importedState(): StateLog {
   const log = new StateLog();
-  for (const data of format1Log()) log.apply(data);
+  for (let id = -1_000n; id < 1_000n; id++) {
+    log.apply(encodeBraftCommand({ type: 'exchange', id: id * 0x1234_5678_9abn, value: id }));
+  }
   return log;
 }
 
-describe('format version 1', () => {
-  // The last build that had only format version 1 (commit eef3211) produced these values.
-  it('has the entries, the hash and the snapshot of earlier versions', async () => {
-    expect(sha256(Buffer.concat(format1Log()))).toBe(
-      '21262df4f1c27de072f94f4a7f4067b12cb71ecf079c55763074422c78e02733',
-    );
-    const log = format1State();
-    expect(log.state.hash()).toBe(0xa5ab313c53853085n);
-    await log.restart();
-    expect(sha256(await log.snapshot())).toBe(
-      'f16df0c90355664ddd7a56b4334d310fffef1d2d1fe83533fdd8b0bf4f0d0f85',
-    );
-  });
-
-  it.each([
-    ['writes', encodeWrites(1, [{ rows: encodeRows([increment('a')]) }])],
-    ['a tick', encodeTick(1, { from: 0, to: 0 })],
-    ['a forwarder', encodeRegisterForwarder()],
-    ['the release of a session', encodeCloseSession(1)],
-  ])('stops at %s of format version 2', (_, data) => {
-    expect(() => new StateLog().apply(data)).toThrow(/no earlier entry has activated/);
-  });
-});
-
-describe('format version 2', () => {
+describe('the data format', () => {
   // Members of different versions must agree on these. A change requires a new format version.
   it('keeps its entries, its hash and its snapshot stable', async () => {
-    const log = format1State();
+    const log = importedState();
     const id = (offset: number) => ({
       sessionId: log.index + offset,
       sequence: 1,
@@ -75,9 +52,9 @@ describe('format version 2', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      '7e231bd448018010685fbd8755eda6c12fe7275bf009db7e4c392d9ed911e30e',
-      'c764558d2f2bf932',
-      '67f17d7d42061d1e64d3cbf4f9f29f7b7879c192b3b00d93f7c9d0ca1a9b702b',
+      '50496813ab61bc083283c4b4c55e7f1f1d81f7a90aac39f6835bc35c734e1436',
+      'adb0ac9f896e7d5a',
+      '2cebf9f409e65baef8f3f9b34915904efb3dc92d72317010a7b5b76723159cc2',
     ]);
   });
 
@@ -104,9 +81,9 @@ describe('format version 2', () => {
   });
 });
 
-describe('activation', () => {
+describe('the first configure entry', () => {
   it('keeps all counters, and ignores the seed of later entries', () => {
-    const log = format1State();
+    const log = importedState();
     const all = () => log.names().map((name) => `${name}=${log.state.counters.get(name) ?? ''}`);
     const before = all().sort();
     const hash = log.configure().state.hash();
@@ -115,14 +92,11 @@ describe('activation', () => {
     expect(log.state.hash()).toBe(hash);
   });
 
-  it('returns the stored result of an earlier write, which has no TTL column', async () => {
-    const log = new StateLog();
-    const sessionId = log.apply(encodeRegisterSession({ sessionsMax: 1, resultsMax: 9 }));
-    const writeId = { sessionId, sequence: 1, lowestPending: 1 };
-    log.apply(encodeBatch([{ ...writes([['exchange', 1n, 5n]]), writeId }]));
-    await log.configure().restart();
-    const [result] = log.write([{ type: 'exchange', key: 1n, value: 5n }], { writeId });
-    expect(result).toMatchObject({ value: 0n, exists: undefined });
+  it('has the same effect after a snapshot of the imported counters', async () => {
+    const log = importedState();
+    await log.restart();
+    expect(log.state.settings).toBeUndefined();
+    expect(await log.configure().snapshot()).toEqual(await importedState().configure().snapshot());
   });
 
   it('of a large table yields to the event loop, serves reads and then continues', async () => {
@@ -138,9 +112,9 @@ describe('activation', () => {
     const iterator = new EntryIterator(entries as never, () => undefined);
     const applying = log.machine.onApply(iterator);
     await new Promise(setImmediate);
-    expect([log.state.formatVersion, log.state.counters.get(9n)]).toEqual([1, 9n]);
+    expect([log.state.settings, log.state.counters.get(9n)]).toEqual([undefined, 9n]);
     await applying;
-    expect([log.state.formatVersion, log.state.counters.get(9n)]).toEqual([2, 10n]);
+    expect([log.state.settings, log.state.counters.get(9n)]).toEqual([SETTINGS, 10n]);
     expect([log.machine.appliedIndex, log.state.counters.size]).toEqual([2, 25_000]);
   });
 });

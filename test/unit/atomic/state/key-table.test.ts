@@ -1,10 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import {
-  KeyedHashing,
-  UNKEYED_HASHING,
-  type Hashing,
-} from '../../../../server/atomic/state/hashing.ts';
+import { KeyedHashing, type Hashing } from '../../../../server/atomic/state/hashing.ts';
 import { NO_RECORD } from '../../../../server/atomic/state/key-chunk.ts';
 import { KeyTable, type FrozenTable } from '../../../../server/atomic/state/key-table.ts';
 import {
@@ -20,13 +16,11 @@ import {
   valueAt,
 } from '../../../../server/atomic/state/record.ts';
 import { int64Column } from '../../../support/atomic-writes.ts';
-import { collidingIds } from '../../../support/format-1-log.ts';
 
 const KEYED = new KeyedHashing({ low: 1, high: -2 });
 /** Gives keys few distinct hashes, whose probe sequences wrap around the end of a chunk. */
 const CLUSTERED: Hashing = {
   ofKey: (words, at) => KEYED.ofKey(words, at) | 0x0fff_fff0,
-  count: KEYED.count.bind(KEYED),
 };
 
 /** Returns a record whose value is `valueWords` copies of `value`. */
@@ -122,21 +116,23 @@ describe('KeyTable', () => {
     fc.assert(property, { numRuns: 8 });
   });
 
-  it('sorts IDs by hash and then as unsigned numbers in format version 1', () => {
-    const hashOf = (id: bigint) => BigInt(UNKEYED_HASHING.ofKey(recordOf(id), 0) >>> 0);
+  it('sorts IDs by hash and then as unsigned numbers', () => {
+    const hashing: Hashing = {
+      ofKey: (words, at) => (int64At(words, at + KEY_AT) % 2n === 0n ? 7 : KEYED.ofKey(words, at)),
+    };
+    const hashOf = (id: bigint) => BigInt(hashing.ofKey(recordOf(id), 0) >>> 0);
     const rank = (id: bigint): bigint => (hashOf(id) << 64n) | BigInt.asUintN(64, id);
     // The colliding IDs overflow one chunk.
-    const ids = [...collidingIds(2_000), ...Array.from({ length: 3_000 }, (_, at) => BigInt(-at))];
-    const table = new KeyTable(UNKEYED_HASHING);
+    const ids = Array.from({ length: 5_000 }, (_, at) => BigInt(at - 2_500));
+    const table = new KeyTable(hashing);
     for (const id of ids) table.set(recordOf(id));
     const ranks = contents(table.freeze()).map((record) => rank(int64At(record, KEY_AT)));
     expect(ranks).toEqual(ids.map(rank).sort((a, b) => Number(a - b)));
   });
 
-  it('spreads IDs that collide without a seed or under another seed', () => {
-    const records = collidingIds(2_000).map((id) => recordOf(id));
+  it('places IDs differently under another seed', () => {
+    const records = Array.from({ length: 2_000 }, (_, id) => recordOf(BigInt(id)));
     const hashes = (hashing: Hashing) => records.map((record) => hashing.ofKey(record, 0));
-    expect(new Set(hashes(UNKEYED_HASHING)).size).toBe(1);
     const other = new KeyedHashing({ low: 1, high: -1 });
     expect(new Set([...hashes(KEYED), ...hashes(other)]).size).toBe(4_000);
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { collidingIds } from '../../../support/format-1-log.ts';
+import { KeyTable } from '../../../../server/atomic/state/key-table.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
 
 const named = (prefix: string, count: number): string[] =>
@@ -48,11 +48,12 @@ describe('list', () => {
 
   it('does not end a page between keys with equal hashes', () => {
     const log = new StateLog();
-    for (const id of [...collidingIds(20), -1n, -2n]) log.state.counters.set(id, 1n);
+    log.state.setSeed({ low: 0, high: 0 }, new KeyTable({ ofKey: () => 6 }));
+    for (let id = 0n; id < 22n; id++) log.state.counters.set(id, 1n);
     expect(log.names('', 1)).toHaveLength(22);
   });
 
-  it('misses no key when format version 2 is activated during a scan', () => {
+  it('misses no key when the seed is committed during a scan', () => {
     const log = new StateLog();
     for (let id = 0n; id < 100n; id++) log.state.counters.set(id, 1n);
     const { counters, nextPosition } = log.state.list({ prefix: '', position: 0, pageSize: 50 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { SESSION_UNKNOWN } from '../../../../proto/counters/results.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
-import { encodeBatch, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
+import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { OneEntry, applyData } from '../../../support/atomic-node.ts';
 import { int64Values, writes, type Write } from '../../../support/atomic-writes.ts';
@@ -26,7 +26,7 @@ class Log {
   write(id: Once, operations: readonly Write[]): bigint[] | 'expired' {
     const writeId = { lowestPending: 1, ...id };
     const results = new Results(operations.length);
-    const data = encodeBatch([{ ...writes(operations), writeId }]);
+    const data = encodeWrites(0, [{ ...writes(operations), writeId }]);
     void this.machine.onApply(
       new OneEntry(++this.#index, { data, context: { results, applied: false } }),
     );

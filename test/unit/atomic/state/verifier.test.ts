@@ -5,7 +5,7 @@ import {
 } from '../../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import {
-  encodeBatch,
+  encodeWrites,
   encodeRegisterForwarder,
   encodeRegisterSession,
 } from '../../../../server/atomic/state/command.ts';
@@ -133,7 +133,7 @@ describe('verification of the state in memory', () => {
   it('finds every flipped bit of a counter of format version 1, also at the activation', async () => {
     const flipped = (bit: number): StateLog => {
       const log = new StateLog();
-      log.apply(encodeBatch([writes([['exchange', 1n, 20n]])]));
+      log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
       const { words } = chunkOf(log.state.counters.table);
       words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
       return log;
@@ -151,10 +151,10 @@ describe('verification of the state in memory', () => {
 
   it('finds a flipped bit of format version 1 after the counter was overwritten', async () => {
     const log = new StateLog();
-    log.apply(encodeBatch([writes([['exchange', 1n, 20n]])]));
+    log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
     const { words } = chunkOf(log.state.counters.table);
     words[words.indexOf(20)] = 21;
-    log.apply(encodeBatch([writes([['exchange', 1n, 30n]])]));
+    log.apply(encodeWrites(0, [writes([['exchange', 1n, 30n]])]));
     expect(await log.machine.verify()).toBe(false);
   });
 
@@ -193,12 +193,12 @@ describe('the activation of format version 2', () => {
   it('reports a corrupt counter instead of computing a new hash from it', () => {
     const onCorruption = jest.fn();
     const log = new StateLog(new AtomicStateMachine({ onCorruption }));
-    log.apply(encodeBatch([writes([['exchange', 1n, 20n]])]));
+    log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
     const { words } = chunkOf(log.state.counters.table);
     words[words.indexOf(20)] = 21;
 
     expect(() => log.configure()).toThrow('the state in memory is corrupt');
     expect(onCorruption).toHaveBeenCalledTimes(1);
-    expect(log.state.formatVersion).toBe(1);
+    expect(log.state.settings).toBeUndefined();
   });
 });

@@ -108,8 +108,8 @@ describe('a client that knows only a follower', () => {
     expect(await client.add('a')).toMatchObject({ value: 2n });
   });
 
-  it('follows the redirect of an old follower, unless direct is false', async () => {
-    const leader = await serve({ origin: ORIGIN, apiVersion: 1 });
+  it('follows the redirect of a follower, unless direct is false', async () => {
+    const leader = await serve({ origin: ORIGIN });
     const follower = await followerOf(leader.address, leader.state, '');
     follower.script = () => notProposed({ leader: leader.peerId, message: 'not the leader' });
     expect(await clientOf([follower]).exchange(1n, 5)).toBe(0n);

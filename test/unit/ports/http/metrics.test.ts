@@ -68,7 +68,6 @@ async function samples(metrics: ServerMetrics, name: string): Promise<readonly s
 describe('the metrics of a server', () => {
   it('report the format version, the budget and operations by kind and status', async () => {
     const metrics = metricsOf(() => LEADER_STATUS);
-    expect(await samples(metrics, 'atomic_format_version')).toEqual(['{} 2']);
     expect(await samples(metrics, 'atomic_memory_budget_bytes')).toEqual(['{} 1073741824']);
     expect(await samples(metrics, 'atomic_operations_total')).toContain(
       '{kind="add",status="memory_full"} 0',

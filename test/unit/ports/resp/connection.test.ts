@@ -26,7 +26,6 @@ class Server {
   readonly clock = new ManualClock();
   readonly calls: RouterCall[] = [];
   readonly context: ConnectionContext;
-  hasVersion3 = true;
   readonly #state = new AtomicState();
 
   constructor(callBytesMax = Infinity) {
@@ -35,7 +34,6 @@ class Server {
     const dispatcher = new Dispatcher({
       clock,
       callBytesMax,
-      hasVersion3: () => this.hasVersion3,
       router: {
         write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
         read: (call) => this.calls.push({ ...call, kind: 'read' }),
@@ -280,7 +278,6 @@ describe('merging', () => {
     server.context.dispatcher.submit('write', {
       operations: [{ type: 'expire', key: 'k', ttlMs: NaN }],
       deadline: 2_800,
-      isIsolated: false,
       succeeded: () => undefined,
       failed: () => undefined,
     });
@@ -288,17 +285,6 @@ describe('merging', () => {
     await client.send('INCR k');
     await server.commit();
     expect(client.lines()).toEqual([NOT_APPLIED, ':1']);
-  });
-
-  it('isolates a command that the group may not support', async () => {
-    const { server, client } = connected();
-    server.hasVersion3 = false;
-    new Client(server).write('INCR j');
-    await client.send('SET k 1 XX', 'INCR k', 'SET k 1 XX');
-    expect(server.inFlight().toSorted()).toEqual(['write add', 'write exchange']);
-    await server.commit();
-    await server.commit();
-    expect(server.inFlight()).toEqual(['write add']);
   });
 });
 

@@ -57,7 +57,7 @@ async function open(
     tls: undefined,
     memory: new MemoryBudget(budgetBytes),
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),
-    dispatcher: new Dispatcher({ clock, router, callBytesMax: Infinity, hasVersion3: () => true }),
+    dispatcher: new Dispatcher({ clock, router, callBytesMax: Infinity }),
     server: serverFacts({
       quorumSize: () => {
         throw new Error('a bug');

@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { columnsFromRows, rowsFromColumns } from '../../../../proto/counters/columns.ts';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -146,34 +145,5 @@ describe('member-only rows', () => {
   it.each([-1, TTL_MS_MAX + 1])('are rejected with a margin of %d ms', (marginMs) => {
     const { bytes } = encodeRows([{ type: 'expire', key: 'a', marginMs }]);
     expect(() => parseRows(bytes, 'member')).toThrow('margin');
-  });
-});
-
-describe('columns', () => {
-  it.each<[Operation[]]>([
-    [[{ type: 'get', key: -1n }]],
-    [
-      [
-        { type: 'exchange', key: 1n, value: INT64_MIN, ifAbsent: false },
-        { type: 'compareExchange', key: 2n, expectedValue: 3n, newValue: 4n },
-      ],
-    ],
-  ])('hold the operations of format version 1: case %#', (operations) => {
-    const columns = columnsFromRows(encodeRows(operations));
-    expect(columns && decodeRows(rowsFromColumns(columns))).toEqual(operations);
-  });
-
-  it.each<[Operation[]]>([
-    [[{ type: 'get', key: 'a' }]],
-    [[{ type: 'add', key: 1n, delta: 1n }]],
-    [[{ type: 'exchange', key: 1n, value: 1n, ttlMs: 1 }]],
-    [
-      [
-        { type: 'exchange', key: 1n, value: 1n },
-        { type: 'get', key: 1n },
-      ],
-    ],
-  ])('cannot hold newer operations: case %#', (operations) => {
-    expect(columnsFromRows(encodeRows(operations))).toBeUndefined();
   });
 });

@@ -13,7 +13,7 @@ function parse(operations: readonly RowOperation[]): ReturnType<typeof parseBatc
 }
 
 it.each(Object.entries(MEMBER_ONLY_ROWS))(
-  "rejects a client's row of format version 3: %s",
+  'rejects a row that only members may send: %s',
   (_, row) => {
     expect(parse([GET])).toMatchObject({ isRead: true });
     expect(parse([GET, row])).toMatchObject({ reason: 'EINVAL', outcome: 'notProposed' });

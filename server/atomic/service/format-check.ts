@@ -1,0 +1,49 @@
+import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import { formatOfRows } from '../../../proto/counters/row-reader.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
+import type { Term } from '../../raft/index.ts';
+import type { ServiceNode } from './service-node.ts';
+
+/** The newest format version that this build reads and writes. */
+export const NEWEST_FORMAT = Math.max(...Object.values(OPERATIONS).map(({ since }) => since));
+
+/** The format versions of a build. */
+export type Formats = {
+  readonly newest: number;
+  /** Returns the version that every member needs in order to apply valid rows. */
+  readonly ofRows: (rows: Rows) => number;
+};
+
+const BUILD_FORMATS: Formats = { newest: NEWEST_FORMAT, ofRows: formatOfRows };
+
+/** Keeps an operation out of the log until Raft has raised the group's version to its `since`. */
+export class FormatCheck {
+  readonly #node: Pick<ServiceNode, 'formatStatus'>;
+  readonly #formats: Formats;
+  /** A term in which the group has the newest version. A leader never lowers the version. */
+  #upgradedTerm: Term | undefined;
+
+  constructor(node: Pick<ServiceNode, 'formatStatus'>, formats = BUILD_FORMATS) {
+    this.#node = node;
+    this.#formats = formats;
+  }
+
+  /** Returns a failure if a member may be unable to apply the rows. This node leads in `term`. */
+  check(rows: Rows, term: Term | undefined): Failure | undefined {
+    if (term === this.#upgradedTerm) return undefined;
+    const needed = this.#formats.ofRows(rows);
+    const { version, older, unknown } = this.#node.formatStatus(needed);
+    if (version >= this.#formats.newest) this.#upgradedTerm = term;
+    if (version >= needed) return undefined;
+    const awaited = [...older, ...unknown].join(', ');
+    const remedy = awaited === '' ? 'try again shortly' : `upgrade, start or remove ${awaited}`;
+    return notProposed({
+      code: 'precondition',
+      reason: 'UPGRADE_PENDING',
+      message:
+        `the operation needs format version ${needed}, and the group keeps version ${version} ` +
+        `until every member supports a later one: ${remedy}`,
+    });
+  }
+}
