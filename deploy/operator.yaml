@@ -282,7 +282,6 @@ spec:
                     electionTimeout: 1s
                     snapshotInterval: 30s
                     leaderLease: false
-                    mapEntriesMax: 16777216
                   type: object
                   properties:
                     electionTimeout:
@@ -316,12 +315,6 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                    mapEntriesMax:
-                      default: 16777216
-                      description: "Deprecated: use memoryBudgetMiB. Maximum number of counters while the cluster has members of a version without a memory budget."
-                      type: integer
-                      minimum: 1
-                      maximum: 134000000
                   description: Raft settings. Changing them causes a rolling restart.
                   x-kubernetes-validations:
                     - rule: duration(self.electionTimeout) >= duration("100ms") && duration(self.electionTimeout) <= duration("1m")
@@ -1640,7 +1633,6 @@ spec:
                   electionTimeout: 1s
                   snapshotInterval: 30s
                   leaderLease: false
-                  mapEntriesMax: 16777216
                 memberLossGracePeriod: 5m
                 updateStrategy:
                   type: LeaderLast

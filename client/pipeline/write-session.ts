@@ -69,7 +69,7 @@ export class WriteSession {
     this.#numbering = undefined;
   }
 
-  /** Releases the session on the servers. Failures are ignored; older servers lack the method. */
+  /** Releases the session on the servers. Failures are ignored. */
   async close(address: string): Promise<void> {
     const sessionId = this.#numbering?.sessionId;
     this.forget();

@@ -1,6 +1,5 @@
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../atomic-client.ts';
-import { AtomicError } from '../errors/atomic-error.ts';
 import {
   HistoryRecorder,
   type History,
@@ -290,11 +289,7 @@ class Load {
     await this.#deleteNamed(this.#nameOf(register));
   }
 
-  /**
-   * Makes a named counter absent, as the history assumes: an earlier load may have left a TTL.
-   *
-   * @throws AtomicError `upgradePending` if the group does not support names yet.
-   */
+  /** Makes a named counter absent, as the history assumes: an earlier load may have left a TTL. */
   async #deleteNamed(key: string): Promise<void> {
     const { named, stop } = this.#options;
     while (named !== undefined && !stop.aborted) {
@@ -302,7 +297,6 @@ class Load {
         await named.client().delete(key);
         return;
       } catch (error) {
-        if (error instanceof AtomicError && error.code === 'upgradePending') throw error;
         const result = resultOfError(error);
         this.#recorder?.return(this.#recorder.invoke(OBSERVER, key, { kind: 'delete' }), result);
         await pauseFor(FAILURE_PAUSE_MS, stop);

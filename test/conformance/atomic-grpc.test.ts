@@ -55,6 +55,7 @@ describe('atomic.v1.AtomicService', () => {
       await called((done) => atomic.compareExchange(CompareExchangeRequest.create(wrong), done)),
     ).toEqual({
       exchanged: false,
+      existed: true,
       oldValue: value,
     });
     const right = { id, expectedValue: value, newValue: 0n };
@@ -197,7 +198,7 @@ describe('Session', () => {
       stream.on('data', (response: SessionResponse) => results.push(...response.results));
       stream.on('end', resolve);
     });
-    const large = Array.from({ length: 75_000 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
+    const large = Array.from({ length: 74_000 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
     stream.write({ batches: [1, 2, 3].map((number) => batchOf(number, large)) });
     stream.write({ batches: [batchOf(4, [['exchange', 1n, 5n]])] });
     stream.end();

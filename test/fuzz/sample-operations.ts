@@ -36,7 +36,7 @@ export const BATCHES: readonly WriteBatch[] = [
   },
 ];
 
-/** Returns the entries from index 1 of a log that fills every table of format version 2. */
+/** Returns the entries from index 1 of a log that fills every table. */
 export function sampleEntries(): readonly Uint8Array[] {
   return [
     encodeConfigure(SEED, SETTINGS),

@@ -81,8 +81,8 @@ export type Settings = {
   readonly namedShare: number;
   /** The share of the run after which servers begin to be upgraded. */
   readonly upgradeAfter: number | undefined;
-  /** The share of the calls in `namedShare` that use the operations of format version 3. */
-  readonly version3Share: number;
+  /** The share of the calls in `namedShare` that use the rows that only members may send. */
+  readonly modifierShare: number;
   /** Whether servers give some writes a short timeout, and commit a fence after an unknown outcome. */
   readonly fences: boolean;
   readonly memoryBudgetBytes: number;
@@ -181,13 +181,13 @@ export function drawSteadySettings(seed: number): Settings {
     syncMs: random.between(0.1, 3),
     turnMs: new SimulationRandom(seed, 'turns').pick(TURNS_MS) ?? 0,
     ...drawCounterSettings(new SimulationRandom(seed, 'counters')),
-    ...drawVersion3Settings(new SimulationRandom(seed, 'version 3')),
+    ...drawRedisSettings(new SimulationRandom(seed, 'redis')),
   };
 }
 
-function drawVersion3Settings(random: SimulationRandom) {
+function drawRedisSettings(random: SimulationRandom) {
   return {
-    version3Share: random.pick([0, 0.3, 0.6]) ?? 0,
+    modifierShare: random.pick([0, 0.3, 0.6]) ?? 0,
     fences: random.chance(0.5),
   };
 }

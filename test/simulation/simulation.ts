@@ -93,7 +93,7 @@ const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
 const BLACK_BOX_EVERY = 5;
 /** The search knows only the operations of the gRPC API, and each unknown outcome slows it down. */
-const BLACK_BOX_LIMITS: Partial<Settings> = { version3Share: 0, fences: false };
+const BLACK_BOX_LIMITS: Partial<Settings> = { modifierShare: 0, fences: false };
 const RETRIES = ['none', 'session', 'requestId'] as const;
 /** The workload of the client that checks whether writes succeed. It works during an upgrade. */
 const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;
@@ -306,7 +306,7 @@ class Simulation {
         memberReads,
         hugeValues,
         namedShare: this.#settings.namedShare,
-        version3Share: this.#settings.version3Share,
+        modifierShare: this.#settings.modifierShare,
         retries: RETRIES[number % RETRIES.length] ?? 'none',
         anyMember: (seed + number) % 2 === 1,
         writesCanary: number === 0 && this.#settings.faultKinds.has('memoryFlip'),

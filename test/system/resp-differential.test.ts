@@ -39,7 +39,7 @@ beforeAll(async () => {
   ourPort = FIRST_RESP_PORT + (((await cluster.leader()).number + 1) % 3);
   using client = await RawClient.connect(ourPort);
   await cluster.until(
-    'format version 3 is in use',
+    'the follower serves commands',
     async () => (await client.call('DBSIZE')) === ':0\r\n',
   );
 });

@@ -1,5 +1,5 @@
 import type { AtomicClient } from '../../../client/atomic-client.ts';
-import { serverOfCommit } from '../../support/baseline-build.ts';
+import { serverOfCommit } from './baseline-build.ts';
 import type { ModeOptions } from '../modes/mode.ts';
 import { benchClient } from '../systems/atomicraft-client.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';

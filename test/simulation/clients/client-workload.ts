@@ -34,8 +34,8 @@ export type ClientProfile = {
   readonly hugeValues: boolean;
   /** The share of calls that use names, adds, expiry, transactions or list. */
   readonly namedShare: number;
-  /** The share of those calls that use the operations of format version 3. */
-  readonly version3Share: number;
+  /** The share of those calls that use the rows that only members may send. */
+  readonly modifierShare: number;
   /** What makes it safe for the client to retry a write with an unknown outcome. */
   readonly retries: 'none' | 'session' | 'requestId';
   /** Whether the client sends each call to a random member instead of the leader. */
@@ -116,8 +116,8 @@ export class ClientWorkload {
   }
 
   #drawNamed(): () => CounterOperation {
-    const { version3Share } = this.#profile;
-    if (version3Share > 0 && this.#random.chance(version3Share)) return this.#drawVersion3();
+    const { modifierShare } = this.#profile;
+    if (modifierShare > 0 && this.#random.chance(modifierShare)) return this.#drawModified();
     const choice = this.#random.fraction();
     const count = this.#random.integer(2, 4);
     const anyKey = (): Key => this.#anyKey();
@@ -134,20 +134,20 @@ export class ClientWorkload {
     );
   }
 
-  #drawVersion3(): () => CounterOperation {
+  #drawModified(): () => CounterOperation {
     const choice = this.#random.fraction();
     if (choice < 0.1) {
       const consistency = this.#consistency();
       return () => ({ type: 'read', operations: [COUNT], consistency });
     }
     const keys = Array.from({ length: this.#random.integer(1, 3) }, () => this.#anyKey());
-    const rows = keys.map((key) => this.#version3On(key));
+    const rows = keys.map((key) => this.#modifiedOn(key));
     if (choice >= 0.4) return this.#marked(rows, false);
     const linked = rows.map((row) => ({ ...row, modifiers: (row.modifiers ?? 0) | LINKED }));
     return this.#marked([...linked, { type: 'exchange', key: this.#anyKey(), value: 4n }], false);
   }
 
-  #version3On(key: Key): RowOperation {
+  #modifiedOn(key: Key): RowOperation {
     const ttlMs = this.#random.chance(0.6) ? this.#pick([0, ...TTLS_MS]) : undefined;
     const replace = this.#pick([0, REPLACE_TTL]);
     const condition = this.#pick([IF_TTL, IF_NO_TTL, IF_LATER, IF_EARLIER]);

@@ -1,4 +1,4 @@
-// The specification of what format version 3 adds to the operations on one key.
+// The specification of what the modifiers add to the operations on one key.
 import {
   expiresAtOf,
   transition,

@@ -15,7 +15,7 @@ import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
 import type { Mutant } from './mutant.ts';
 
 const NAMED: Partial<Settings> = { namedShare: 0.9 };
-const VERSION_3: Partial<Settings> = { ...NAMED, version3Share: 0.6 };
+const MODIFIED: Partial<Settings> = { ...NAMED, modifierShare: 0.6 };
 const UPGRADE: Partial<Settings> = { ...NAMED, upgradeAfter: 0.3 };
 /** Forwarded writes often arrive after their timeout. */
 const LATE_WRITES: Partial<Settings> = {
@@ -79,7 +79,7 @@ export const COUNTERS: readonly Mutant[] = [
   {
     name: 'applies linked rows independently',
     bug: { machine: rewriting(withoutLinks) },
-    settings: { ...VERSION_3, memoryBudgetBytes: 600 },
+    settings: { ...MODIFIED, memoryBudgetBytes: 600 },
   },
   {
     name: 'raises the format version before the last upgrade',

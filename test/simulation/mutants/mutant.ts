@@ -18,7 +18,7 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   thinkMs: 100,
   registers: 1,
   namedShare: 0.2,
-  version3Share: 0,
+  modifierShare: 0,
   fences: false,
   upgradeAfter: undefined,
   staleMajority: false,

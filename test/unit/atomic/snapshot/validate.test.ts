@@ -18,7 +18,7 @@ import { StateLog, increment } from '../../../support/state-log.ts';
 
 type Block = { readonly type: number; readonly payload: Uint8Array };
 
-function version1(): StateLog {
+function unconfigured(): StateLog {
   const log = new StateLog();
   const sessionId = log.apply(encodeRegisterSession({ sessionsMax: 4, resultsMax: 50 }));
   const batch = writes([
@@ -29,8 +29,8 @@ function version1(): StateLog {
   return log;
 }
 
-function version2(): StateLog {
-  const log = version1().configure();
+function configured(): StateLog {
+  const log = unconfigured().configure();
   log.write([increment('a', 500), increment('longer name')], { requestId: 'request' });
   return log;
 }
@@ -67,9 +67,9 @@ async function isAccepted(attempt: Promise<void>): Promise<boolean> {
 
 describe('snapshot validation', () => {
   it.each([
-    [1, version1],
-    [2, version2],
-  ])('agrees with loading on every changed byte of format version %i', async (_, create) => {
+    ['without settings', unconfigured],
+    ['with settings', configured],
+  ])('agrees with loading on every changed byte of a state %s', async (_, create) => {
     await using folder = await SnapshotFolder.create();
     const blocks = await blocksOf(create());
     await write(folder, blocks);
@@ -94,12 +94,23 @@ describe('snapshot validation', () => {
     ['sessions', SESSION_BLOCK],
   ])('rejects duplicated %s', async (_, duplicated) => {
     await using folder = await SnapshotFolder.create();
-    const blocks = await blocksOf(version2());
+    const blocks = await blocksOf(configured());
     await write(
       folder,
       blocks.flatMap((block) => (block.type === duplicated ? [block, block] : [block])),
     );
     await expect(validateSnapshotFolder(folder.path)).rejects.toThrow(/duplicated/);
+  });
+
+  it.each([
+    [2, /version 2: a development build wrote it/],
+    [5, /version 5: upgrade/],
+  ])('rejects format version %i', async (version, message) => {
+    await using folder = await SnapshotFolder.create();
+    const blocks = await blocksOf(configured());
+    blocks[0]?.payload.set([version], 'ATOMICR'.length);
+    await write(folder, blocks);
+    await expect(validateSnapshotFolder(folder.path)).rejects.toThrow(message);
   });
 
   it('accepts a state of many blocks', async () => {

@@ -130,7 +130,7 @@ describe('verification of the state in memory', () => {
     expect(missed).toEqual([]);
   });
 
-  it('finds every flipped bit of a counter of format version 1, also at the activation', async () => {
+  it('finds every flipped bit of an imported counter, also when it is rehashed', async () => {
     const flipped = (bit: number): StateLog => {
       const log = new StateLog();
       log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
@@ -149,7 +149,7 @@ describe('verification of the state in memory', () => {
     }
   });
 
-  it('finds a flipped bit of format version 1 after the counter was overwritten', async () => {
+  it('finds a flipped bit after the counter was overwritten', async () => {
     const log = new StateLog();
     log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
     const { words } = chunkOf(log.state.counters.table);
@@ -189,7 +189,7 @@ describe('verification of the state in memory', () => {
   });
 });
 
-describe('the activation of format version 2', () => {
+describe('the first configure entry', () => {
   it('reports a corrupt counter instead of computing a new hash from it', () => {
     const onCorruption = jest.fn();
     const log = new StateLog(new AtomicStateMachine({ onCorruption }));

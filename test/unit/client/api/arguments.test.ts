@@ -12,7 +12,7 @@ import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
 
 const VALUES = { expectedValue: 1n, newValue: 2n };
 
-it('passes no property of format version 3 from its caller to the row writer', () => {
+it('passes no property that only members may send from its caller to the row writer', () => {
   const rowsWith = (extra: object) =>
     encodeRows([
       addOperation('a', 1n, extra),

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { run } from '../../scripts/local-kubernetes/command.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
 
-const PROJECT = resolve(import.meta.dirname, '../..');
+const PROJECT = resolve(import.meta.dirname, '../../..');
 const BUILDS_FOLDER = join(PROJECT, '.cache/builds');
 const SOURCES = ['client', 'proto', 'scripts', 'server', 'package.json', 'tsconfig.json'];
 const SERVER_FILE = 'dist/atomic-server/main.cjs';

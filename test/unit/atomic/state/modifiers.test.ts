@@ -91,7 +91,7 @@ function countOf({ state, nowMs }: StateLog): bigint {
   return resultAt(state.read(encodeRows([COUNT]), nowMs).results, 0).value;
 }
 
-describe('the operations of format version 3', () => {
+describe('the rows that only members may send', () => {
   it('match the model, and give equal states whatever the snapshots and the table layout', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
     const budgets = fc.constantFrom(150, 300, 5_000);
