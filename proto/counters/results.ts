@@ -23,6 +23,10 @@ export const SESSION_UNKNOWN = 6;
 export const REQUEST_ID_REUSED = 7;
 /** The request ID is new and does not fit in the request table. */
 export const REQUEST_TABLE_FULL = 8;
+/** The session holds results of another batch for some of these sequence numbers. */
+export const SEQUENCE_REUSED = 9;
+/** The batch ends beyond the window of its session (proto/session/window.ts). */
+export const WINDOW_EXCEEDED = 10;
 
 /** Values of the `ttls` column that are not a remaining time. They are those of Redis's PTTL. */
 export const NO_TTL = -1;

@@ -11,4 +11,6 @@ export type Proposal = {
   applied: boolean;
   /** Set by a tick: the number of expired keys and request IDs that it removed. */
   reclaimed?: number;
+  /** Set by a registration: whether another session already had its ID. */
+  isRejected?: boolean;
 };

@@ -303,10 +303,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         if (state.configureNow(command.seed, command.settings)) break;
         return this.#reportCorruption(CORRUPT_AT_REHASH);
       case 'registerSession':
-        state.sessions.register(index, command.limits);
-        break;
-      case 'registerForwarder':
-        state.forwarders.register(index, command.limits);
+        this.#register(command, index, proposal);
         break;
       case 'closeSession':
         state.sessions.close(command.sessionId);
@@ -315,6 +312,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     if (state.timeMs < timeMs) fail(`entry ${index} set the time ${timeMs} to ${state.timeMs}`);
     this.#lastWriteIndex = index;
     return undefined;
+  }
+
+  #register(command: CommandOf<'registerSession'>, index: number, proposal?: Proposal): void {
+    const isRegistered = this.#state.sessions.register(command, index);
+    if (proposal !== undefined) proposal.isRejected = !isRegistered;
   }
 
   #applyVerdict(verdict: CommandOf<'verdict'>, verdictIndex: number): string | undefined {

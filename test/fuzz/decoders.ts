@@ -96,7 +96,7 @@ function logCommands(): Decoder {
       encodeBraftCommand({ type: 'get', id: 1n }),
       encodeBraftCommand({ type: 'exchange', id: 1n, value: -1n }),
       encodeBraftCommand({ type: 'compareExchange', id: 1n, expectedValue: 2n, newValue: 3n }),
-      encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }),
+      encodeRegisterSession({ sessionId: 2, isMember: false, sessionsMax: 4 }),
       encodeVerdict(1, 2n),
       ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),

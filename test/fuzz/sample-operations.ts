@@ -4,7 +4,6 @@ import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import {
   encodeConfigure,
-  encodeRegisterForwarder,
   encodeRegisterSession,
   encodeWrites,
 } from '../../server/atomic/state/command.ts';
@@ -20,7 +19,10 @@ export const OPERATIONS: readonly Operation[] = [
 ];
 
 const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
-const LIMITS = { sessionsMax: 4, resultsMax: 16 };
+const SESSIONS = [
+  { sessionId: 2, isMember: false, sessionsMax: 4 },
+  { sessionId: 3, isMember: true, sessionsMax: 4 },
+];
 const SETTINGS = { memoryBudgetBytes: 4_096, requestWindowMs: 1_000, requestBytesMax: 4_096 };
 
 /** Batches with every kind of ID, for the sessions of `sampleEntries`. */
@@ -40,8 +42,7 @@ export const BATCHES: readonly WriteBatch[] = [
 export function sampleEntries(): readonly Uint8Array[] {
   return [
     encodeConfigure(SEED, SETTINGS),
-    encodeRegisterSession(LIMITS),
-    encodeRegisterForwarder(),
+    ...SESSIONS.map(encodeRegisterSession),
     encodeWrites(5, BATCHES),
   ];
 }
@@ -50,8 +51,7 @@ export function sampleEntries(): readonly Uint8Array[] {
 export function sampleState(): AtomicState {
   const state = new AtomicState();
   state.configureNow({ low: 1, high: 2 }, SETTINGS);
-  state.sessions.register(2, LIMITS);
-  state.forwarders.register(3, LIMITS);
+  for (const session of SESSIONS) state.sessions.register(session, session.sessionId);
   state.advanceTime(5);
   state.applyWrites(BATCHES, 4, undefined);
   return state;

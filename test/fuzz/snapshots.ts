@@ -1,3 +1,4 @@
+import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import {
   BLOCK_HEADER_BYTES,
@@ -56,15 +57,16 @@ async function decodersOf(name: string, state: AtomicState): Promise<readonly De
 function usedState(): AtomicState {
   const state = new AtomicState();
   for (let id = 1n; id <= 9n; id++) state.counters.set(id, -id);
-  state.sessions.register(5, { sessionsMax: 4, resultsMax: 8 });
-  const session = state.sessions.use({ sessionId: 5, sequence: 1, lowestPending: 1 }, 6);
-  if (session === undefined) throw new Error('a session that was just registered is unknown');
-  const results = {
-    statuses: Uint8Array.of(1, 0),
-    values: new Uint8Array(16),
-    ttls: new Uint8Array(0),
-  };
-  state.sessions.record(session, { firstSequence: 1, ...results });
+  state.sessions.register({ sessionId: 5, isMember: false, sessionsMax: 4 }, 5);
+  const rows = encodeRows([
+    { type: 'get', key: 1n },
+    { type: 'get', key: 10n },
+  ]);
+  state.applyWrites(
+    [{ rows, writeId: { sessionId: 5, sequence: 1, lowestPending: 1 } }],
+    6,
+    undefined,
+  );
   return state;
 }
 

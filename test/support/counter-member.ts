@@ -123,7 +123,10 @@ export class CounterMember {
   }
 
   async registerSession(): Promise<void> {
-    await this.#node.apply({ data: encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }) });
+    const sessionId = this.machine.appliedIndex + 1;
+    await this.#node.apply({
+      data: encodeRegisterSession({ sessionId, isMember: false, sessionsMax: 4 }),
+    });
   }
 
   /** Advances the clock until the periodic disk maintenance has run. */

@@ -4,7 +4,12 @@ import { encodeRows } from '../../proto/counters/row-writer.ts';
 import type { RowOperation } from '../../proto/counters/rows.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../server/atomic/state/atomic-state.ts';
-import { encodeConfigure, encodeTick, encodeWrites } from '../../server/atomic/state/command.ts';
+import {
+  encodeConfigure,
+  encodeRegisterSession,
+  encodeTick,
+  encodeWrites,
+} from '../../server/atomic/state/command.ts';
 import { POSITIONS, type PositionRange } from '../../server/atomic/state/key-table.ts';
 import { Results } from '../../server/atomic/state/results.ts';
 import type { Settings } from '../../server/atomic/state/settings.ts';
@@ -50,6 +55,13 @@ export class StateLog {
   configure(settings: Partial<Settings> = {}): this {
     this.apply(encodeConfigure(SEED, { ...SETTINGS, ...settings }));
     return this;
+  }
+
+  /** Opens a session and returns its ID, which needs all 53 bits. */
+  register({ isMember = false, sessionsMax = 4 } = {}): number {
+    const sessionId = Number.MAX_SAFE_INTEGER - this.index;
+    this.apply(encodeRegisterSession({ sessionId, isMember, sessionsMax }));
+    return sessionId;
   }
 
   write(operations: readonly RowOperation[], options: BatchOptions = {}): Result[] {

@@ -12,6 +12,7 @@ const FAST = [
   'does not check its log records',
   'keeps 64-bit values in JavaScript numbers',
   'applies a forwarded write twice',
+  'returns a stored result for other arguments',
   'expires keys by its local clock',
   'applies half of a transaction',
   'fences with a read',

@@ -6,8 +6,8 @@ import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
 
-/** The most that an entry's header and a batch's header with a write ID take together. */
-const BATCH_HEADER_BYTES = 52;
+/** The most that an entry's header and a batch's header with a write ID and a fingerprint take together. */
+const BATCH_HEADER_BYTES = 51;
 
 /** Limits of one group's service. */
 export type ServiceLimits = {
@@ -21,6 +21,10 @@ export type ServiceLimits = {
   readonly inFlightOperationsMax: number;
   /** Bytes of writes admitted and not yet completed. */
   readonly inFlightBytesMax: number;
+  /** Sessions of clients. A further one evicts the least recently used. */
+  readonly clientSessionsMax: number;
+  /** Sessions of members, including those that stopped processes have left behind. */
+  readonly memberSessionsMax: number;
 };
 
 export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
@@ -30,6 +34,8 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
   // A higher limit would only add queueing delay and memory use.
   inFlightOperationsMax: 100_000,
   inFlightBytesMax: 64 * (1 << 20),
+  clientSessionsMax: 4_096,
+  memberSessionsMax: 256,
 };
 
 /** Admission control: counts in-flight operations and rejects requests that exceed a limit. */

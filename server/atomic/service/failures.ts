@@ -1,5 +1,6 @@
 // The failures that the counter service reports.
-import { exhausted, notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { exhausted, invalid, notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { CLIENT_WINDOW } from '../../../proto/session/window.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
 
 /**
@@ -21,6 +22,25 @@ export const SESSION_EXPIRED: Failure = notProposed({
   message:
     'the session is unknown or no longer holds the result for this sequence number: register a ' +
     'new session',
+});
+
+export const SESSION_ID_TAKEN: Failure = notProposed({
+  code: 'unavailable',
+  reason: 'EAGAIN',
+  message: 'the random ID for the new session is already in use; try again',
+});
+
+export const SEQUENCE_REUSED: Failure = invalid(
+  'write_id: the session has used these sequence numbers for other arguments; resend a batch ' +
+    'whole and unchanged, and give a new batch new numbers',
+);
+
+export const WINDOW_EXCEEDED: Failure = notProposed({
+  code: 'invalid',
+  reason: 'WINDOW_EXCEEDED',
+  message:
+    `write_id: the batch ends beyond the session's window (${CLIENT_WINDOW} operations for a ` +
+    'client); advance lowest_pending past the results that you have received',
 });
 
 export const REQUEST_ID_REUSED: Failure = notProposed({

@@ -6,7 +6,9 @@ import {
   OVERFLOW,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
+  SEQUENCE_REUSED,
   SESSION_UNKNOWN,
+  WINDOW_EXCEEDED,
 } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import {
@@ -39,6 +41,8 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [MEMORY_FULL, 'memory_full'],
   [CANCELLED, 'cancelled'],
   [SESSION_UNKNOWN, 'session_expired'],
+  [SEQUENCE_REUSED, 'sequence_reused'],
+  [WINDOW_EXCEEDED, 'window_exceeded'],
   [REQUEST_ID_REUSED, 'request_id_reused'],
   [REQUEST_TABLE_FULL, 'request_table_full'],
 ]);

@@ -2,18 +2,13 @@ import { randomBytes } from 'node:crypto';
 import {
   silentLogger,
   type Clock,
-  type CommitPosition,
   type Logger,
   type PeerId,
   type Problems,
 } from '../../raft/index.ts';
-import {
-  encodeCloseSession,
-  encodeRegisterForwarder,
-  encodeRegisterSession,
-} from '../state/command.ts';
+import { encodeCloseSession, encodeRegisterSession } from '../state/command.ts';
 import type { Settings } from '../state/settings.ts';
-import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
+import type { Proposal } from '../proposal.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } from './admission.ts';
 import { Backpressure } from './backpressure.ts';
 import type {
@@ -33,7 +28,13 @@ import {
   invalid,
   type Failure,
 } from '../../../proto/counters/failure.ts';
-import { WRITE_TIMED_OUT, failureOfWrite, notLeader } from './failures.ts';
+import {
+  RESULT_LOST,
+  SESSION_ID_TAKEN,
+  WRITE_TIMED_OUT,
+  failureOfWrite,
+  notLeader,
+} from './failures.ts';
 import { FormatCheck, type Formats } from './format-check.ts';
 import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
@@ -53,13 +54,14 @@ export type AtomicServiceOptions = {
    */
   readonly checkTerm?: boolean; // true
   readonly limits?: Partial<ServiceLimits>;
-  readonly sessionLimits?: SessionLimits;
   /** The settings that this member desires. */
   readonly settings?: Settings;
   /** Fetches the settings that another member desires. If absent, the leader's own apply. */
   readonly fetchSettings?: (peer: PeerId) => Promise<Settings>;
   /** 8 bytes that seed the group's key hash if this member is its first leader. Default: random. */
   readonly hashSeed?: Uint8Array;
+  /** Returns the ID for a new session, from 1 to 2^53 - 1. Default: unpredictable. */
+  readonly drawSessionId?: () => number;
   /** Default: those of this build. */
   readonly formats?: Formats;
   readonly logger?: Logger;
@@ -90,6 +92,7 @@ const POLL_MS = 250;
 export class AtomicServiceCore implements CounterService {
   readonly counts = new OperationCounts();
   readonly #options: AtomicServiceOptions;
+  readonly #limits: ServiceLimits;
   readonly #formats: FormatCheck;
   readonly #expiry: Expiry;
   readonly #settings: SettingsSync;
@@ -106,6 +109,7 @@ export class AtomicServiceCore implements CounterService {
     const { node, stateMachine, clock, problems, logger = silentLogger } = options;
     this.#options = options;
     const limits = { ...DEFAULT_SERVICE_LIMITS, ...options.limits };
+    this.#limits = limits;
     this.#deadlines = new DeadlineSweep(clock);
     this.#backpressure = new Backpressure(this.#deadlines);
     this.#admission = new Admission(limits, (operations) => {
@@ -219,21 +223,19 @@ export class AtomicServiceCore implements CounterService {
   }
 
   registerSession(call: RegisterCall): void {
-    if (call.isMember === true) {
-      this.#propose(call, encodeRegisterForwarder());
-      return;
-    }
-    const limits = this.#options.sessionLimits ?? DEFAULT_SESSION_LIMITS;
-    this.#propose(call, encodeRegisterSession(limits));
+    const { deadline, seen, failed, isMember = false } = call;
+    const sessionId = (this.#options.drawSessionId ?? randomSessionId)();
+    const sessionsMax = isMember ? this.#limits.memberSessionsMax : this.#limits.clientSessionsMax;
+    const succeeded: Call<void>['succeeded'] = (_nothing, position) => {
+      call.succeeded(sessionId, position);
+    };
+    const data = encodeRegisterSession({ sessionId, isMember, sessionsMax });
+    this.#propose({ deadline, seen, succeeded, failed }, data);
   }
 
   closeSession(call: Call<void> & { readonly sessionId: number }): void {
-    const { sessionId, deadline, seen, failed } = call;
-    const succeeded = (_index?: number, position?: CommitPosition): void => {
-      call.succeeded(undefined, position);
-    };
-    if (!isUnsigned(sessionId)) failed(invalid('session_id: use the ID from RegisterSession'));
-    else this.#propose({ deadline, seen, succeeded, failed }, encodeCloseSession(sessionId));
+    if (isUnsigned(call.sessionId)) this.#propose(call, encodeCloseSession(call.sessionId));
+    else call.failed(invalid('session_id: use the ID from RegisterSession'));
   }
 
   /**
@@ -285,8 +287,8 @@ export class AtomicServiceCore implements CounterService {
     else this.#reads.add({ deadline, seen, succeeded: proceed, failed }, 'linearizable');
   }
 
-  /** Proposes an entry of its own for a call, whose result is the entry's index. */
-  #propose(call: Call<number>, data: Uint8Array): void {
+  /** Proposes an entry of its own for a call. */
+  #propose(call: Call<void>, data: Uint8Array): void {
     if (this.#lacksSeen(call))
       this.#confirmSeen(call, () => {
         this.#proposeNow(call, data);
@@ -294,7 +296,7 @@ export class AtomicServiceCore implements CounterService {
     else this.#proposeNow(call, data);
   }
 
-  #proposeNow(call: Call<number>, data: Uint8Array): void {
+  #proposeNow(call: Call<void>, data: Uint8Array): void {
     const { node } = this.#options;
     const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(1);
     if (rejection !== undefined) {
@@ -307,16 +309,18 @@ export class AtomicServiceCore implements CounterService {
       call.failed(WRITE_TIMED_OUT);
     };
     const deadlineLink = this.#deadlines.add({ deadline: call.deadline, expire });
-    const finish = (result: number | Failure): void => {
+    const finish = (failure: Failure | undefined): void => {
       this.#deadlines.remove(deadlineLink);
       this.#admission.release(1);
       if (hasExpired) return;
-      if (typeof result === 'number') call.succeeded(result, node.commitPosition());
-      else call.failed(result);
+      if (failure === undefined) call.succeeded(undefined, node.commitPosition());
+      else call.failed(failure);
     };
-    this.#apply({ data }).then(
-      ({ index }) => {
-        finish(index);
+    const proposal: Proposal = { applied: false };
+    this.#apply({ data, context: proposal }).then(
+      () => {
+        if (proposal.isRejected === true) finish(SESSION_ID_TAKEN);
+        else finish(proposal.applied ? undefined : RESULT_LOST);
       },
       (error: unknown) => {
         finish(failureOfWrite(error, this.leader()));
@@ -338,6 +342,11 @@ export class AtomicServiceCore implements CounterService {
     if (this.#stopped) return STOPPING;
     return deadline <= this.#options.clock.now() ? DEADLINE_PASSED : undefined;
   }
+}
+
+/** 0 is not an ID, because protobuf cannot tell it from an absent one. */
+function randomSessionId(): number {
+  return Math.max(1, Number(randomBytes(8).readBigUInt64LE() >> 11n));
 }
 
 function settingsSyncOf(options: AtomicServiceOptions): SettingsSync {

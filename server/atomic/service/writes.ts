@@ -2,12 +2,15 @@ import {
   MEMORY_FULL,
   REQUEST_ID_REUSED as ID_REUSED,
   REQUEST_TABLE_FULL as TABLE_FULL,
+  SEQUENCE_REUSED as NUMBERS_REUSED,
   SESSION_UNKNOWN,
+  WINDOW_EXCEEDED as BEYOND_WINDOW,
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
 import type { CommitPosition, Term } from '../../raft/index.ts';
 import { Results } from '../state/results.ts';
 import { encodeWrites } from '../state/command.ts';
+import { fingerprintOf } from '../state/fingerprint.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
 import { withRelativeTimes } from './absolute-times.ts';
@@ -22,7 +25,9 @@ import {
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
   RESULT_LOST,
+  SEQUENCE_REUSED,
   SESSION_EXPIRED,
+  WINDOW_EXCEEDED,
   WRITE_TIMED_OUT,
   failureOfWrite,
   notLeader,
@@ -35,6 +40,8 @@ const ENTRY_BYTES_MAX = 512 * 1024;
 /** The failures for the statuses that apply to a whole batch. */
 const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
   [SESSION_UNKNOWN, SESSION_EXPIRED],
+  [NUMBERS_REUSED, SEQUENCE_REUSED],
+  [BEYOND_WINDOW, WINDOW_EXCEEDED],
   [ID_REUSED, REQUEST_ID_REUSED],
   [TABLE_FULL, REQUEST_TABLE_FULL],
 ]);
@@ -140,7 +147,8 @@ export class WriteBatcher {
       this.#deps.groupClock.now(),
       writes.map(({ batch }) => {
         const rows = withRelativeTimes(batch.rows, wallTimeMs);
-        return rows === batch.rows ? batch : { ...batch, rows };
+        // A resent batch gets other TTLs, so its session must compare the rows that were sent.
+        return rows === batch.rows ? batch : { ...batch, rows, fingerprint: fingerprintOf(batch) };
       }),
     );
   }

@@ -3,21 +3,21 @@ import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { DEVELOPMENT_DATA } from '../../../proto/model/development-data.ts';
 import { crc32c } from '../../raft/index.ts';
 import type { StateScalars } from '../state/digest.ts';
-import { FieldReader, FieldWriter, LIMITS_BYTES, SETTINGS_BYTES } from '../state/fields.ts';
+import { FieldReader, FieldWriter, SETTINGS_BYTES } from '../state/fields.ts';
 import { SEED_BYTES } from '../state/hashing.ts';
-import type { ResultBlock, Session } from '../state/sessions.ts';
+import { WORD_BYTES } from '../state/record.ts';
+import { RESULT_WORDS, type SessionImage } from '../state/session.ts';
 
 // A snapshot file is a sequence of blocks. A block is: type (1 byte), payload length (4), CRC32C of
 // type, length and payload (4), payload. All numbers are little-endian. The order of the blocks is:
 //
-//   header, one per session, one per forwarder, keys, requests, end
+//   header, one per session, keys, requests, end
 //
-// Key and request blocks hold records (state/record.ts), in hash order. Type 3 is retired.
+// Key and request blocks hold records (state/record.ts), in hash order. Types 3 and 5 are retired.
 
 export const HEADER_BLOCK = 1;
 export const SESSION_BLOCK = 2;
 export const END_BLOCK = 4;
-export const FORWARDER_BLOCK = 5;
 export const KEYS_BLOCK = 6;
 export const REQUESTS_BLOCK = 7;
 
@@ -30,9 +30,8 @@ const PAYLOAD_BYTES_MAX = 1 << 28;
 /** "ATOMICR". The format version follows it. */
 const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52);
 /** The size of a header without settings. */
-const HEADER_BYTES = MAGIC.length + 2 + 4 * FIELD_BYTES + 2 * LIMITS_BYTES + SEED_BYTES;
-const SESSION_HEADER_BYTES = 28;
-const RESULTS_HEADER_BYTES = 12;
+const HEADER_BYTES = MAGIC.length + 2 + 4 * FIELD_BYTES + SEED_BYTES;
+const SESSION_HEADER_BYTES = 3 * FIELD_BYTES + 1;
 
 /** The snapshot file is corrupt, truncated or of an unsupported version. */
 export class SnapshotFormatError extends Error {
@@ -80,10 +79,10 @@ export function decodeBlock(
 }
 
 export function encodeHeader(header: SnapshotHeader): Uint8Array {
-  const { counters, counterBytes, hash, limits, forwarderLimits, seed, timeMs, settings } = header;
+  const { counters, counterBytes, hash, seed, timeMs, settings } = header;
   const writer = new FieldWriter(HEADER_BYTES + (settings === undefined ? 0 : SETTINGS_BYTES));
   writer.bytes(MAGIC).byte(FIRST_FORMAT).number(counters).number(counterBytes).uint64(hash);
-  writer.limits(limits).limits(forwarderLimits).word(seed.low).word(seed.high).number(timeMs);
+  writer.word(seed.low).word(seed.high).number(timeMs);
   if (settings === undefined) writer.byte(0);
   else writer.byte(1).settings(settings);
   return encodeBlock(HEADER_BLOCK, writer.data);
@@ -104,8 +103,6 @@ export function decodeHeader(payload: Uint8Array): SnapshotHeader {
     counters: reader.number(),
     counterBytes: reader.number(),
     hash: reader.uint64(),
-    limits: reader.limits(),
-    forwarderLimits: reader.limits(),
     seed: reader.seed(),
     timeMs: reader.number(),
     settings: reader.byte() === 0 ? undefined : reader.settings(),
@@ -114,38 +111,25 @@ export function decodeHeader(payload: Uint8Array): SnapshotHeader {
   return header;
 }
 
-/** Returns the payload of a session block or a forwarder block. */
-export function encodeSession(session: Session): Uint8Array {
-  const { id, lowestPending, lastIndex, blocks } = session;
-  let bytes = SESSION_HEADER_BYTES;
-  for (const { statuses, values, ttls } of blocks) {
-    bytes += RESULTS_HEADER_BYTES + statuses.length + values.length + ttls.length;
-  }
-  const writer = new FieldWriter(bytes);
-  writer.number(id).number(lowestPending).number(lastIndex).word(blocks.length);
-  for (const { firstSequence, statuses, values, ttls } of blocks) {
-    writer.number(firstSequence).word(statuses.length).bytes(statuses).bytes(values).bytes(ttls);
-  }
+/** Returns the payload of a session block. */
+export function encodeSession(session: SessionImage): Uint8Array {
+  const { id, isMember, lowestPending, lastIndex, results } = session;
+  const writer = new FieldWriter(SESSION_HEADER_BYTES + results.byteLength);
+  writer.number(id).byte(Number(isMember)).number(lowestPending).number(lastIndex);
+  for (const word of results) writer.word(word);
   return writer.data;
 }
 
-/** @throws SnapshotFormatError if the lengths in the payload are inconsistent. */
-export function decodeSession(payload: Uint8Array): Session {
+/** @throws SnapshotFormatError if the payload is truncated. */
+export function decodeSession(payload: Uint8Array): SessionImage {
   const reader = new FieldReader(payload, SnapshotFormatError);
   const id = reader.number();
+  const isMember = reader.byte() !== 0;
   const lowestPending = reader.number();
   const lastIndex = reader.number();
-  const blocks: ResultBlock[] = [];
-  for (let left = reader.word(); left > 0; left--) {
-    const firstSequence = reader.number();
-    const count = reader.word();
-    const statuses = reader.bytes(count).slice();
-    const values = reader.bytes(count * FIELD_BYTES).slice();
-    const ttls = reader.bytes(count * FIELD_BYTES).slice();
-    blocks.push({ firstSequence, statuses, values, ttls });
-  }
-  reader.end();
-  return { id, lowestPending, lastIndex, blocks };
+  const count = Math.ceil((payload.length - SESSION_HEADER_BYTES) / (RESULT_WORDS * WORD_BYTES));
+  const results = new Int32Array(count * RESULT_WORDS).map(() => reader.word());
+  return { id, isMember, lowestPending, lastIndex, results };
 }
 
 function checksum(block: Uint8Array): number {

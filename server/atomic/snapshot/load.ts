@@ -23,7 +23,6 @@ export async function loadSnapshot(chunks: FileChunks, budget: TurnBudget): Prom
       counters: state.counters.table,
       requests: state.requests.table,
       sessions: state.sessions,
-      forwarders: state.forwarders,
       hash: () => state.hash(),
     };
   });
@@ -45,7 +44,7 @@ export async function loadBraftText(chunks: FileChunks, budget: TurnBudget): Pro
 
 function emptyState(header: SnapshotHeader): AtomicState {
   const capacity = Math.min(header.counters, CAPACITY_HINT_MAX);
-  const { seed, settings, timeMs, forwarderLimits, counterBytes } = header;
+  const { seed, settings, timeMs, counterBytes } = header;
   const state = new AtomicState();
   // Chunks of the final size need no rebuilding, which would leave garbage of that size behind.
   const words = Math.min(counterBytes / WORD_BYTES, WORDS_HINT_MAX);
@@ -53,7 +52,5 @@ function emptyState(header: SnapshotHeader): AtomicState {
   state.setSeed(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
   if (settings !== undefined) state.setSettings(settings);
   state.advanceTime(timeMs);
-  state.sessions.restoreLimits(header.limits);
-  state.forwarders.restoreLimits(forwarderLimits);
   return state;
 }

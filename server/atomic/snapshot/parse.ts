@@ -1,10 +1,9 @@
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { readWord } from '../../../proto/counters/words.ts';
 import { WORD_BYTES, recordEnd } from '../state/record.ts';
-import type { Session } from '../state/sessions.ts';
+import type { SessionImage } from '../state/session.ts';
 import {
   END_BLOCK,
-  FORWARDER_BLOCK,
   HEADER_BLOCK,
   KEYS_BLOCK,
   RECORDS_BLOCK_BYTES,
@@ -23,14 +22,13 @@ export type FileChunks = AsyncIterable<Uint8Array>;
 
 /** Receives records. `words` is valid only during the call. */
 export type RecordSink = { readonly size: number; set(words: Int32Array, at: number): void };
-export type SessionSink = { restore(session: Session): void };
+export type SessionSink = { restore(session: SessionImage): void };
 
 /** Receives the content of a snapshot file. */
 export type SnapshotSink = {
   readonly counters: RecordSink;
   readonly requests: RecordSink;
   readonly sessions: SessionSink;
-  readonly forwarders: SessionSink;
   /** Returns the state hash of everything that was received. */
   hash(): bigint;
 };
@@ -124,7 +122,6 @@ class BlockParser<Sink extends SnapshotSink> {
 
 function restoreBlock(sink: SnapshotSink, type: number, payload: Uint8Array): void {
   if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
-  else if (type === FORWARDER_BLOCK) sink.forwarders.restore(decodeSession(payload));
   else if (type === KEYS_BLOCK) storeRecords(sink.counters, payload);
   else if (type === REQUESTS_BLOCK) storeRecords(sink.requests, payload);
   else throw new SnapshotFormatError(`a block has the unknown type ${type}`);

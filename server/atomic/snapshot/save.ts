@@ -2,7 +2,7 @@ import { writeWord } from '../../../proto/counters/words.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import type { FrozenTable } from '../state/key-table.ts';
 import { WORD_BYTES, recordEnd } from '../state/record.ts';
-import type { Session } from '../state/sessions.ts';
+import type { SessionImage } from '../state/session.ts';
 import {
   StateVerifier,
   expectedState,
@@ -12,7 +12,6 @@ import {
 import type { TurnBudget } from '../turn-budget.ts';
 import {
   END_BLOCK,
-  FORWARDER_BLOCK,
   KEYS_BLOCK,
   RECORDS_BLOCK_BYTES,
   REQUESTS_BLOCK,
@@ -27,8 +26,7 @@ export type FrozenState = {
   /** The encoded header block. */
   readonly header: Uint8Array;
   readonly expected: ExpectedState;
-  readonly sessions: readonly Session[];
-  readonly forwarders: readonly Session[];
+  readonly sessions: readonly SessionImage[];
   readonly counters: FrozenTable;
   readonly requests: FrozenTable;
   release(): void;
@@ -36,7 +34,6 @@ export type FrozenState = {
 
 /** Captures the state for a snapshot. Later writes do not affect the result. */
 export function freezeState(state: AtomicState): FrozenState {
-  const { sessions, forwarders } = state;
   const header = encodeHeader({
     ...state.scalars(),
     counters: state.counters.size,
@@ -48,8 +45,7 @@ export function freezeState(state: AtomicState): FrozenState {
   return {
     header,
     expected: expectedState(state),
-    sessions: sessions.freeze(),
-    forwarders: forwarders.freeze(),
+    sessions: state.sessions.freeze(),
     counters,
     requests,
     release: () => {
@@ -81,11 +77,9 @@ export async function verifyState(
 
 function* verificationSteps(frozen: FrozenState): Generator<void, void> {
   const verifier = new StateVerifier(frozen.expected);
-  for (const table of ['sessions', 'forwarders'] as const) {
-    for (const session of frozen[table]) {
-      verifier[table].addWithResults(session);
-      yield;
-    }
+  for (const session of frozen.sessions) {
+    verifier.sessions.count(session, 1);
+    yield;
   }
   for (const table of ['counters', 'requests'] as const) {
     for (const chunk of frozen[table].chunks) {
@@ -108,15 +102,10 @@ export async function* snapshotBlocks(
 ): AsyncGenerator<Uint8Array> {
   const verifier = new StateVerifier(frozen.expected);
   yield frozen.header;
-  for (const [type, table] of [
-    [SESSION_BLOCK, 'sessions'],
-    [FORWARDER_BLOCK, 'forwarders'],
-  ] as const) {
-    for (const session of frozen[table]) {
-      verifier[table].addWithResults(session);
-      yield encodeBlock(type, encodeSession(session));
-      if (budget.spent) await budget.pause();
-    }
+  for (const session of frozen.sessions) {
+    verifier.sessions.count(session, 1);
+    yield encodeBlock(SESSION_BLOCK, encodeSession(session));
+    if (budget.spent) await budget.pause();
   }
   yield* recordBlocks(frozen.counters, verifier.counters, KEYS_BLOCK, budget);
   yield* recordBlocks(frozen.requests, verifier.requests, REQUESTS_BLOCK, budget);

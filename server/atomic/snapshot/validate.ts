@@ -1,7 +1,7 @@
-import { SessionDigest, TableDigest, combinedHash } from '../state/digest.ts';
+import { TableDigest, combinedHash } from '../state/digest.ts';
 import { KeyedHashing, type Hashing } from '../state/hashing.ts';
 import { KEY_AT, compareKeys, valueAt } from '../state/record.ts';
-import type { Session } from '../state/sessions.ts';
+import { SessionDigest, type SessionImage } from '../state/session.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import { SnapshotFormatError } from './format.ts';
 import { parseSnapshot, type FileChunks, type RecordSink, type SessionSink } from './parse.ts';
@@ -21,14 +21,12 @@ export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): 
     const counters = new RecordValidator(hashing);
     const requests = new RecordValidator(hashing);
     const sessions = new SessionValidator();
-    const forwarders = new SessionValidator();
     const digests = {
       counters: counters.digest,
       requests: requests.digest,
       sessions: sessions.digest,
-      forwarders: forwarders.digest,
     };
-    return { counters, requests, sessions, forwarders, hash: () => combinedHash(digests, header) };
+    return { counters, requests, sessions, hash: () => combinedHash(digests, header) };
   });
   return sink.counters.size;
 }
@@ -65,9 +63,9 @@ class SessionValidator implements SessionSink {
   readonly digest = new SessionDigest();
   readonly #ids = new Set<number>();
 
-  restore(session: Session): void {
+  restore(session: SessionImage): void {
     if (this.#ids.has(session.id)) throw new SnapshotFormatError('a session is duplicated');
     this.#ids.add(session.id);
-    this.digest.addWithResults(session);
+    this.digest.count(session, 1);
   }
 }

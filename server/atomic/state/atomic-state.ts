@@ -5,15 +5,16 @@ import { fail } from '../../raft/index.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
 import { TableDigest, combinedHash, type StateDigests, type StateScalars } from './digest.ts';
+import type { LoggedBatch } from './fingerprint.ts';
 import { KeyedHashing, type Seed } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { listPage, type ListQuery } from './list.ts';
 import { Requests } from './requests.ts';
 import { Results } from './results.ts';
+import { sessionBytes } from './session.ts';
 import { Sessions } from './sessions.ts';
 import type { Settings } from './settings.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
 /** The seed until the first `configure` entry. Only imported counters exist before it. */
 const NO_SEED: Seed = { low: 0, high: 0 };
@@ -30,8 +31,10 @@ type Usage = {
   readonly requestBytes: number;
   /** Memory of both tables on this member. Unlike the other fields, it is not replicated. */
   readonly allocatedBytes: number;
+  /** Sessions of clients. */
   readonly sessions: number;
-  readonly forwarders: number;
+  /** Logical size of the sessions of clients and members, with their stored results. */
+  readonly sessionBytes: number;
 };
 
 /**
@@ -49,8 +52,6 @@ export class AtomicState {
   counters: Counters;
   requests = new Requests(NO_SEED, this);
   readonly sessions = new Sessions();
-  /** The sessions of members that forward writes, kept apart so that clients cannot evict them. */
-  readonly forwarders = new Sessions();
   readonly #capacity: number;
   // The digests do not cover these fields, so a second copy reveals their corruption.
   #timeCopyMs = 0;
@@ -68,6 +69,7 @@ export class AtomicState {
   usage(): Usage {
     const keys = this.counters.table;
     const requests = this.requests.table;
+    const { clients, members } = this.sessions.digest;
     return {
       keys: keys.size,
       expiringKeys: keys.expiring,
@@ -75,8 +77,8 @@ export class AtomicState {
       requestIds: requests.size,
       requestBytes: requests.logicalBytes,
       allocatedBytes: keys.allocatedBytes + requests.allocatedBytes,
-      sessions: this.sessions.size,
-      forwarders: this.forwarders.size,
+      sessions: clients.sessions,
+      sessionBytes: sessionBytes(clients) + sessionBytes(members),
     };
   }
 
@@ -90,13 +92,12 @@ export class AtomicState {
       counters: this.counters.table.digest,
       requests: this.requests.table.digest,
       sessions: this.sessions.digest,
-      forwarders: this.forwarders.digest,
     };
   }
 
   scalars(): StateScalars {
-    const { seed, settings, timeMs, sessions, forwarders } = this;
-    return { seed, settings, timeMs, limits: sessions.limits, forwarderLimits: forwarders.limits };
+    const { seed, settings, timeMs } = this;
+    return { seed, settings, timeMs };
   }
 
   /** Returns false if one of the scalars has changed without a log entry. */
@@ -104,9 +105,7 @@ export class AtomicState {
     return (
       this.timeMs === this.#timeCopyMs &&
       isDeepStrictEqual(this.seed, this.#seedCopy) &&
-      isDeepStrictEqual(this.settings, this.#settingsCopy) &&
-      this.sessions.hasIntactLimits &&
-      this.forwarders.hasIntactLimits
+      isDeepStrictEqual(this.settings, this.#settingsCopy)
     );
   }
 
@@ -137,7 +136,7 @@ export class AtomicState {
    * Executes the batches of the entry at `index` in order. `results` is undefined if no caller
    * waits for them.
    */
-  applyWrites(batches: readonly WriteBatch[], index: number, results: Results | undefined): void {
+  applyWrites(batches: readonly LoggedBatch[], index: number, results: Results | undefined): void {
     let at = 0;
     for (const batch of batches) {
       const { count } = batch.rows;

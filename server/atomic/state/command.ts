@@ -16,18 +16,12 @@ import {
 } from '../../../proto/gen/example/atomic.ts';
 import { DEVELOPMENT_DATA } from '../../../proto/model/development-data.ts';
 import { messageOf } from '../../../proto/model/error.ts';
-import { DEFAULT_FORWARDER_LIMITS, type SessionLimits } from '../limits.ts';
-import {
-  FieldReader,
-  FieldWriter,
-  LIMITS_BYTES,
-  SETTINGS_BYTES,
-  WRITE_ID_BYTES,
-} from './fields.ts';
+import { FieldReader, FieldWriter, SETTINGS_BYTES, WRITE_ID_BYTES } from './fields.ts';
+import type { LoggedBatch } from './fingerprint.ts';
 import { SEED_BYTES, type Seed } from './hashing.ts';
 import { POSITIONS, type PositionRange } from './key-table.ts';
 import type { Settings } from './settings.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { Registration } from './sessions.ts';
 
 // Command types, the first byte of a log entry's data. An entry in braft's format starts with its
 // `OperationKind` (1 to 3) instead. Never reuse a number.
@@ -38,14 +32,14 @@ const TICK = 34;
 const CHECKPOINT = 35;
 const VERDICT = 36;
 const REGISTER_SESSION = 37;
-const REGISTER_FORWARDER = 38;
-const CLOSE_SESSION = 39;
+const CLOSE_SESSION = 38;
 
 // The flags of a batch.
 const HAS_WRITE_ID = 1;
+const HAS_FINGERPRINT = 2;
 const HAS_REQUEST_ID = 4;
 const IS_TRANSACTION = 8;
-const ALL_FLAGS = HAS_WRITE_ID | HAS_REQUEST_ID | IS_TRANSACTION;
+const ALL_FLAGS = HAS_WRITE_ID | HAS_FINGERPRINT | HAS_REQUEST_ID | IS_TRANSACTION;
 
 const TYPE_BYTES = 1;
 const COUNT_BYTES = 4;
@@ -58,14 +52,13 @@ export type Command =
       readonly type: 'writes';
       /** 0 for an entry in braft's format. */
       readonly stampMs: number;
-      readonly batches: readonly WriteBatch[];
+      readonly batches: readonly LoggedBatch[];
     }
-  | { readonly type: 'registerSession'; readonly limits: SessionLimits }
+  | ({ readonly type: 'registerSession' } & Registration)
   | { readonly type: 'checkpoint' }
   | { readonly type: 'verdict'; readonly index: number; readonly hash: bigint }
   | { readonly type: 'configure'; readonly seed: Seed; readonly settings: Settings }
   | { readonly type: 'tick'; readonly stampMs: number; readonly sweep: PositionRange }
-  | { readonly type: 'registerForwarder'; readonly limits: SessionLimits }
   | { readonly type: 'closeSession'; readonly sessionId: number };
 
 /** The data is not a valid command: it is corrupt or was written by another program or version. */
@@ -74,22 +67,24 @@ export class CommandError extends Error {
 }
 
 /** Returns the size in bytes of a batch within an entry. */
-function batchBytes({ rows, writeId, requestId }: WriteBatch): number {
+function batchBytes({ rows, writeId, fingerprint, requestId }: LoggedBatch): number {
   let bytes = BATCH_HEADER_BYTES + rows.bytes.length;
   if (writeId !== undefined) bytes += WRITE_ID_BYTES;
+  if (fingerprint !== undefined) bytes += FIELD_BYTES;
   if (requestId !== undefined) bytes += 1 + Buffer.byteLength(requestId);
   return bytes;
 }
 
 /** Encodes valid batches, in the given order, with the group time at which they are executed. */
-export function encodeWrites(stampMs: number, batches: readonly WriteBatch[]): Uint8Array {
+export function encodeWrites(stampMs: number, batches: readonly LoggedBatch[]): Uint8Array {
   let bytes = TYPE_BYTES + FIELD_BYTES + COUNT_BYTES;
   for (const batch of batches) bytes += batchBytes(batch);
   const writer = new FieldWriter(bytes).byte(WRITES).number(stampMs).word(batches.length);
   for (const batch of batches) {
-    const { rows, writeId, requestId } = batch;
+    const { rows, writeId, fingerprint, requestId } = batch;
     writer.word(rows.bytes.length).byte(flagsOf(batch));
     if (writeId !== undefined) writer.writeId(writeId);
+    if (fingerprint !== undefined) writer.number(fingerprint);
     if (requestId !== undefined) {
       const id = Buffer.from(requestId);
       writer.byte(checkedIdLength(id.length)).bytes(id);
@@ -116,17 +111,17 @@ export function encodeTick(stampMs: number, sweep: PositionRange): Uint8Array {
   return writer.byte(TICK).number(stampMs).number(sweep.from).number(sweep.to).data;
 }
 
-/** Encodes the registration of a client's session. Its ID is the entry's index. */
-export function encodeRegisterSession(limits: SessionLimits): Uint8Array {
-  return new FieldWriter(TYPE_BYTES + LIMITS_BYTES).byte(REGISTER_SESSION).limits(limits).data;
+/** Encodes the registration of a session. It has no effect if a session has that ID. */
+export function encodeRegisterSession({
+  sessionId,
+  isMember,
+  sessionsMax,
+}: Registration): Uint8Array {
+  const writer = new FieldWriter(TYPE_BYTES + FIELD_BYTES + 1 + COUNT_BYTES).byte(REGISTER_SESSION);
+  return writer.number(sessionId).byte(Number(isMember)).word(sessionsMax).data;
 }
 
-/** Encodes the registration of a forwarding member's session. Its ID is the entry's index. */
-export function encodeRegisterForwarder(limits = DEFAULT_FORWARDER_LIMITS): Uint8Array {
-  return new FieldWriter(TYPE_BYTES + LIMITS_BYTES).byte(REGISTER_FORWARDER).limits(limits).data;
-}
-
-/** Encodes the release of a client's session. An unknown session is ignored. */
+/** Encodes the release of a session. An unknown session is ignored. */
 export function encodeCloseSession(sessionId: number): Uint8Array {
   return new FieldWriter(TYPE_BYTES + FIELD_BYTES).byte(CLOSE_SESSION).number(sessionId).data;
 }
@@ -164,7 +159,12 @@ function readCommand(reader: FieldReader): Command {
     case WRITES:
       return { type: 'writes', stampMs: reader.number(), batches: readBatches(reader) };
     case REGISTER_SESSION:
-      return { type: 'registerSession', limits: reader.limits() };
+      return {
+        type: 'registerSession',
+        sessionId: reader.number(),
+        isMember: reader.byte() !== 0,
+        sessionsMax: reader.word(),
+      };
     case CHECKPOINT:
       return { type: 'checkpoint' };
     case VERDICT:
@@ -173,8 +173,6 @@ function readCommand(reader: FieldReader): Command {
       return { type: 'configure', seed: reader.seed(), settings: reader.settings() };
     case TICK:
       return { type: 'tick', stampMs: reader.number(), sweep: readRange(reader) };
-    case REGISTER_FORWARDER:
-      return { type: 'registerForwarder', limits: reader.limits() };
     case CLOSE_SESSION:
       return { type: 'closeSession', sessionId: reader.number() };
     default:
@@ -188,9 +186,10 @@ function unknownCommand(type: number): CommandError {
   return new CommandError(`the operation ${type} is unknown: ${cause}`);
 }
 
-function flagsOf({ writeId, requestId, transaction }: WriteBatch): number {
+function flagsOf({ writeId, fingerprint, requestId, transaction }: LoggedBatch): number {
   let flags = transaction === true ? IS_TRANSACTION : 0;
   if (writeId !== undefined) flags |= HAS_WRITE_ID;
+  if (fingerprint !== undefined) flags |= HAS_FINGERPRINT;
   if (requestId !== undefined) flags |= HAS_REQUEST_ID;
   return flags;
 }
@@ -204,7 +203,7 @@ function readRange(reader: FieldReader): PositionRange {
   return { from: reader.number(), to: Math.min(reader.number(), POSITIONS) };
 }
 
-function readBatches(reader: FieldReader): WriteBatch[] {
+function readBatches(reader: FieldReader): LoggedBatch[] {
   const count = reader.word();
   if (count === 0) return [];
   // Many entries have one batch, and a push onto an empty array would allocate 17 slots.
@@ -213,15 +212,16 @@ function readBatches(reader: FieldReader): WriteBatch[] {
   return batches;
 }
 
-function readBatch(reader: FieldReader): WriteBatch {
+function readBatch(reader: FieldReader): LoggedBatch {
   const length = reader.word();
   const flags = reader.byte();
   if ((flags & ~ALL_FLAGS) !== 0) throw new CommandError(`a batch has unknown flags ${flags}`);
   const writeId = (flags & HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
+  const fingerprint = (flags & HAS_FINGERPRINT) === 0 ? undefined : reader.number();
   const requestId =
     (flags & HAS_REQUEST_ID) === 0 ? undefined : reader.text(checkedIdLength(reader.byte()));
   const transaction = (flags & IS_TRANSACTION) !== 0;
-  return { rows: checkedRows(reader.bytes(length)), transaction, writeId, requestId };
+  return { rows: checkedRows(reader.bytes(length)), transaction, writeId, fingerprint, requestId };
 }
 
 function checkedRows(bytes: Uint8Array): Rows {

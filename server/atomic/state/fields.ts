@@ -1,13 +1,11 @@
 import { Buffer } from 'node:buffer';
 import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
-import type { SessionLimits } from '../limits.ts';
 import type { Seed } from './hashing.ts';
 import type { Settings } from './settings.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 // Sequential access to the little-endian fields of log entries and snapshot blocks.
 
-export const LIMITS_BYTES = 8;
 export const SETTINGS_BYTES = 24;
 export const WRITE_ID_BYTES = 24;
 
@@ -51,10 +49,6 @@ export class FieldWriter {
     this.data.set(bytes, this.#at);
     this.#at += bytes.length;
     return this;
-  }
-
-  limits({ sessionsMax, resultsMax }: SessionLimits): this {
-    return this.word(sessionsMax).word(resultsMax);
   }
 
   settings({ memoryBudgetBytes, requestWindowMs, requestBytesMax }: Settings): this {
@@ -105,10 +99,6 @@ export class FieldReader {
   text(length: number): string {
     const { buffer, byteOffset } = this.#data;
     return Buffer.from(buffer, byteOffset + this.#advance(length), length).toString();
-  }
-
-  limits(): SessionLimits {
-    return { sessionsMax: this.word(), resultsMax: this.word() };
   }
 
   seed(): Seed {

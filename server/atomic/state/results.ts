@@ -33,16 +33,6 @@ export class Results {
     this.ttls.fill(0, at * FIELD_BYTES, (at + count) * FIELD_BYTES);
   }
 
-  /** Copies the stored results of an earlier execution. */
-  copyFrom(stored: ResultColumns, from: number, to: { at: number; count: number }): void {
-    const { at, count } = to;
-    const start = from * FIELD_BYTES;
-    const end = (from + count) * FIELD_BYTES;
-    this.statuses.set(stored.statuses.subarray(from, from + count), at);
-    this.values.set(stored.values.subarray(start, end), at * FIELD_BYTES);
-    this.ttls.set(stored.ttls.subarray(start, end), at * FIELD_BYTES);
-  }
-
   /** Returns a view of `count` results. */
   columns(at: number, count: number): ResultColumns {
     if (count === this.statuses.length) {
@@ -54,17 +44,6 @@ export class Results {
       statuses: this.statuses.subarray(at, at + count),
       values: this.values.subarray(start, end),
       ttls: this.ttls.subarray(start, end),
-    };
-  }
-
-  /** As `columns`, but the result shares no memory with this object. */
-  copy(at: number, count: number): ResultColumns {
-    const start = at * FIELD_BYTES;
-    const end = (at + count) * FIELD_BYTES;
-    return {
-      statuses: this.statuses.slice(at, at + count),
-      values: this.values.slice(start, end),
-      ttls: this.ttls.slice(start, end),
     };
   }
 }

@@ -1,173 +1,150 @@
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
-import { SessionDigest } from './digest.ts';
+import {
+  SEQUENCE_REUSED,
+  SESSION_UNKNOWN,
+  WINDOW_EXCEEDED,
+} from '../../../proto/counters/results.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
+import { CLIENT_WINDOW, MEMBER_WINDOW } from '../../../proto/session/window.ts';
+import { fail } from '../../raft/index.ts';
+import {
+  Session,
+  SessionDigest,
+  sessionBytes,
+  type NumberedBatch,
+  type SessionImage,
+} from './session.ts';
 
-/** The results of consecutive sequence numbers that were executed together. */
-export type ResultBlock = ResultColumns & { readonly firstSequence: number };
+// All members must evict the same sessions, so these sizes are part of the data format.
 
-/** One registered client of exactly-once writes, or one process that forwards writes. */
-export type Session = {
-  readonly id: number;
-  lowestPending: number;
-  /** Index of the last entry that used the session. */
-  lastIndex: number;
-  /** Sorted by sequence number, without overlap. */
-  blocks: ResultBlock[];
+/** The logical size of all clients' sessions. It holds 43 full windows. */
+export const CLIENT_BYTES_MAX = 12 << 20;
+/**
+ * The logical size of all members' sessions. It holds eight full windows, for seven members and one
+ * process that has just been replaced, besides the highest number of small sessions.
+ */
+export const MEMBER_BYTES_MAX = 19 << 20;
+/** Evicting a session with at most this many results frees too little to be worth it. */
+const SMALL_SESSION_RESULTS = 32;
+
+const NO_RESULTS = new Int32Array(0);
+
+/** The content of an entry that opens a session. */
+export type Registration = {
+  readonly sessionId: number;
+  readonly isMember: boolean;
+  /** How many sessions of this kind may remain, including the new one. */
+  readonly sessionsMax: number;
 };
 
 /**
  * The exactly-once session table (Raft paper §8, dissertation §6.3). It stores each session's
- * results from its lowest pending sequence number up, so that a retry gets the stored result. The
- * limits come from the log. Eviction is least recently used first and never depends on a clock.
+ * results from its lowest pending sequence number up, so that a retry gets the stored result.
+ * Clients and members have separate quotas, and a session only evicts others of its own kind.
+ * Eviction is least recently used first and never depends on a clock.
  */
 export class Sessions {
   readonly digest = new SessionDigest();
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>();
-  #limits: SessionLimits = DEFAULT_SESSION_LIMITS;
-  #limitsCopy: SessionLimits = { ...DEFAULT_SESSION_LIMITS };
 
-  get limits(): SessionLimits {
-    return this.#limits;
+  /** Returns the sessions in the order that `restore` expects. Later writes do not affect them. */
+  freeze(): readonly SessionImage[] {
+    return Array.from(this.#sessions.values(), (session) => session.freeze());
   }
 
-  /** False if the limits have changed without a log entry. */
-  get hasIntactLimits(): boolean {
-    const { sessionsMax, resultsMax } = this.#limitsCopy;
-    return this.#limits.sessionsMax === sessionsMax && this.#limits.resultsMax === resultsMax;
+  /** Adds a session as the most recently used one. */
+  restore(image: SessionImage): void {
+    this.#sessions.set(image.id, new Session(image));
+    this.digest.count(image, 1);
   }
 
-  get size(): number {
-    return this.#sessions.size;
-  }
-
-  /** Number of stored results. */
-  get results(): number {
-    return this.digest.results;
-  }
-
-  /**
-   * Returns a copy of the sessions, least recently used first, which is the order that `restore`
-   * expects. Result blocks are immutable and therefore shared.
-   */
-  freeze(): readonly Session[] {
-    return Array.from(this.#sessions.values(), (session) => ({
-      ...session,
-      blocks: session.blocks.slice(),
-    }));
-  }
-
-  register(index: number, limits: SessionLimits): void {
-    this.restoreLimits(limits);
-    this.restore({ id: index, lowestPending: 1, lastIndex: index, blocks: [] });
-    this.#evict();
-  }
-
-  has(id: number): boolean {
-    return this.#sessions.has(id);
+  /** Opens a session at the entry `index`. Returns false, and changes nothing, if its ID is taken. */
+  register({ sessionId: id, isMember, sessionsMax }: Registration, index: number): boolean {
+    if (this.#sessions.has(id)) return false;
+    this.restore({ id, isMember, lowestPending: 1, lastIndex: index, results: NO_RESULTS });
+    const totals = isMember ? this.digest.members : this.digest.clients;
+    while (totals.sessions > sessionsMax) this.#evictOldest(isMember, 0);
+    this.#evictBeyondQuota(isMember);
+    return true;
   }
 
   /** Removes a session and its results, if it exists. */
   close(id: number): void {
     const session = this.#sessions.get(id);
-    if (session !== undefined) this.#remove(session);
-  }
-
-  /** Adds a session as the most recently used one. */
-  restore(session: Session): void {
-    this.#sessions.set(session.id, session);
-    this.digest.addWithResults(session);
-  }
-
-  /** Sets the limits from a loaded snapshot. */
-  restoreLimits(limits: SessionLimits): void {
-    this.#limits = limits;
-    this.#limitsCopy = { ...limits };
+    if (session === undefined) return;
+    this.#sessions.delete(id);
+    this.digest.count(session.freeze(), -1);
   }
 
   /**
-   * Returns the session of a write, marks it as used and discards results below the lowest pending
-   * sequence number. Returns undefined if the session is unknown or has already discarded this
-   * sequence number; the write must then not be executed.
+   * Returns the batch's session if the batch is new; execute it and call `record`. Otherwise writes
+   * the first execution's results, or a rejection, to its `results`. A rejection changes nothing.
    */
-  use(id: WriteId, index: number): Session | undefined {
+  admit(id: WriteId, batch: NumberedBatch, index: number): Session | undefined {
+    const { sequence, count, results, at } = batch;
     const session = this.#sessions.get(id.sessionId);
-    if (session === undefined) return undefined;
+    const lowestPending = Math.max(session?.lowestPending ?? 0, id.lowestPending);
+    if (session === undefined || sequence < lowestPending) {
+      results.reject(at, count, SESSION_UNKNOWN);
+      return undefined;
+    }
+    const kind = session.classify(batch);
+    const isInWindow =
+      sequence === lowestPending || sequence + count - lowestPending <= windowOf(session);
+    if (kind === 'conflict' || !isInWindow) {
+      results.reject(at, count, kind === 'conflict' ? SEQUENCE_REUSED : WINDOW_EXCEEDED);
+      return undefined;
+    }
+    this.#use(session, lowestPending, index);
+    if (kind === 'new') return session;
+    session.replay(batch);
+    return undefined;
+  }
+
+  /** Stores the results of a batch that was just admitted and executed. It may evict sessions. */
+  record(session: Session, batch: NumberedBatch): void {
+    session.record(batch, this.digest);
+    if (session.size > Math.max(windowOf(session), batch.count)) {
+      fail(
+        `a session holds ${session.size} results after a batch of ${batch.count}, ` +
+          `but its window is ${windowOf(session)}`,
+      );
+    }
+    this.#evictBeyondQuota(session.isMember);
+  }
+
+  #use(session: Session, lowestPending: number, index: number): void {
     this.#sessions.delete(session.id);
     this.#sessions.set(session.id, session);
-    this.digest.countSession(session, 'subtract');
+    this.digest.countHeader(session, -1);
     session.lastIndex = index;
-    session.lowestPending = Math.max(session.lowestPending, id.lowestPending);
-    this.digest.countSession(session, 'add');
-    this.#discardAcknowledged(session);
-    return id.sequence < session.lowestPending ? undefined : session;
+    session.acknowledge(lowestPending, this.digest);
+    this.digest.countHeader(session, 1);
   }
 
-  /**
-   * Stores the results of writes that were just executed, then evicts sessions to meet the limits.
-   */
-  record(session: Session, block: ResultBlock): void {
-    // The session may have been evicted by its own earlier results. Its retries then fail as
-    // expired.
-    if (this.#sessions.get(session.id) !== session) return;
-    const { blocks } = session;
-    const last = blocks.at(-1);
-    if (last === undefined || last.firstSequence < block.firstSequence) blocks.push(block);
-    else blocks.splice(firstAfter(blocks, block.firstSequence), 0, block);
-    this.digest.countResults(session.id, block, 'add');
-    this.#evict();
-  }
-
-  #discardAcknowledged(session: Session): void {
-    const { blocks, lowestPending } = session;
-    let gone = 0;
-    for (const block of blocks) {
-      if (block.firstSequence + block.statuses.length > lowestPending) break;
-      this.digest.countResults(session.id, block, 'subtract');
-      gone++;
+  /** Spares small sessions, so that senders which store many results only evict each other. */
+  #evictBeyondQuota(isMember: boolean): void {
+    const totals = isMember ? this.digest.members : this.digest.clients;
+    while (sessionBytes(totals) > (isMember ? MEMBER_BYTES_MAX : CLIENT_BYTES_MAX)) {
+      this.#evictOldest(isMember, SMALL_SESSION_RESULTS + 1);
     }
-    if (gone > 0) blocks.splice(0, gone);
   }
 
-  #evict(): void {
+  /** Evicts the oldest session of a kind that has `resultsMin` results, or else the oldest. */
+  #evictOldest(isMember: boolean, resultsMin: number): void {
     for (const session of this.#sessions.values()) {
-      const { sessionsMax, resultsMax } = this.#limits;
-      if (this.#sessions.size <= sessionsMax && this.digest.results <= resultsMax) return;
-      this.#remove(session);
+      if (session.isMember !== isMember || session.size < resultsMin) continue;
+      this.close(session.id);
+      return;
     }
-  }
-
-  #remove(session: Session): void {
-    this.#sessions.delete(session.id);
-    this.digest.countSession(session, 'subtract');
-    for (const block of session.blocks) this.digest.countResults(session.id, block, 'subtract');
+    if (resultsMin === 0) {
+      const totals = JSON.stringify(isMember ? this.digest.members : this.digest.clients);
+      fail(`the session table has no session to evict, but its totals are ${totals}`);
+    }
+    this.#evictOldest(isMember, 0);
   }
 }
 
-/**
- * Returns the block that holds `sequence`, if any, and the first sequence number of the next block.
- */
-export function blockAt(
-  session: Session,
-  sequence: number,
-): { readonly block: ResultBlock | undefined; readonly nextStart: number } {
-  const after = firstAfter(session.blocks, sequence);
-  const candidate = session.blocks[after - 1];
-  const holds =
-    candidate !== undefined && sequence < candidate.firstSequence + candidate.statuses.length;
-  const nextStart = session.blocks[after]?.firstSequence ?? Number.MAX_SAFE_INTEGER;
-  return { block: holds ? candidate : undefined, nextStart };
-}
-
-/** Returns the position of the first block that starts after `sequence`. */
-function firstAfter(blocks: readonly ResultBlock[], sequence: number): number {
-  let low = 0;
-  let high = blocks.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((blocks[middle]?.firstSequence ?? 0) > sequence) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+function windowOf({ isMember }: Session): number {
+  return isMember ? MEMBER_WINDOW : CLIENT_WINDOW;
 }

@@ -1,8 +1,9 @@
 import type { AtomicState } from './atomic-state.ts';
-import { SessionDigest, TableDigest, combinedHash, type StateScalars } from './digest.ts';
+import { TableDigest, combinedHash, type StateScalars } from './digest.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { POSITIONS } from './key-table.ts';
 import { NEVER, expiryOf, recordEnd } from './record.ts';
+import { SessionDigest } from './session.ts';
 
 /** The state in memory has changed without a log entry. */
 export class CorruptStateError extends Error {
@@ -42,7 +43,6 @@ function copyOf({ hashing, words, expiring, indexSum }: TableDigest): ExpectedTa
  */
 export class StateVerifier {
   readonly sessions = new SessionDigest();
-  readonly forwarders = new SessionDigest();
   readonly counters: TableVerifier;
   readonly requests: TableVerifier;
   readonly #expected: ExpectedState;
@@ -58,10 +58,10 @@ export class StateVerifier {
     if (!hasIntactScalars) {
       throw new CorruptStateError('the group time or a setting differs from its copy');
     }
-    const { sessions, forwarders } = this;
+    const { sessions } = this;
     const counters = this.counters.finish();
     const requests = this.requests.finish();
-    const actual = combinedHash({ counters, requests, sessions, forwarders }, scalars);
+    const actual = combinedHash({ counters, requests, sessions }, scalars);
     if (actual === hash) return;
     throw new CorruptStateError(`its hash is ${actual.toString(16)}, not ${hash.toString(16)}`);
   }

@@ -57,6 +57,11 @@ const STATE_GAUGES: readonly (readonly [
     ({ settings }) => settings && settings.requestWindowMs / 1_000,
   ],
   ['atomic_sessions', 'Open client sessions.', (state) => state.usage().sessions],
+  [
+    'atomic_session_used_bytes',
+    'Logical size of the sessions of clients and members, with their results.',
+    (state) => state.usage().sessionBytes,
+  ],
   ['atomic_group_time_seconds', 'Last applied group time.', (state) => state.timeMs / 1_000],
 ];
 

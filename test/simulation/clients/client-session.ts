@@ -6,6 +6,7 @@ import type { WriteId } from '../../../proto/counters/write-id.ts';
 export class ClientSession {
   #numbering: WriteNumbering | undefined;
   #numbers: WriteNumbers | undefined;
+  #operations = 0;
 
   open(sessionId: number): void {
     this.close();
@@ -22,12 +23,18 @@ export class ClientSession {
     return this.#numbering?.sessionId;
   }
 
-  /** Returns the ID for a new write and releases the previous one, which will not be retried. */
-  nextId(operations: number): WriteId | undefined {
+  /**
+   * Returns the ID for a new write and releases the previous one, which will not be retried. With
+   * `reuses`, a write of the same length gets the previous ID, as from a faulty client.
+   */
+  nextId(operations: number, reuses: boolean): WriteId | undefined {
     const numbering = this.#numbering;
     if (numbering === undefined) return undefined;
-    if (this.#numbers !== undefined) numbering.release(this.#numbers);
-    this.#numbers = numbering.take(operations);
+    if (this.#numbers === undefined || !reuses || operations !== this.#operations) {
+      if (this.#numbers !== undefined) numbering.release(this.#numbers);
+      this.#numbers = numbering.take(operations);
+      this.#operations = operations;
+    }
     const { sessionId, firstSequence: sequence } = this.#numbers;
     return { sessionId, sequence, lowestPending: numbering.lowestPending };
   }

@@ -22,6 +22,7 @@ import type {
   CounterResponse,
   ListRequest,
 } from './counter-service.ts';
+import { isUnique } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';
 
@@ -48,7 +49,7 @@ const GROUP = 'simulated';
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const OPERATION_TIMEOUT_MS = 5_000;
 const CLOSE_SESSION_CHANCE = 0.01;
-/** The chance that a write has the request ID of the previous one, which had other operations. */
+/** The chance that a write has the request ID or the numbers of the previous one, which had other operations. */
 const REUSE_ID_CHANCE = 0.03;
 
 /** The failure of a call whose connection was lost. */
@@ -169,7 +170,6 @@ export class SimulatedClient {
       await this.#call(() => ({ type: 'registerSession' }));
     } else if (sessionId !== undefined && this.#random.chance(CLOSE_SESSION_CHANCE)) {
       const request: CounterRequest = { type: 'closeSession', sessionId };
-      // No retry, because after a reset the ID may belong to another client.
       await this.#attempt(request, firstAttempt(request));
       this.#session.close();
     } else {
@@ -230,8 +230,10 @@ export class SimulatedClient {
     switch (this.#profile.retries) {
       case 'none':
         return request;
-      case 'session':
-        return { ...request, writeId: this.#session.nextId(request.operations.length) };
+      case 'session': {
+        const reuses = this.#random.chance(REUSE_ID_CHANCE) && isUnique(request);
+        return { ...request, writeId: this.#session.nextId(request.operations.length, reuses) };
+      }
       case 'requestId':
         if (!this.#random.chance(REUSE_ID_CHANCE)) this.#requestIds++;
         return { ...request, requestId: `${this.#profile.number}-${this.#requestIds}` };
@@ -264,7 +266,7 @@ export class SimulatedClient {
     const { decision } = ended;
     if (decision.newSession) this.#session.close();
     const writeId = request.type === 'write' ? request.writeId : undefined;
-    // The ID of a closed session may now belong to another client.
+    // The numbers of a closed session are not sent again.
     if (writeId !== undefined && !this.#session.holds(writeId)) return undefined;
     return this.#deps.scheduler.now() + decision.afterMs < deadline ? decision : undefined;
   }

@@ -4,7 +4,7 @@ import { decodeCommand, type Command } from '../../../server/atomic/state/comman
 import type { Settings } from '../../../server/atomic/state/settings.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import { check } from '../checkers/violation.ts';
-import type { Write } from '../clients/write-identity.ts';
+import { identityOf, type Write } from '../clients/write-identity.ts';
 import { KeysModel } from './keys-model.ts';
 import { requestBytes } from './logical-size.ts';
 import { SessionsModel } from './sessions-model.ts';
@@ -31,7 +31,6 @@ const POSITIONS = 2 ** 32;
 export class ServiceModel {
   readonly keys = new KeysModel();
   readonly #sessions = new SessionsModel();
-  readonly #forwarders = new SessionsModel();
   /** Includes expired request IDs, which use capacity until they are swept. */
   readonly #requests = new Map<string, { readonly expiresAt: number; readonly bytes: number }>();
   #requestBytes = 0;
@@ -57,10 +56,7 @@ export class ServiceModel {
         this.keys.budgetBytes = command.settings.memoryBudgetBytes;
         break;
       case 'registerSession':
-        this.#sessions.register(index, command.limits.sessionsMax);
-        break;
-      case 'registerForwarder':
-        this.#forwarders.register(index, command.limits.sessionsMax);
+        this.#sessions.register(command);
         break;
       case 'closeSession':
         this.#sessions.close(command.sessionId);
@@ -74,12 +70,9 @@ export class ServiceModel {
 
   #runBatch(index: number, batch: WriteBatch): Execution | undefined {
     const { rows, writeId, requestId } = batch;
-    if (!this.#forwarders.admits(writeId) && !this.#sessions.admits(writeId)) return undefined;
+    const write = { operations: decodeRows(rows), transaction: batch.transaction === true };
+    if (!this.#sessions.admits(writeId, identityOf(write))) return undefined;
     if (requestId !== undefined && !this.#admitsRequest(requestId, rows.count)) return undefined;
-    const write = {
-      operations: decodeRows(rows),
-      transaction: batch.transaction === true,
-    };
     const { results, hasChanged } = this.keys.execute(write);
     return {
       index,

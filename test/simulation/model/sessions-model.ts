@@ -1,36 +1,47 @@
 import type { WriteId } from '../../../proto/counters/write-id.ts';
+import type { Registration } from '../../../server/atomic/state/sessions.ts';
 
-type Session = { lowestPending: number; readonly executed: Set<number> };
+type Session = {
+  readonly isMember: boolean;
+  lowestPending: number;
+  readonly executed: Map<number, string>;
+};
 
 /**
- * The reference model of a session table. A numbered write executes at most once, and only if its
- * session exists and its sender may still be waiting for it (Raft paper, §8).
+ * The reference model of the session table. A numbered write executes at most once, and only if its
+ * session exists and its sender may still be waiting for it (Raft paper, §8). Simulated senders stay
+ * far below the windows and the quotas in bytes.
  */
 export class SessionsModel {
   /** Sessions in least recently used order. */
   readonly #sessions = new Map<number, Session>();
 
-  register(id: number, sessionsMax: number): void {
-    this.#sessions.set(id, { lowestPending: 1, executed: new Set() });
-    const [oldest] = this.#sessions.keys();
-    if (this.#sessions.size > sessionsMax && oldest !== undefined) this.close(oldest);
+  register({ sessionId, isMember, sessionsMax }: Registration): void {
+    if (this.#sessions.has(sessionId)) return;
+    this.#sessions.set(sessionId, { isMember, lowestPending: 1, executed: new Map() });
+    const sameKind = [...this.#sessions].filter(([, session]) => session.isMember === isMember);
+    for (const [id] of sameKind.slice(0, -sessionsMax)) this.close(id);
   }
 
   close(id: number): void {
     this.#sessions.delete(id);
   }
 
-  /** Senders repeat a batch as a whole, so its first sequence number identifies it. */
-  admits(id: WriteId | undefined): boolean {
+  /**
+   * Returns whether a batch is executed. Senders repeat a batch as a whole, so its first sequence
+   * number identifies it. A batch with that number and another `identity` changes nothing.
+   */
+  admits(id: WriteId | undefined, identity: string): boolean {
     if (id === undefined) return true;
     const { sessionId, sequence, lowestPending } = id;
     const session = this.#sessions.get(sessionId);
-    if (session === undefined) return false;
+    if (session === undefined || sequence < session.lowestPending) return false;
+    const earlier = session.executed.get(sequence);
+    if (earlier !== undefined && earlier !== identity) return false;
     this.#sessions.delete(sessionId);
     this.#sessions.set(sessionId, session);
     session.lowestPending = Math.max(session.lowestPending, lowestPending);
-    if (sequence < session.lowestPending || session.executed.has(sequence)) return false;
-    session.executed.add(sequence);
-    return true;
+    session.executed.set(sequence, identity);
+    return earlier === undefined;
   }
 }

@@ -5,6 +5,7 @@ import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { decodeCommand, encodeWrites } from '../../../server/atomic/state/command.ts';
+import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
 import { Requests } from '../../../server/atomic/state/requests.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import { step } from '../../../server/raft/core/step.ts';
@@ -38,6 +39,10 @@ export const COUNTERS: readonly Mutant[] = [
           },
         }),
     },
+  },
+  {
+    name: 'returns a stored result for other arguments',
+    bug: { machine: rewriting((batch) => ({ ...batch, fingerprint: 0 })) },
   },
   {
     name: 'expires keys by its local clock',
@@ -145,7 +150,7 @@ function withoutLinks(batch: WriteBatch): WriteBatch {
 }
 
 /** Changes every batch before it is applied. All members still agree. */
-function rewriting(change: (batch: WriteBatch) => WriteBatch) {
+function rewriting(change: (batch: LoggedBatch) => LoggedBatch) {
   const rewritten = (data: Uint8Array): Uint8Array => {
     const command = decodeCommand(data);
     if (command.type !== 'writes' || command.stampMs === undefined) return data;

@@ -1,4 +1,3 @@
-import { Buffer } from 'node:buffer';
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
@@ -8,12 +7,10 @@ import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
 import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
 import { detailOf } from '../../../proto/grpc/failure.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
-import { DEFAULT_FORWARDER_LIMITS, DEFAULT_SESSION_LIMITS } from '../../../server/atomic/limits.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { Call, CounterPage, CounterService } from '../../../proto/counters/service.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import { encodeRegisterForwarder } from '../../../server/atomic/state/command.ts';
 import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';
 import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
 import { silentLogger, type Clock, type Problems } from '../../../server/raft/index.ts';
@@ -26,7 +23,7 @@ import type {
   RequestEnvelope,
 } from '../clients/counter-service.ts';
 import { isUnique, type Write } from '../clients/write-identity.ts';
-import { replaced, type Bug } from '../mutants/bug.ts';
+import type { Bug } from '../mutants/bug.ts';
 import type { Settings } from '../settings.ts';
 import { Fencer } from './fencer.ts';
 import { NEXT_RELEASE } from './rolling-upgrade.ts';
@@ -47,6 +44,7 @@ export type FrontParts = {
   readonly problems: Problems;
   readonly settings: Settings;
   readonly hashSeed: Uint8Array;
+  readonly drawSessionId: () => number;
   readonly onFenced: (write: Write) => void;
   readonly verifier: Verifier;
   readonly bug: Bug;
@@ -75,19 +73,21 @@ export class CounterFront {
     problems,
     settings,
     hashSeed,
+    drawSessionId,
     onFenced,
     verifier,
     bug,
   }: FrontParts) {
     const { memoryBudgetBytes, requestWindowMs, requestBytesMax, sessionsMax } = settings;
     this.core = new AtomicServiceCore({
-      node: withForwardersMax(node, settings.forwardersMax),
+      node,
       stateMachine: machine,
       clock,
       hashSeed,
       formats: bug.formats ?? NEXT_RELEASE,
       problems,
-      sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax },
+      drawSessionId,
+      limits: { clientSessionsMax: sessionsMax, memberSessionsMax: settings.forwardersMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
     });
     this.origin = new OriginMetadata(() => node.origin());
@@ -236,13 +236,4 @@ export class CounterFront {
 function resultsOf(columns: ResultColumns): CounterResponse {
   const results = Array.from(columns.statuses, (_, at) => resultAt(columns, at));
   return { type: 'results', results };
-}
-
-/** Lowers the limit in the entries that register forwarders, for which the server has no option. */
-function withForwardersMax(node: Node<Proposal>, sessionsMax: number): Node<Proposal> {
-  const original = Buffer.from(encodeRegisterForwarder());
-  const data = encodeRegisterForwarder({ ...DEFAULT_FORWARDER_LIMITS, sessionsMax });
-  return replaced(node, {
-    apply: (task) => node.apply(original.equals(task.data) ? { ...task, data } : task),
-  });
 }

@@ -197,6 +197,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
       tracker.observer.counters.writeFenced(write);
     },
     hashSeed: Uint8Array.from({ length: HASH_SEED_BYTES }, parts.drawSeed),
+    drawSessionId: () => (parts.drawSeed() >>> 11) * 2 ** 32 + (parts.drawSeed() >>> 0),
   });
   const held = { disk: server.disk, clock };
   return new CounterNode({ node, machine, front, identity, tracker, verifier, held });

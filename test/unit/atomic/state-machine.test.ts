@@ -125,12 +125,15 @@ describe('determinism', () => {
           new AtomicStateMachine({ mapCapacity: 10_000, logAppliedTask: true }),
           new AtomicStateMachine({ mapCapacity: 1, logger: silentLogger }),
         ];
-        const limits = { sessionsMax: sessionsMax + 1, resultsMax: 20 };
         for (const [at, operations] of batches.entries()) {
-          const writeId = { sessionId: 1 + (at % 4), sequence: at + 1, lowestPending: 1 };
+          const writeId = { sessionId: 1 + (at % 4), sequence: 6 * at + 1, lowestPending: 1 };
           const data =
             at < 4
-              ? encodeRegisterSession(limits)
+              ? encodeRegisterSession({
+                  sessionId: at + 1,
+                  isMember: false,
+                  sessionsMax: sessionsMax + 1,
+                })
               : encodeWrites(0, [{ ...writes(operations), writeId }]);
           for (const machine of machines) expect(applyData(machine, at + 1, data)).toBeUndefined();
         }

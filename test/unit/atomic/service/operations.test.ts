@@ -70,24 +70,4 @@ describe('the service', () => {
     expect(await rig.write(operations, options)).toMatchObject({ reason: 'EINVAL' });
     expect(rig.node.proposed).toHaveLength(1);
   });
-
-  it('closed sessions do not evict a live one', async () => {
-    const rig = await ServiceRig.configured({ sessionLimits: { sessionsMax: 2, resultsMax: 100 } });
-    const register = async (): Promise<number> =>
-      Number(await rig.call<number>(rig.core.registerSession.bind(rig.core)));
-    const live = await register();
-    for (let client = 0; client < 5; client++) {
-      const sessionId = await register();
-      await rig.call<undefined>(({ deadline, succeeded, failed }) => {
-        rig.core.closeSession({
-          sessionId,
-          deadline,
-          failed,
-          succeeded: () => succeeded(undefined),
-        });
-      });
-    }
-    const writeId = { sessionId: live, sequence: 1, lowestPending: 1 };
-    expect(await rig.write([ADD], { writeId })).toMatchObject([{ value: 1n }]);
-  });
 });

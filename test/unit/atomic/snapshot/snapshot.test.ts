@@ -11,18 +11,17 @@ import { writes, type Write } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { encodeBraftCommand } from '../../../support/braft-command.ts';
 
-const LIMITS = { sessionsMax: 4, resultsMax: 50 };
-
 /** Returns the data of log entries 1 to `entries`, which use both counters and sessions. */
 function logEntries(entries: number): Uint8Array[] {
   return Array.from({ length: entries }, (_, at) => {
-    if (at < 3) return encodeRegisterSession(LIMITS);
+    if (at < 3)
+      return encodeRegisterSession({ sessionId: at + 1, isMember: at === 0, sessionsMax: 4 });
     const operations = Array.from({ length: 40 }, (_, op): Write => [
       'exchange',
       BigInt((at * 37 + op * 101) % 9_001) * -77n,
       BigInt(at),
     ]);
-    const writeId = { sessionId: 1 + (at % 3), sequence: at, lowestPending: Math.max(1, at - 2) };
+    const writeId = { sessionId: 1 + (at % 3), sequence: at, lowestPending: Math.max(1, at - 20) };
     const batch = writes(operations);
     return encodeWrites(
       0,
@@ -60,7 +59,7 @@ describe('snapshots', () => {
     const loaded = await loadedFrom(machine, 300);
     expect(loaded.state.hash()).toBe(machine.state.hash());
     expect(loaded.state.counters.size).toBe(machine.state.counters.size);
-    expect(loaded.state.sessions.results).toBe(machine.state.sessions.results);
+    expect(loaded.state.sessions.freeze()).toEqual(machine.state.sessions.freeze());
     expect(loaded.appliedIndex).toBe(300);
   });
 

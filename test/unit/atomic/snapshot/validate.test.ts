@@ -11,7 +11,7 @@ import {
   encodeBlock,
 } from '../../../../server/atomic/snapshot/format.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
+import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
@@ -20,7 +20,7 @@ type Block = { readonly type: number; readonly payload: Uint8Array };
 
 function unconfigured(): StateLog {
   const log = new StateLog();
-  const sessionId = log.apply(encodeRegisterSession({ sessionsMax: 4, resultsMax: 50 }));
+  const sessionId = log.register();
   const batch = writes([
     ['exchange', 1n, 5n],
     ['exchange', 2n, 6n],

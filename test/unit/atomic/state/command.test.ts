@@ -76,7 +76,7 @@ describe('decodeCommand', () => {
   it('rejects writes that are truncated or hold an invalid row', () => {
     const writeId = { sessionId: 3, sequence: 2, lowestPending: 1 };
     const rows = encodeRows([{ type: 'add', key: 'a', delta: 1n }]);
-    const data = encodeWrites(1, [{ rows, writeId, requestId: 'r' }]);
+    const data = encodeWrites(1, [{ rows, writeId, fingerprint: 5, requestId: 'r' }]);
     for (let end = 0; end < data.length; end++) {
       expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
     }
@@ -92,10 +92,10 @@ describe('decodeCommand', () => {
   });
 
   it('round-trips encoded commands', () => {
-    const limits = { sessionsMax: 7, resultsMax: 2 ** 32 - 1 };
-    expect(decodeCommand(encodeRegisterSession(limits))).toEqual({
+    const registration = { sessionId: 2 ** 53 - 1, isMember: true, sessionsMax: 2 ** 32 - 1 };
+    expect(decodeCommand(encodeRegisterSession(registration))).toEqual({
       type: 'registerSession',
-      limits,
+      ...registration,
     });
     expect(decodeCommand(encodeCheckpoint())).toEqual({ type: 'checkpoint' });
     expect(decodeCommand(encodeVerdict(2 ** 40 + 1, 2n ** 64n - 1n))).toEqual({

@@ -5,18 +5,11 @@ import {
   MEMORY_FULL,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
-  SESSION_UNKNOWN,
 } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import {
-  encodeCloseSession,
-  encodeRegisterForwarder,
-  encodeRegisterSession,
-  encodeWrites,
-} from '../../../../server/atomic/state/command.ts';
+import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { SETTINGS, StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
 
-const LIMITS = { sessionsMax: 2, resultsMax: 100 };
 const ADD = [increment('a', 500)];
 
 const numbered = (sessionId: number, sequence = 1) => ({ sessionId, sequence, lowestPending: 1 });
@@ -25,8 +18,8 @@ const statusOf = (log: StateLog, options: BatchOptions, operations = ADD) =>
 
 describe.each<[string, (log: StateLog) => BatchOptions]>([
   ['a request ID', () => ({ requestId: 'é'.repeat(32) })],
-  ['a session', (log) => ({ writeId: numbered(log.apply(encodeRegisterSession(LIMITS))) })],
-  ['a forwarder', (log) => ({ writeId: numbered(log.apply(encodeRegisterForwarder())) })],
+  ["a client's session", (log) => ({ writeId: numbered(log.register()) })],
+  ["a member's session", (log) => ({ writeId: numbered(log.register({ isMember: true })) })],
 ])('a retry with %s', (_, identify) => {
   const operations: Operation[] = [...ADD, increment(7n), { type: 'delete', key: 'absent' }];
 
@@ -112,41 +105,19 @@ describe('request IDs', () => {
 });
 
 describe('sessions', () => {
-  it("check a caller's own ID when it retries through another forwarder", () => {
+  it('check a request ID when its caller retries through another member', () => {
     const log = new StateLog().configure();
     for (const options of [{ requestId: 'r' }, { requestId: 'r' }]) {
-      log.write(ADD, { ...options, writeId: numbered(log.apply(encodeRegisterForwarder())) });
+      log.write(ADD, { ...options, writeId: numbered(log.register({ isMember: true })) });
     }
     expect(log.state.counters.get('a')).toBe(1n);
   });
 
-  it('of a forwarder repeat the rejection of an inner check', async () => {
+  it('repeat the rejection of a request ID', async () => {
     const log = new StateLog().configure({ requestBytesMax: 0 });
-    const options = { requestId: 'r', writeId: numbered(log.apply(encodeRegisterForwarder())) };
+    const options = { requestId: 'r', writeId: numbered(log.register({ isMember: true })) };
     expect(statusOf(log, options)).toBe(REQUEST_TABLE_FULL);
     await log.configure().restart();
     expect(statusOf(log, options)).toBe(REQUEST_TABLE_FULL);
-  });
-
-  it('that are closed do not evict live ones', () => {
-    const log = new StateLog().configure();
-    const live = log.apply(encodeRegisterSession(LIMITS));
-    for (let count = 0; count < 5; count++) {
-      const sessionId = log.apply(encodeRegisterSession(LIMITS));
-      log.write(ADD, { writeId: numbered(sessionId) });
-      log.apply(encodeCloseSession(sessionId));
-      expect(statusOf(log, { writeId: numbered(sessionId) })).toBe(SESSION_UNKNOWN);
-    }
-    expect(log.state.sessions.results).toBe(0);
-    expect(statusOf(log, { writeId: numbered(live) })).toBe(DONE);
-  });
-
-  it.each([1, 2])('never execute part of a transaction that overlaps number %i', (sequence) => {
-    const log = new StateLog().configure();
-    const sessionId = log.apply(encodeRegisterSession(LIMITS));
-    log.write(ADD, { writeId: numbered(sessionId, sequence) });
-    const options = { writeId: numbered(sessionId), transaction: true };
-    expect(statusOf(log, options, [...ADD, ...ADD])).toBe(SESSION_UNKNOWN);
-    expect(log.state.counters.get('a')).toBe(1n);
   });
 });

@@ -6,7 +6,6 @@ import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import {
   encodeCloseSession,
   encodeConfigure,
-  encodeRegisterForwarder,
   encodeRegisterSession,
   encodeTick,
   encodeWrites,
@@ -40,8 +39,8 @@ describe('the data format', () => {
     const batch = { rows, transaction: true, requestId: 'r', writeId: id(2) };
     const entries = [
       encodeConfigure(SEED, SETTINGS),
-      encodeRegisterSession({ sessionsMax: 3, resultsMax: 60 }),
-      encodeRegisterForwarder(),
+      encodeRegisterSession({ sessionId: 2, isMember: false, sessionsMax: 4 }),
+      encodeRegisterSession({ sessionId: 2 ** 53 - 1, isMember: true, sessionsMax: 4 }),
       encodeWrites(2 ** 40, [batch, { rows }]),
       encodeTick(2 ** 40 + 1, { from: 0, to: 2 ** 32 }),
       encodeCloseSession(4),
@@ -52,13 +51,13 @@ describe('the data format', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      '50496813ab61bc083283c4b4c55e7f1f1d81f7a90aac39f6835bc35c734e1436',
-      'adb0ac9f896e7d5a',
-      '2cebf9f409e65baef8f3f9b34915904efb3dc92d72317010a7b5b76723159cc2',
+      'e6fe7b5bcdce7ffec119981bb168ba05bde37c70f863fbc3c0fcf59826fe6890',
+      'c87db6fe6673306f',
+      '80f9ceb050bd973be56541b3580305a0718edffa1d22182fb5f8354f4b98d8cf',
     ]);
   });
 
-  it('covers the time, the settings, TTLs, request IDs and forwarders with its hash', () => {
+  it('covers the time, the settings, TTLs, request IDs and sessions with its hash', () => {
     const log = new StateLog();
     const changes = [
       () => undefined,
@@ -70,7 +69,7 @@ describe('the data format', () => {
       () => log.write([increment('a')]),
       () => log.write([{ type: 'expire', key: 'a', ttlMs: 9 }]),
       () => log.write([{ type: 'get', key: 'a' }], { requestId: 'r' }),
-      () => log.apply(encodeRegisterForwarder()),
+      () => log.register(),
     ];
     const hashes = new Set<bigint>();
     for (const change of changes) {

@@ -1,139 +1,293 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
-import { SESSION_UNKNOWN } from '../../../../proto/counters/results.ts';
-import { Results } from '../../../../server/atomic/state/results.ts';
-import { encodeWrites, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
-import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { OneEntry, applyData } from '../../../support/atomic-node.ts';
-import { int64Values, writes, type Write } from '../../../support/atomic-writes.ts';
+import fc from 'fast-check';
+import type { Operation } from '../../../../proto/counters/operation.ts';
+import {
+  DONE,
+  SEQUENCE_REUSED,
+  SESSION_UNKNOWN,
+  WINDOW_EXCEEDED,
+} from '../../../../proto/counters/results.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { CLIENT_WINDOW, MEMBER_WINDOW } from '../../../../proto/session/window.ts';
+import { DEFAULT_SERVICE_LIMITS } from '../../../../server/atomic/service/admission.ts';
+import {
+  encodeCloseSession,
+  encodeRegisterSession,
+  encodeWrites,
+} from '../../../../server/atomic/state/command.ts';
+import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/sessions.ts';
+import { StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
 
-type Once = {
-  readonly sessionId: number;
-  readonly sequence: number;
-  readonly lowestPending?: number;
+const { clientSessionsMax, memberSessionsMax } = DEFAULT_SERVICE_LIMITS;
+const ADD = increment('a');
+const adds = (count: number): Operation[] => Array.from({ length: count }, () => ADD);
+const FULL_WINDOW = {
+  client: encodeRows(adds(CLIENT_WINDOW)),
+  member: encodeRows(adds(MEMBER_WINDOW)),
 };
 
-/** A state machine that assigns log indexes itself. */
-class Log {
-  readonly machine = new AtomicStateMachine();
-  #index = 0;
+/** A registered session. */
+class Sender {
+  readonly #log: StateLog;
+  readonly #kind: 'client' | 'member';
+  readonly sessionId: number;
 
-  register(limits = { sessionsMax: 10, resultsMax: 100 }): number {
-    applyData(this.machine, ++this.#index, encodeRegisterSession(limits));
-    return this.#index;
+  constructor(log: StateLog, kind: 'client' | 'member' = 'client', sessionsMax?: number) {
+    this.#log = log;
+    this.#kind = kind;
+    const isMember = kind === 'member';
+    sessionsMax ??= isMember ? memberSessionsMax : clientSessionsMax;
+    this.sessionId = log.register({ isMember, sessionsMax });
   }
 
-  /** Returns the previous value of each write, or 'expired'. */
-  write(id: Once, operations: readonly Write[]): bigint[] | 'expired' {
-    const writeId = { lowestPending: 1, ...id };
-    const results = new Results(operations.length);
-    const data = encodeWrites(0, [{ ...writes(operations), writeId }]);
-    void this.machine.onApply(
-      new OneEntry(++this.#index, { data, context: { results, applied: false } }),
-    );
-    return results.statuses[0] === SESSION_UNKNOWN ? 'expired' : int64Values(results.values);
+  /** Returns the values of the operations, or the status with which the batch was rejected. */
+  send(sequence: number, operations = [ADD], more: BatchOptions & { lowestPending?: number } = {}) {
+    const { lowestPending = 1, ...options } = more;
+    const writeId = { sessionId: this.sessionId, sequence, lowestPending };
+    const results = this.#log.write(operations, { ...options, writeId });
+    const status = results[0]?.status;
+    return status === DONE ? results.map(({ value }) => value) : status;
   }
 
-  get(id: bigint): bigint | undefined {
-    return this.machine.state.counters.get(id);
+  fillWindow(): this {
+    const writeId = { sessionId: this.sessionId, sequence: 1, lowestPending: 1 };
+    this.#log.apply(encodeWrites(0, [{ rows: FULL_WINDOW[this.#kind], writeId }]));
+    return this;
+  }
+
+  get isOpen(): boolean {
+    return this.#log.state.sessions.freeze().some(({ id }) => id === this.sessionId);
   }
 }
 
-const set = (value: bigint): Write => ['exchange', 1n, value];
+function newLog(): StateLog {
+  return new StateLog().configure();
+}
 
-describe('exactly-once writes', () => {
-  it('returns the stored result for a retry without executing it', () => {
-    const log = new Log();
-    const sessionId = log.register();
-    expect(log.write({ sessionId, sequence: 1 }, [set(5n)])).toEqual([0n]);
-    expect(log.write({ sessionId, sequence: 2 }, [set(6n)])).toEqual([5n]);
-    expect(log.write({ sessionId, sequence: 1 }, [set(5n)])).toEqual([0n]);
-    expect(log.get(1n)).toBe(6n);
+function expectNoEffect(log: StateLog, send: () => unknown, status: number): void {
+  const hash = log.state.hash();
+  expect(send()).toBe(status);
+  expect(log.state.hash()).toBe(hash);
+}
+
+describe('a numbered write', () => {
+  it('is executed once in any order, and a retry gets the stored result', () => {
+    const sender = new Sender(newLog());
+    expect(sender.send(4)).toEqual([1n]);
+    expect(sender.send(1)).toEqual([2n]);
+    expect(sender.send(2, adds(2))).toEqual([3n, 4n]);
+    expect([sender.send(1), sender.send(2, adds(2)), sender.send(4)]).toEqual([
+      [2n],
+      [3n, 4n],
+      [1n],
+    ]);
+    expect(sender.send(5)).toEqual([5n]);
   });
 
-  it('returns the stored mismatch for a retried compare-exchange', () => {
-    const log = new Log();
-    const sessionId = log.register();
-    expect(log.write({ sessionId, sequence: 1 }, [['cas', 1n, 7n, 8n]])).toEqual([0n]);
-    log.write({ sessionId, sequence: 2 }, [set(7n)]);
-    expect(log.write({ sessionId, sequence: 1 }, [['cas', 1n, 7n, 8n]])).toEqual([0n]);
-    expect(log.get(1n)).toBe(7n);
+  it('is rejected in an unknown or closed session', () => {
+    const log = newLog();
+    const sender = new Sender(log);
+    sender.send(1);
+    log.apply(encodeCloseSession(sender.sessionId));
+    expectNoEffect(log, () => sender.send(2), SESSION_UNKNOWN);
+    expect(log.state.usage()).toMatchObject({ sessions: 0, sessionBytes: 0 });
   });
 
-  it('executes only the new writes of a partly retried batch', () => {
-    const log = new Log();
-    const sessionId = log.register();
-    log.write({ sessionId, sequence: 3 }, [set(3n), set(4n)]);
-    const all = [set(1n), set(2n), set(3n), set(4n), set(5n)];
-    expect(log.write({ sessionId, sequence: 1 }, all)).toEqual([4n, 1n, 0n, 3n, 2n]);
-    expect(log.get(1n)).toBe(5n);
-    expect(log.write({ sessionId, sequence: 1 }, all)).toEqual([4n, 1n, 0n, 3n, 2n]);
-    expect(log.machine.state.sessions.results).toBe(5);
+  it('is never executed again after it was acknowledged, even in part', () => {
+    const log = newLog();
+    const sender = new Sender(log);
+    sender.send(1, adds(3));
+    sender.send(4, [ADD], { lowestPending: 2 });
+    expect(log.state.sessions.digest.clients.results).toBe(1);
+    expectNoEffect(log, () => sender.send(1, adds(3)), SESSION_UNKNOWN);
+    expectNoEffect(log, () => sender.send(3), SESSION_UNKNOWN);
   });
 
-  it('executes out-of-order sequence numbers once each', () => {
-    const log = new Log();
-    const sessionId = log.register();
-    expect(log.write({ sessionId, sequence: 2 }, [set(2n)])).toEqual([0n]);
-    expect(log.write({ sessionId, sequence: 1 }, [set(1n)])).toEqual([2n]);
-    expect(log.write({ sessionId, sequence: 2 }, [set(2n)])).toEqual([0n]);
-    expect(log.get(1n)).toBe(1n);
+  it.each<[string, number, Operation[], BatchOptions & { lowestPending?: number }]>([
+    ['another key', 3, [ADD, increment('b')], { requestId: 'r' }],
+    ['another delta', 3, [ADD, { type: 'add', key: 'a', delta: 2n }], { requestId: 'r' }],
+    ['a transaction', 3, adds(2), { requestId: 'r', transaction: true }],
+    ['another request ID', 3, adds(2), { requestId: 's' }],
+    ['no request ID', 3, adds(2), {}],
+    ['fewer operations', 3, adds(1), { requestId: 'r' }],
+    ['more operations', 3, adds(3), { requestId: 'r' }],
+    ['an earlier start', 2, adds(2), { requestId: 'r' }],
+    ['a later start', 4, adds(2), { requestId: 'r', lowestPending: 4 }],
+    ['numbers on both sides', 2, adds(4), {}],
+  ])('is rejected if it reuses numbers with %s', (_, sequence, operations, options) => {
+    const log = newLog();
+    const sender = new Sender(log);
+    sender.send(3, adds(2), { requestId: 'r' });
+    expectNoEffect(log, () => sender.send(sequence, operations, options), SEQUENCE_REUSED);
+    expect(sender.send(3, adds(2), { requestId: 'r' })).toEqual([1n, 2n]);
   });
 
-  it('reports an unknown session as expired without executing', () => {
-    const log = new Log();
-    expect(log.write({ sessionId: 77, sequence: 1 }, [set(1n)])).toBe('expired');
-    expect(log.get(1n)).toBeUndefined();
+  it('changes the state hash, and so does its retry', () => {
+    const log = newLog();
+    const hashes = [log.state.hash()];
+    const sender = new Sender(log);
+    for (let step = 0; step < 3; step++) {
+      hashes.push(log.state.hash());
+      sender.send(1);
+    }
+    expect(new Set(hashes).size).toBe(4);
   });
 
-  it('discards results below the lowest pending sequence number and never executes those writes again', () => {
-    const log = new Log();
-    const sessionId = log.register();
-    log.write({ sessionId, sequence: 1 }, [set(1n)]);
-    log.write({ sessionId, sequence: 2, lowestPending: 2 }, [set(2n)]);
-    expect(log.machine.state.sessions.results).toBe(1);
-    expect(log.write({ sessionId, sequence: 1 }, [set(1n)])).toBe('expired');
-    expect(log.get(1n)).toBe(2n);
-  });
-
-  it('evicts the least recently used session first', () => {
-    const log = new Log();
-    const limits = { sessionsMax: 2, resultsMax: 100 };
-    const [first, second] = [log.register(limits), log.register(limits)];
-    log.write({ sessionId: first, sequence: 1 }, [set(1n)]);
-    const third = log.register(limits);
-    expect(log.write({ sessionId: second, sequence: 1 }, [set(2n)])).toBe('expired');
-    expect(log.write({ sessionId: first, sequence: 2 }, [set(3n)])).toEqual([1n]);
-    expect(log.write({ sessionId: third, sequence: 1 }, [set(4n)])).toEqual([3n]);
-  });
-
-  it('evicts whole sessions when too many results are stored', () => {
-    const log = new Log();
-    const limits = { sessionsMax: 5, resultsMax: 3 };
-    const [first, second] = [log.register(limits), log.register(limits)];
-    log.write({ sessionId: first, sequence: 1 }, [set(1n), set(2n)]);
-    log.write({ sessionId: second, sequence: 1 }, [set(3n), set(4n)]);
-    expect(log.write({ sessionId: first, sequence: 1 }, [set(1n)])).toBe('expired');
-    expect(log.write({ sessionId: second, sequence: 1 }, [set(3n)])).toEqual([2n]);
-    expect(log.machine.state.sessions.results).toBe(2);
-  });
-
-  it('executes a batch larger than the table once and then evicts its session', () => {
-    const log = new Log();
-    const sessionId = log.register({ sessionsMax: 5, resultsMax: 1 });
-    expect(log.write({ sessionId, sequence: 1 }, [set(1n), set(2n)])).toEqual([0n, 1n]);
-    expect(log.write({ sessionId, sequence: 1 }, [set(1n), set(2n)])).toBe('expired');
-    expect(log.machine.state.sessions.results).toBe(0);
-  });
-
-  it('changes the state hash on registration, on a write and on a retry', () => {
-    const log = new Log();
-    const seen = [log.machine.state.hash()];
-    const sessionId = log.register();
-    seen.push(log.machine.state.hash());
-    log.write({ sessionId, sequence: 1 }, [['cas', 1n, 7n, 8n]]);
-    seen.push(log.machine.state.hash());
-    log.write({ sessionId, sequence: 1 }, [['cas', 1n, 7n, 8n]]);
-    seen.push(log.machine.state.hash());
-    expect(new Set(seen).size).toBe(4);
+  it('keeps its result through reordering, acknowledgements and snapshots', async () => {
+    const step = fc.record({
+      count: fc.integer({ min: 1, max: 40 }),
+      pick: fc.nat(),
+      action: fc.nat(9),
+    });
+    const start = fc.constantFrom(1, 2 ** 31 - 50, 2 ** 32 - 50, 2 ** 53 - 10_000);
+    const steps = fc.array(step, { minLength: 30, maxLength: 120 });
+    const property = fc.asyncProperty(start, steps, async (first, plan) => {
+      const log = newLog();
+      const sender = new Sender(log);
+      const pending: { sequence: number; count: number; values?: unknown }[] = [];
+      let sequence = first;
+      let total = 0;
+      for (const { count, pick, action } of plan) {
+        pending.push({ sequence, count });
+        sequence += count;
+        const batch = pending[pick % pending.length] ?? { sequence, count };
+        batch.values ??= adds(batch.count).map(() => BigInt(++total));
+        const [hash, snapshot] = [log.state.hash(), log.state.sessions.freeze()];
+        const before = snapshot.map(({ results }) => results.slice());
+        const lowestPending = pending[0]?.sequence ?? 1;
+        expect(sender.send(batch.sequence, adds(batch.count), { lowestPending })).toEqual(
+          batch.values,
+        );
+        expect(log.state.hash()).not.toBe(hash);
+        expect(snapshot.map(({ results }) => results)).toEqual(before);
+        if (action < 4) pending.splice(0, action + 1);
+      }
+      await log.restart();
+      expect(await log.machine.verify()).toBe(true);
+    });
+    await fc.assert(property, { numRuns: 20 });
   });
 });
+
+describe.each([
+  ['client', CLIENT_WINDOW],
+  ['member', MEMBER_WINDOW],
+] as const)("a %s's window", (kind, window) => {
+  it('ends at a fixed distance from the lowest pending number', () => {
+    const log = newLog();
+    const sender = new Sender(log, kind);
+    expectNoEffect(log, () => sender.send(window, adds(2)), WINDOW_EXCEEDED);
+    expectNoEffect(
+      log,
+      () => sender.send(2 ** 32 + 2, [ADD], { lowestPending: 2 }),
+      WINDOW_EXCEEDED,
+    );
+    expect(sender.send(window)).toEqual([1n]);
+    expectNoEffect(log, () => sender.send(window + 1), WINDOW_EXCEEDED);
+    expect(sender.send(window + 1, [ADD], { lowestPending: 2 })).toEqual([2n]);
+    expect(sender.send(window + 1)).toEqual([2n]);
+  });
+
+  it('admits one larger batch and its retry, but no other until that is acknowledged', () => {
+    const sender = new Sender(newLog(), kind);
+    const send = () => sender.send(5, adds(window + 1), { lowestPending: 5 });
+    expect(send()).toHaveProperty(String(window), BigInt(window + 1));
+    expect(send()).toHaveProperty(String(window), BigInt(window + 1));
+    expect(sender.send(window + 6)).toBe(WINDOW_EXCEEDED);
+    expect(sender.send(window + 6, [ADD], { lowestPending: window + 6 })).toHaveLength(1);
+  });
+});
+
+describe('the session table', () => {
+  it('keeps a session whose ID is registered again', () => {
+    const log = newLog();
+    const sender = new Sender(log);
+    sender.send(1);
+    const hash = log.state.hash();
+    const proposal = { applied: false };
+    log.apply(
+      encodeRegisterSession({ sessionId: sender.sessionId, isMember: true, sessionsMax: 1 }),
+      proposal,
+    );
+    expect(proposal).toEqual({ applied: true, isRejected: true });
+    expect(log.state.hash()).toBe(hash);
+  });
+
+  it('evicts the least recently used session of the same kind, also after a snapshot', async () => {
+    const log = newLog();
+    const member = new Sender(log, 'member', 1);
+    const [first, second] = [new Sender(log, 'client', 2), new Sender(log, 'client', 2)];
+    first.send(1);
+    await log.restart();
+    const third = new Sender(log, 'client', 2);
+    const senders = [member, first, second, third];
+    expect(senders.map(({ isOpen }) => isOpen)).toEqual([true, true, false, true]);
+    senders.push(new Sender(log, 'member', 1));
+    expect(senders.map(({ isOpen }) => isOpen)).toEqual([false, true, false, true, true]);
+  });
+
+  it('lets clients with full windows evict neither members nor small sessions', () => {
+    const log = newLog();
+    const [member, modest] = [new Sender(log, 'member').fillWindow(), new Sender(log)];
+    const first = modest.send(1, adds(32));
+    const greedy = Array.from({ length: 50 }, () => new Sender(log).fillWindow());
+    expect(greedy.map(({ isOpen }) => isOpen)).toEqual(greedy.map((_, at) => at >= 50 - 43));
+    expect(member.isOpen).toBe(true);
+    expect(modest.send(1, adds(32))).toEqual(first);
+  });
+
+  it('keeps seven members with full windows while one of them restarts', () => {
+    const log = newLog();
+    const idle = new Sender(log, 'member');
+    for (let dead = 10; dead < memberSessionsMax; dead++) {
+      new Sender(log, 'member').send(1, adds(32));
+    }
+    const fill = (count: number) =>
+      Array.from({ length: count }, () => new Sender(log, 'member').fillWindow());
+    const [dead, live] = [fill(2), fill(8)];
+    expect(dead.map(({ isOpen }) => isOpen)).toEqual([false, false]);
+    expect([idle, ...live].every(({ isOpen }) => isOpen)).toBe(true);
+    expect(log.state.usage().sessionBytes).toBeLessThanOrEqual(MEMBER_BYTES_MAX);
+  });
+
+  it.each([
+    ['many sessions with one result', 4_096, 1, 0],
+    ['sessions that never acknowledge their single writes', 50, CLIENT_WINDOW + 100, 0],
+    ['sessions that have acknowledged a part of their results', 200, 1_000, 90],
+    ['sessions that have acknowledged all but one result', 1_000, 200, 199],
+  ])('needs no more memory than its logical size for %s', (_, sessions, writes, acknowledged) => {
+    const rows = encodeRows([ADD]);
+    const log = newLog();
+    const fill = (): void => {
+      for (let left = sessions; left > 0; left--) {
+        const { sessionId } = new Sender(log);
+        const batches = Array.from({ length: writes }, (_, at) => {
+          const lowestPending = at === writes - 1 ? acknowledged + 1 : 1;
+          return { rows, writeId: { sessionId, sequence: at + 1, lowestPending } };
+        });
+        log.apply(encodeWrites(0, batches));
+      }
+    };
+    fill();
+    const { sessionBytes } = log.state.usage();
+    expect(sessionBytes).toBeLessThanOrEqual(CLIENT_BYTES_MAX);
+    const withSessions = usedBytes();
+    log.machine = newLog().machine;
+    const sessionsUse = withSessions - usedBytes();
+    expect(sessionsUse).toBeLessThanOrEqual(sessionBytes);
+    expect(sessionsUse).toBeGreaterThan(sessionBytes / 4);
+  });
+});
+
+/** Returns the size of the live objects and of their buffers. */
+function usedBytes(): number {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage = runInNewContext('gc') as () => void;
+  // The second collection waits until the buffers that the first one found are freed.
+  collectGarbage();
+  collectGarbage();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}

@@ -4,22 +4,16 @@ import {
   type StateCorruption,
 } from '../../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
-import {
-  encodeWrites,
-  encodeRegisterForwarder,
-  encodeRegisterSession,
-} from '../../../../server/atomic/state/command.ts';
+import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { NO_RECORD, type KeyChunk } from '../../../../server/atomic/state/key-chunk.ts';
 import type { KeyTable } from '../../../../server/atomic/state/key-table.ts';
 import { ID_RECORD_WORDS, recordEnd } from '../../../../server/atomic/state/record.ts';
-import type { Sessions } from '../../../../server/atomic/state/sessions.ts';
+import { RESULT_WORDS } from '../../../../server/atomic/state/session.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
-
-const LIMITS = { sessionsMax: 4, resultsMax: 50 };
 
 /** A state with every kind of content. */
 class Member {
@@ -32,10 +26,10 @@ class Member {
     const { log } = this;
     log.configure().nowMs = 100;
     const first = { sequence: 1, lowestPending: 1 };
-    const writeId = { ...first, sessionId: log.apply(encodeRegisterSession(LIMITS)) };
-    const forwarderId = { ...first, sessionId: log.apply(encodeRegisterForwarder(LIMITS)) };
+    const writeId = { ...first, sessionId: log.register() };
+    const memberId = { ...first, sessionId: log.register({ isMember: true }) };
     log.write([increment('a name', 500), increment(7n)], { writeId, requestId: 'r' });
-    log.write([increment(7n)], { writeId: forwarderId });
+    log.write([increment(7n)], { writeId: memberId });
   }
 }
 
@@ -64,9 +58,9 @@ function corruptSlot(
     .mockImplementation((slot) => (slot === target ? change(read(slot)) : read(slot)));
 }
 
-function corruptResult(sessions: Sessions, column: 'statuses' | 'values' | 'ttls'): void {
-  const bytes = sessions.freeze()[0]?.blocks[0]?.[column] ?? new Uint8Array(0);
-  bytes[0] = (bytes[0] ?? 0) ^ 1;
+function flipResultBit({ sessions }: AtomicState, session: number, bit: number): void {
+  const words = sessions.freeze()[session]?.results ?? new Int32Array(0);
+  words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
 }
 
 const CORRUPTIONS: Readonly<Record<string, (state: AtomicState) => unknown>> = {
@@ -84,16 +78,10 @@ const CORRUPTIONS: Readonly<Record<string, (state: AtomicState) => unknown>> = {
   'the number of expiring keys': ({ counters }) => counters.table.digest.expiring--,
   'the size of the keys': ({ counters }) => counters.table.digest.words++,
   'the running hash': ({ counters }) => (counters.table.digest.hash.low ^= 1),
-  "a session's stored value": ({ sessions }) => {
-    corruptResult(sessions, 'values');
+  "a member's stored result": (state) => {
+    flipResultBit(state, 1, 100);
   },
-  "a session's stored status": ({ sessions }) => {
-    corruptResult(sessions, 'statuses');
-  },
-  "a forwarder's stored TTL": ({ forwarders }) => {
-    corruptResult(forwarders, 'ttls');
-  },
-  'the session limits': ({ sessions }) => Object.assign(sessions.limits, { resultsMax: 51 }),
+  'the number of stored results': ({ sessions }) => sessions.digest.members.results++,
   'a setting': ({ settings }) => Object.assign(settings ?? {}, { requestWindowMs: 1 }),
   'the group time': (state) => (state.timeMs ^= 1),
 };
@@ -112,6 +100,16 @@ describe('verification of the state in memory', () => {
     corrupt(idle.log.state);
     expect(await idle.log.machine.verify()).toBe(false);
     expect(idle.reported).toHaveLength(1);
+  });
+
+  it('finds every flipped bit of a stored result', async () => {
+    const missed: number[] = [];
+    for (let bit = 0; bit < 32 * RESULT_WORDS; bit++) {
+      const { log } = new Member();
+      flipResultBit(log.state, 0, bit);
+      if (await log.machine.verify()) missed.push(bit);
+    }
+    expect(missed).toEqual([]);
   });
 
   it.each(['counters', 'requests'] as const)('finds every flipped bit of %s', async (table) => {
