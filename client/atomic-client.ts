@@ -1,36 +1,27 @@
 import { performance } from 'node:perf_hooks';
-import type { Operation } from '../proto/counters/operation.ts';
+import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts';
 import { DONE, resultAt, type Result } from '../proto/counters/results.ts';
+import { typeName, type Draft } from '../proto/counters/validation.ts';
 import type { ListResponse } from '../proto/gen/atomic/v1/atomic.ts';
 import { messageOf } from '../proto/model/error.ts';
 import { percentEncoded } from '../proto/model/lineage-path.ts';
 import { parsePeers } from '../proto/model/peer-id.ts';
 import {
+  NO_OPTIONS,
   OPTION_NAMES,
-  addOperation,
   checkCallOptions,
   checkLimit,
   checkType,
-  compareExchangeOperation,
   consistencyOf,
-  deleteOperation,
-  exchangeOperation,
-  expireOperation,
-  getOperation,
   listRequest,
+  methodOperation,
+  misplacedOption,
+  objectOperation,
   requestIdOf,
   transactionOperations,
 } from './api/arguments.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
-import {
-  addResult,
-  changeResult,
-  compareExchangeResult,
-  counterPage,
-  lookupResult,
-  transactionResult,
-  valueOf,
-} from './api/results.ts';
+import { counterPage, transactionResult, valueOf } from './api/results.ts';
 import type {
   AddOptions,
   AddResult,
@@ -49,6 +40,7 @@ import type {
   Key,
   ListOptions,
   LookupResult,
+  OperationResults,
   TransactionOperation,
   TransactionResult,
   WriteOptions,
@@ -243,34 +235,37 @@ export class AtomicClient implements AsyncDisposable {
    *
    * @throws AtomicError `overflow` if the sum is outside int64.
    */
-  add(key: Key, delta: Int64 = 1n, options: AddOptions = {}): Promise<AddResult> {
-    const operation = () => addOperation(key, delta, options);
-    return this.#run(operation, options, OPTION_NAMES.add, addResult);
+  add(key: Key, delta: Int64 = 1n, options: AddOptions = NO_OPTIONS): Promise<AddResult> {
+    if (typeName(delta) === 'object') {
+      const text = 'expected an integer, got an object; use add(key, 1, options)';
+      return Promise.reject(invalidArgument('delta', text));
+    }
+    return this.#run({ type: 'add', key, delta }, options, CLIENT_OPERATIONS.add.api.result);
   }
 
   /** Returns the value of a counter, or 0 if it does not exist. Linearizable by default. */
-  get(key: Key, options: GetOptions = {}): Promise<bigint> {
-    return this.#run(() => getOperation(key), options, OPTION_NAMES.read, valueOf);
+  get(key: Key, options: GetOptions = NO_OPTIONS): Promise<bigint> {
+    return this.#run({ type: 'get', key }, options, valueOf);
   }
 
   /** Like `get`, but also returns whether the key exists and its remaining TTL. */
-  lookup(key: Key, options: GetOptions = {}): Promise<LookupResult> {
-    return this.#run(() => getOperation(key), options, OPTION_NAMES.read, lookupResult);
+  lookup(key: Key, options: GetOptions = NO_OPTIONS): Promise<LookupResult> {
+    return this.#run({ type: 'get', key }, options, CLIENT_OPERATIONS.get.api.result);
   }
 
   /**
    * Stores `value` and returns the previous value. `ttlMs` replaces the key's TTL; without it, the
    * key keeps its TTL. To learn whether `ifAbsent` prevented the write, use `create`.
    */
-  exchange(key: Key, value: Int64, options: ExchangeOptions = {}): Promise<bigint> {
-    const operation = () => exchangeOperation(key, value, options);
-    return this.#run(operation, options, OPTION_NAMES.exchange, valueOf);
+  exchange(key: Key, value: Int64, options: ExchangeOptions = NO_OPTIONS): Promise<bigint> {
+    return this.#run({ type: 'exchange', key, value }, options, valueOf);
   }
 
   /** Stores `value` only if the key does not exist. A key whose value is 0 exists. */
-  create(key: Key, value: Int64, options: CreateOptions = {}): Promise<CreateResult> {
-    const operation = () => exchangeOperation(key, value, { ...options, ifAbsent: true });
-    return this.#run(operation, options, OPTION_NAMES.create, (result) => {
+  async create(key: Key, value: Int64, options: CreateOptions = NO_OPTIONS): Promise<CreateResult> {
+    checkNames('options', options, OPTION_NAMES.create);
+    const ifAbsent: ExchangeOptions = { ...options, ifAbsent: true };
+    return this.#run({ type: 'exchange', key, value }, ifAbsent, (result) => {
       const created = result.status === DONE;
       return { created, value: created ? BigInt(value) : result.value };
     });
@@ -283,25 +278,48 @@ export class AtomicClient implements AsyncDisposable {
   compareExchange(
     key: Key,
     values: CompareExchangeValues,
-    options: WriteOptions = {},
+    options: WriteOptions = NO_OPTIONS,
   ): Promise<CompareExchangeResult> {
-    const operation = () => compareExchangeOperation(key, values);
-    return this.#run(operation, options, OPTION_NAMES.write, compareExchangeResult);
+    const error = misplacedOption(values);
+    if (error !== undefined) return Promise.reject(error);
+    const { expectedValue, newValue } = values;
+    const draft = { type: 'compareExchange', key, expectedValue, newValue } as const;
+    return this.#run(draft, options, CLIENT_OPERATIONS.compareExchange.api.result);
   }
 
   /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
-  delete(key: Key, options: DeleteOptions = {}): Promise<ChangeResult> {
-    const operation = () => deleteOperation(key, options);
-    return this.#run(operation, options, OPTION_NAMES.delete, changeResult);
+  delete(key: Key, options: DeleteOptions = NO_OPTIONS): Promise<ChangeResult> {
+    return this.#run({ type: 'delete', key }, options, CLIENT_OPERATIONS.delete.api.result);
   }
 
   /**
    * Sets the TTL of a counter in milliseconds, or removes it if `ttlMs` is undefined. Does not
    * create an absent key. Returns the state after the call.
    */
-  expire(key: Key, ttlMs: number | undefined, options: WriteOptions = {}): Promise<LookupResult> {
-    const operation = () => expireOperation(key, { ttlMs });
-    return this.#run(operation, options, OPTION_NAMES.write, lookupResult);
+  expire(
+    key: Key,
+    ttlMs: number | undefined,
+    options: WriteOptions = NO_OPTIONS,
+  ): Promise<LookupResult> {
+    return this.#run({ type: 'expire', key, ttlMs }, options, CLIENT_OPERATIONS.expire.api.result);
+  }
+
+  /**
+   * Runs one operation that is given as an element of a transaction is, and returns the same kind
+   * of result. It takes the options of a read or of a write, as the operation requires.
+   */
+  execute<const Given extends TransactionOperation>(
+    operation: Given,
+    options?: GetOptions | WriteOptions,
+  ): Promise<OperationResults[Given['type']]>;
+  async execute(
+    given: TransactionOperation,
+    options: GetOptions | WriteOptions = {},
+  ): Promise<object> {
+    const operation = objectOperation(given);
+    checkNames('options', options, isRead(operation) ? OPTION_NAMES.read : OPTION_NAMES.write);
+    const convert = CLIENT_OPERATIONS[operation.type].api.result;
+    return this.#run<object>(operation, options, convert, () => operation);
   }
 
   /**
@@ -322,13 +340,13 @@ export class AtomicClient implements AsyncDisposable {
     return new Promise((resolve, reject) => {
       checkNames('options', options, OPTION_NAMES.write);
       const operations = transactionOperations(given);
-      const isRead = operations.every(({ type }) => type === 'get');
+      const onlyReads = operations.every(isRead);
       const requestId = requestIdOf(options);
       const request: Request = {
         operations,
-        path: isRead ? 'linearizable' : 'write',
+        path: onlyReads ? 'linearizable' : 'write',
         transaction: true,
-        requestId: isRead ? '' : requestId,
+        requestId: onlyReads ? '' : requestId,
         resolve: (results, at) => {
           resolve(transactionResult(operations, (index) => resultAt(results, at + index)));
         },
@@ -380,7 +398,7 @@ export class AtomicClient implements AsyncDisposable {
    */
   sequence(key: Key, options: SequenceOptions = {}): Sequence {
     checkNames('options', options, OPTION_NAMES.sequence);
-    return new Sequence(this, getOperation(key).key, options);
+    return new Sequence(this, objectOperation({ type: 'get', key }).key, options);
   }
 
   /**
@@ -405,17 +423,16 @@ export class AtomicClient implements AsyncDisposable {
 
   /** Runs one operation. It is built here so that an invalid argument rejects the promise. */
   #run<Value>(
-    build: () => Operation,
+    draft: Draft,
     options: GetOptions & WriteOptions,
-    optionNames: ReadonlySet<string>,
     convert: (result: Result) => Value,
+    build = methodOperation,
   ): Promise<Value> {
     return new Promise((resolve, reject) => {
-      checkNames('options', options, optionNames);
-      const operation = build();
+      const operation = build(draft, options);
       const request: Request = {
         operations: [operation],
-        path: operation.type === 'get' ? consistencyOf(options) : 'write',
+        path: isRead(operation) ? consistencyOf(options) : 'write',
         transaction: false,
         requestId: requestIdOf(options),
         resolve: (results, at) => {

@@ -7,19 +7,22 @@ import {
   TRANSACTION_OPERATIONS_MAX,
   type Operation,
 } from '../../proto/counters/operation.ts';
-import { checkOperation } from '../../proto/counters/validation.ts';
+import {
+  OPERATION_TYPES,
+  layoutOf,
+  type OperationType,
+} from '../../proto/counters/operations/table.ts';
+import {
+  operationOf,
+  typeName,
+  type Dialect,
+  type Draft,
+} from '../../proto/counters/validation.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import { checkNames, invalidArgument, typeName } from './option-names.ts';
+import { checkNames, invalidArgument } from './option-names.ts';
 import type {
-  AddOptions,
   CallOptions,
-  CompareExchangeValues,
-  CreateOptions,
-  DeleteOptions,
-  ExchangeOptions,
   GetOptions,
-  Int64,
-  Key,
   ListOptions,
   ReadConsistency,
   TransactionOperation,
@@ -27,33 +30,41 @@ import type {
 } from './call-types.ts';
 
 const CALL = ['timeoutMs', 'signal'];
+const READ = ['consistency', ...CALL];
 const WRITE = ['requestId', ...CALL];
 
-/** The options of each method. */
+/** The options of the methods that do not run one operation with the options of its definition. */
 export const OPTION_NAMES = {
-  read: new Set(['consistency', ...CALL]),
+  read: new Set(READ),
   write: new Set(WRITE),
-  add: new Set(['min', 'max', 'ttlMs', ...WRITE]),
   create: new Set(['ttlMs', ...WRITE]),
-  exchange: new Set(['ifAbsent', 'ttlMs', ...WRITE]),
-  delete: new Set(['expectedValue', ...WRITE]),
   sequence: new Set(['blockSize']),
   list: new Set(['prefix', 'pageToken', 'pageSize', ...CALL]),
 } as const;
 
-const TRANSACTION_FIELDS = new Map<unknown, ReadonlySet<string>>(
-  Object.entries({
-    get: [],
-    add: ['delta', 'min', 'max', 'ttlMs'],
-    exchange: ['value', 'ifAbsent', 'ttlMs'],
-    compareExchange: ['expectedValue', 'newValue'],
-    delete: ['expectedValue'],
-    expire: ['ttlMs'],
-  } satisfies Record<Operation['type'], string[]>).map(([type, fields]) => [
-    type,
-    new Set(['type', 'key', ...fields]),
-  ]),
+/** For each type of operation, the options of its method and the properties of its objects. */
+const NAMES = new Map(
+  OPERATION_TYPES.map((type) => {
+    const { clientFields, isRead } = layoutOf(type);
+    const fields = clientFields.map(({ name }) => name);
+    const optionFields = clientFields
+      .filter((field) => !field.isPositional)
+      .map(({ name }) => name);
+    const options = new Set([...optionFields, ...(isRead ? READ : WRITE)]);
+    const names = {
+      fields,
+      optionFields,
+      options,
+      properties: new Set(['type', 'key', ...fields]),
+    };
+    return [type, names];
+  }),
 );
+
+const DIALECT: Dialect = {
+  nameOf: (field) => field,
+  error: (message) => new AtomicError('invalidArgument', message),
+};
 
 const CONSISTENCIES: ReadonlySet<string> = new Set(['linearizable', 'lease', 'member']);
 
@@ -61,50 +72,53 @@ const CONSISTENCIES: ReadonlySet<string> = new Set(['linearizable', 'lease', 'me
 const TIMEOUT_MAX_MS = 2 ** 31 - 1;
 const PAGE_SIZE_MAX = 1_000;
 
-export function getOperation(key: Key): Operation {
-  return checked({ type: 'get', key });
-}
+/** The default of every method's `options`. */
+export const NO_OPTIONS = Object.freeze({});
 
-export function addOperation(key: Key, delta: Int64, options: AddOptions): Operation {
-  if (typeName(delta) === 'object') {
-    throw invalidArgument('delta', 'expected an integer, got an object; use add(key, 1, options)');
+/** Converts the arguments of an operation's method. `draft` has the positional ones. */
+export function methodOperation(draft: Draft, options: CallOptions): Operation {
+  if (options !== NO_OPTIONS) {
+    const names = namesOf(draft);
+    checkNames('options', options, names.options);
+    copy(names.optionFields, options, draft);
   }
-  return checked({
-    type: 'add',
-    key,
-    delta: int64('delta', delta),
-    min: optionalInt64('min', options.min),
-    max: optionalInt64('max', options.max),
-    ttlMs: ttlOf(options),
-  });
+  return operationOf(draft, DIALECT);
 }
 
-export function exchangeOperation(key: Key, value: Int64, options: ExchangeOptions): Operation {
-  const { ifAbsent } = options;
-  if (ifAbsent !== undefined) checkType('ifAbsent', ifAbsent, 'boolean');
-  const ttlMs = ttlOf(options);
-  return checked({ type: 'exchange', key, value: int64('value', value), ttlMs, ifAbsent });
+/** Converts an operation that is given as one object, as in a transaction. */
+export function objectOperation(given: TransactionOperation): Operation {
+  const names = namesOf(given);
+  checkNames('this type of operation', given, names.properties);
+  const draft = { type: given.type, key: given.key };
+  copy(names.fields, given, draft);
+  return operationOf(draft, DIALECT);
 }
 
-export function compareExchangeOperation(key: Key, values: CompareExchangeValues): Operation {
-  checkType('values', values, 'object');
+function copy(names: readonly string[], from: Readonly<Record<string, unknown>>, to: Draft): void {
+  for (const name of names) {
+    const value = from[name];
+    if (value !== undefined) to[name] = value;
+  }
+}
+
+function namesOf(given: { readonly type: OperationType } | undefined) {
+  const names = given && NAMES.get(given.type);
+  if (names) return names;
+  const types = OPERATION_TYPES.join(', ');
+  throw invalidArgument('type', `got ${String(given?.type)}; use one of ${types}`);
+}
+
+/** Returns an error if the values of a compare-exchange are not an object or contain an option. */
+export function misplacedOption(values: object): AtomicError | undefined {
+  if (typeName(values) !== 'object') {
+    return invalidArgument('values', `expected an object, got ${typeName(values)}`);
+  }
   // Both values are required, so a misspelling cannot go unnoticed, but a misplaced option could.
   for (const name in values) {
-    if (!OPTION_NAMES.add.has(name)) continue;
-    throw invalidArgument(name, 'unknown in values; options belong in the third argument');
+    if (NAMES.get('add')?.options.has(name) !== true) continue;
+    return invalidArgument(name, 'unknown in values; options belong in the third argument');
   }
-  const expectedValue = int64('expectedValue', values.expectedValue);
-  const newValue = int64('newValue', values.newValue);
-  return checked({ type: 'compareExchange', key, expectedValue, newValue });
-}
-
-export function deleteOperation(key: Key, options: DeleteOptions): Operation {
-  const expectedValue = optionalInt64('expectedValue', options.expectedValue);
-  return checked({ type: 'delete', key, expectedValue });
-}
-
-export function expireOperation(key: Key, expiry: CreateOptions): Operation {
-  return checked({ type: 'expire', key, ttlMs: ttlOf(expiry) });
+  return undefined;
 }
 
 export function transactionOperations(operations: readonly TransactionOperation[]): Operation[] {
@@ -118,42 +132,12 @@ export function transactionOperations(operations: readonly TransactionOperation[
   }
   return Array.from(operations, (operation, index) => {
     try {
-      return transactionOperation(operation);
+      return objectOperation(operation);
     } catch (error) {
       if (!(error instanceof AtomicError)) throw error;
       throw new AtomicError(error.code, `operations[${index}].${error.message}`);
     }
   });
-}
-
-function transactionOperation(operation: TransactionOperation): Operation {
-  checkFields(operation);
-  const { key } = operation;
-  switch (operation.type) {
-    case 'get':
-      return getOperation(key);
-    case 'add': {
-      const { delta = 1n } = operation;
-      return addOperation(key, delta, operation);
-    }
-    case 'exchange':
-      return exchangeOperation(key, operation.value, operation);
-    case 'compareExchange':
-      return compareExchangeOperation(key, operation);
-    case 'delete':
-      return deleteOperation(key, operation);
-    case 'expire':
-      return expireOperation(key, operation);
-  }
-}
-
-function checkFields(operation: TransactionOperation | undefined): void {
-  const fields = TRANSACTION_FIELDS.get(operation?.type);
-  if (fields === undefined) {
-    const types = [...TRANSACTION_FIELDS.keys()].join(', ');
-    throw invalidArgument('type', `got ${String(operation?.type)}; use one of ${types}`);
-  }
-  checkNames('this type of operation', operation, fields);
 }
 
 /** Returns the request ID, or an empty string if there is none. */
@@ -212,29 +196,4 @@ function checkText(field: string, text: string, bytesMax: number): void {
   const bytes = Buffer.byteLength(text);
   if (bytes <= bytesMax) return;
   throw invalidArgument(field, `has ${bytes} bytes, but the limit is ${bytesMax}; shorten it`);
-}
-
-function checked(operation: Operation): Operation {
-  const problem = checkOperation(operation);
-  if (problem !== undefined) throw invalidArgument(problem.field, problem.text);
-  return operation;
-}
-
-function ttlOf({ ttlMs }: { readonly ttlMs?: unknown }): number | undefined {
-  if (ttlMs === undefined || typeof ttlMs === 'number') return ttlMs;
-  throw invalidArgument('ttlMs', `expected a number of milliseconds, got ${typeName(ttlMs)}`);
-}
-
-function optionalInt64(field: string, value: unknown): bigint | undefined {
-  return value === undefined ? undefined : int64(field, value);
-}
-
-function int64(field: string, value: unknown): bigint {
-  if (typeof value === 'bigint') return value;
-  if (typeof value !== 'number') {
-    throw invalidArgument(field, `expected a bigint or an integer, got ${typeName(value)}`);
-  }
-  if (Number.isSafeInteger(value)) return BigInt(value);
-  const text = `${value} is not a safe integer; use a whole number, or a bigint beyond 2^53`;
-  throw invalidArgument(field, text);
 }

@@ -1,4 +1,11 @@
 // The arguments and results of the counter calls.
+import type { Arguments } from '../../proto/counters/operations/define.ts';
+import type { CLIENT_OPERATIONS, OperationType } from '../../proto/counters/operations/table.ts';
+
+export type { AddResult } from '../../proto/counters/operations/add.ts';
+export type { CompareExchangeResult } from '../../proto/counters/operations/compare-exchange.ts';
+export type { ChangeResult } from '../../proto/counters/operations/exchange.ts';
+export type { LookupResult } from '../../proto/counters/operations/get.ts';
 
 /**
  * A counter's name (1 to 512 bytes of UTF-8) or its numeric ID. There is one key space: `'7'` and
@@ -35,33 +42,16 @@ export type WriteOptions = CallOptions & {
   readonly requestId?: string | undefined;
 };
 
-type Expiry = {
-  /** Time to live in whole milliseconds, from 1 ms to 100 years. */
-  readonly ttlMs?: number | undefined;
-};
+/** The arguments of a type of operation, other than its key. */
+export type OperationArguments<Type extends OperationType> = Arguments<
+  (typeof CLIENT_OPERATIONS)[Type]['fields']
+>;
 
-type Bounds = {
-  /** Inclusive lower bound of the result. */
-  readonly min?: Int64 | undefined;
-  /** Inclusive upper bound of the result. */
-  readonly max?: Int64 | undefined;
-};
-
-type IfAbsent = {
-  /** Stores the value only if the key does not exist. */
-  readonly ifAbsent?: boolean | undefined;
-};
-
-type Expected = {
-  /** Deletes the key only if it has this value. An absent key equals 0. */
-  readonly expectedValue?: Int64 | undefined;
-};
-
-export type AddOptions = WriteOptions & Bounds & Expiry;
-export type CreateOptions = WriteOptions & Expiry;
-export type ExchangeOptions = WriteOptions & Expiry & IfAbsent;
-export type DeleteOptions = WriteOptions & Expected;
-export type CompareExchangeValues = { readonly expectedValue: Int64; readonly newValue: Int64 };
+export type AddOptions = WriteOptions & Omit<OperationArguments<'add'>, 'delta'>;
+export type ExchangeOptions = WriteOptions & Omit<OperationArguments<'exchange'>, 'value'>;
+export type CreateOptions = Omit<ExchangeOptions, 'ifAbsent'>;
+export type DeleteOptions = WriteOptions & OperationArguments<'delete'>;
+export type CompareExchangeValues = OperationArguments<'compareExchange'>;
 
 export type ListOptions = CallOptions & {
   /** Selects the keys that start with this text. An ID matches by its decimal form. */
@@ -72,21 +62,6 @@ export type ListOptions = CallOptions & {
   readonly pageSize?: number | undefined;
 };
 
-/** The state of a key. */
-export type LookupResult = {
-  /** 0 if the key does not exist. */
-  readonly value: bigint;
-  readonly exists: boolean;
-  /** Remaining time to live in milliseconds, or undefined if the key has none. */
-  readonly ttlMs: number | undefined;
-};
-
-/** The state of the key after an add. */
-export type AddResult = LookupResult & {
-  /** False if the sum would be outside the bounds. Nothing has changed then. */
-  readonly applied: boolean;
-};
-
 export type CreateResult = {
   /** False if the key already existed. Nothing has changed then. */
   readonly created: boolean;
@@ -94,41 +69,14 @@ export type CreateResult = {
   readonly value: bigint;
 };
 
-export type CompareExchangeResult = {
-  /** Whether the new value was stored. */
-  readonly exchanged: boolean;
-  /** The value before the call. */
-  readonly oldValue: bigint;
-};
-
-/** The result of a delete, or of an exchange within a transaction. */
-export type ChangeResult = {
-  /** False if `expectedValue` or `ifAbsent` prevented the change. */
-  readonly applied: boolean;
-  /** Whether the key existed before the call. */
-  readonly existed: boolean;
-  /** The value before the call. */
-  readonly oldValue: bigint;
-};
-
 /** One operation of a transaction. The fields are those of the method with the same name. */
-export type TransactionOperation = { readonly key: Key } & (
-  | { readonly type: 'get' }
-  | ({ readonly type: 'add'; readonly delta?: Int64 | undefined } & Bounds & Expiry)
-  | ({ readonly type: 'exchange'; readonly value: Int64 } & Expiry & IfAbsent)
-  | ({ readonly type: 'compareExchange' } & CompareExchangeValues)
-  | ({ readonly type: 'delete' } & Expected)
-  | ({ readonly type: 'expire' } & Expiry)
-);
+export type TransactionOperation = {
+  [Type in OperationType]: { readonly type: Type; readonly key: Key } & OperationArguments<Type>;
+}[OperationType];
 
 /** The result of each type of operation within a transaction. */
 export type OperationResults = {
-  readonly get: LookupResult;
-  readonly add: AddResult;
-  readonly exchange: ChangeResult;
-  readonly compareExchange: CompareExchangeResult;
-  readonly delete: ChangeResult;
-  readonly expire: LookupResult;
+  readonly [Type in OperationType]: ReturnType<(typeof CLIENT_OPERATIONS)[Type]['api']['result']>;
 };
 
 export type TransactionResult<

@@ -1,3 +1,4 @@
+import { typeName } from '../../proto/counters/validation.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 
 /** Names that callers may know from other libraries, in lower case, and our name for each. */
@@ -29,11 +30,6 @@ const SYNONYMS = new Map(
 /** Returns the error for an invalid argument. `text` gives the cause and the remedy. */
 export function invalidArgument(field: string, text: string): AtomicError {
   return new AtomicError('invalidArgument', `${field}: ${text}`);
-}
-
-/** Returns the type of a value for an error message. */
-export function typeName(value: unknown): string {
-  return value === null ? 'null' : typeof value;
 }
 
 /**

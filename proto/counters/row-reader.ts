@@ -1,38 +1,37 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { NAME_BYTES_MAX, TTL_MS_MAX, canonicalKey, type Key } from './operation.ts';
 import { FIRST_FORMAT } from './format.ts';
-import { OPERATIONS } from './operations/table.ts';
+import {
+  NAME_BYTES_MAX,
+  TTL_MS_MAX,
+  canonicalKey,
+  type Key,
+  type RowOperation,
+} from './operation.ts';
+import type { Field } from './operations/layout.ts';
+import { LAYOUTS, OPERATIONS, layoutOf } from './operations/table.ts';
 import {
   ABSOLUTE,
-  ADD,
-  COMPARE_EXCHANGE,
-  COUNT,
-  DELETE,
-  EXCHANGE,
-  EXPECTED,
-  EXPIRE,
+  FIELDS_MAX,
+  FIELD_BITS_AT,
   FIELD_BYTES,
-  GET,
-  IF_ABSENT,
-  KIND_FLAGS,
-  MAX,
-  MIN,
-  MODIFIERS,
+  FLAGS_AT,
   NAME,
   NAME_LENGTH_BYTES,
   ROW_HEADER_BYTES,
-  TTL,
-  VALUE,
-  isOperationKind,
-  type OperationKind,
   type RowSource,
-  type RowOperation,
   type Rows,
 } from './rows.ts';
 import { compareInt64, readInt64, readUint16, readUnsigned } from './words.ts';
 
-/** The offset of a field that the row does not have. */
-export const NO_FIELD = -1;
+const LAYOUT_BY_CODE = Array.from({ length: 256 }, (_, code) =>
+  LAYOUTS.find((layout) => layout.code === code),
+);
+
+/** For each set of field bits, the size of that many values. */
+const VALUE_BYTES = Uint8Array.from(
+  { length: 2 ** FIELDS_MAX },
+  (_, bits) => bits.toString(2).replaceAll('0', '').length * FIELD_BYTES,
+);
 
 /** The bytes are not valid rows. The message names the operation. */
 export class RowError extends Error {
@@ -45,30 +44,19 @@ export class RowError extends Error {
  */
 export class RowReader {
   readonly bytes: Uint8Array;
-  kind: OperationKind = GET;
+  layout = layoutOf('get');
   flags = 0;
+  fieldBits = 0;
   /** Offset and length of the name's UTF-8 bytes, or of the ID's 8 bytes. */
   keyAt = 0;
   keyLength = 0;
-  valueAt = NO_FIELD;
-  expectedAt = NO_FIELD;
-  minAt = NO_FIELD;
-  maxAt = NO_FIELD;
-  ttlAt = NO_FIELD;
-  /** Offset of the current row. */
+  /** Offsets of the current row and of the first byte after it. */
   startAt = 0;
-  readonly #source: RowSource;
-  #at = 0;
+  endAt = 0;
   #index = -1;
 
-  constructor(bytes: Uint8Array, source: RowSource = 'member') {
+  constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.#source = source;
-  }
-
-  /** Offset of the first byte after the current row. */
-  get endAt(): number {
-    return this.#at;
   }
 
   /** Whether the row has any of the flags. */
@@ -80,42 +68,54 @@ export class RowReader {
     return (this.flags & NAME) !== 0;
   }
 
-  get ifAbsent(): boolean {
-    return (this.flags & IF_ABSENT) !== 0;
+  /** Whether the row has a field of its layout. For a boolean, that is its value. */
+  hasField({ bit }: Field): boolean {
+    return (this.fieldBits & bit) !== 0;
+  }
+
+  /** Returns the offset of a field's value. @throws RowError if the row does not have the field. */
+  offsetOf(field: Field): number {
+    if (!this.hasField(field)) throw this.error(`${this.layout.type} has no ${field.name}`);
+    return this.#endOf(field.bit - 1);
+  }
+
+  int64(field: Field): bigint | undefined {
+    return this.hasField(field) ? readInt64(this.bytes, this.offsetOf(field)) : undefined;
+  }
+
+  /** Returns a duration in milliseconds. */
+  duration(field: Field): number | undefined {
+    return this.hasField(field) ? readUnsigned(this.bytes, this.offsetOf(field)) : undefined;
   }
 
   get ttlMs(): number | undefined {
-    return this.ttlAt === NO_FIELD ? undefined : readUnsigned(this.bytes, this.ttlAt);
-  }
-
-  get marginMs(): number | undefined {
-    return this.valueAt === NO_FIELD ? undefined : readUnsigned(this.bytes, this.valueAt);
+    return this.layout.ttl && this.duration(this.layout.ttl);
   }
 
   /**
    * Advances to the next row. Returns false at the end.
    *
-   * @throws RowError if the row is truncated or has an unknown kind or flag.
+   * @throws RowError if the row is truncated or has an unknown code.
    */
   next(): boolean {
-    const { bytes } = this;
-    if (this.#at === bytes.length) return false;
+    const { bytes, endAt: at } = this;
+    if (at === bytes.length) return false;
     this.#index++;
-    this.startAt = this.#at;
-    this.#readHeader();
+    const code = bytes[at] ?? 0;
+    const layout = LAYOUT_BY_CODE[code];
+    if (layout === undefined) throw this.error(`the code ${code} is unknown`);
+    this.layout = layout;
+    this.flags = readUint16(bytes, at + FLAGS_AT);
+    this.fieldBits = bytes[at + FIELD_BITS_AT] ?? 0;
+    this.startAt = at;
+    this.keyAt = at + ROW_HEADER_BYTES;
     this.keyLength = FIELD_BYTES;
     if (this.hasName) {
-      this.keyLength = readUint16(bytes, this.#at);
-      this.#at += NAME_LENGTH_BYTES;
+      this.keyLength = readUint16(bytes, this.keyAt);
+      this.keyAt += NAME_LENGTH_BYTES;
     }
-    this.keyAt = this.#at;
-    this.#at += this.keyLength;
-    this.valueAt = this.#readField(VALUE);
-    this.expectedAt = this.#readField(EXPECTED);
-    this.minAt = this.#readField(MIN);
-    this.maxAt = this.#readField(MAX);
-    this.ttlAt = this.#readField(TTL);
-    if (this.#at > bytes.length) throw this.error('the row is truncated');
+    this.endAt = this.#endOf(this.fieldBits);
+    if (this.endAt > bytes.length) throw this.error('the row is truncated');
     return true;
   }
 
@@ -128,37 +128,14 @@ export class RowReader {
 
   /** Returns the current row as an object. */
   operation(): RowOperation {
-    const key = this.key();
-    const value = this.#int64(this.valueAt) ?? 0n;
-    const expectedValue = this.#int64(this.expectedAt);
-    const { ttlMs, ifAbsent } = this;
-    const modifiers = this.has(MODIFIERS) ? this.flags & MODIFIERS : undefined;
-    switch (this.kind) {
-      case GET:
-        return { type: 'get', key, modifiers };
-      case ADD: {
-        const min = this.#int64(this.minAt);
-        const max = this.#int64(this.maxAt);
-        return { type: 'add', key, delta: value, min, max, ttlMs, modifiers };
-      }
-      case EXCHANGE:
-        return { type: 'exchange', key, value, ttlMs, ifAbsent, modifiers };
-      case COMPARE_EXCHANGE:
-        return {
-          type: 'compareExchange',
-          key,
-          expectedValue: expectedValue ?? 0n,
-          newValue: value,
-          ttlMs,
-          modifiers,
-        };
-      case DELETE:
-        return { type: 'delete', key, expectedValue, modifiers };
-      case EXPIRE:
-        return { type: 'expire', key, ttlMs, modifiers, marginMs: this.marginMs };
-      case COUNT:
-        return { type: 'count', key: readInt64(this.bytes, this.keyAt), modifiers };
+    const operation: Record<string, unknown> = { type: this.layout.type, key: this.key() };
+    for (const field of this.layout.fields) {
+      const { name, kind } = field;
+      operation[name] = kind === 'boolean' ? this.hasField(field) : this[kind](field);
     }
+    if (this.has(~NAME)) operation['modifiers'] = this.flags & ~NAME;
+    // The loop has set the fields from which the type is derived.
+    return operation as RowOperation;
   }
 
   /** Returns an error about the current row. */
@@ -166,35 +143,16 @@ export class RowReader {
     return new RowError(`operations[${this.#index}]: ${text}`);
   }
 
-  #readHeader(): void {
-    const kind = this.bytes[this.#at] ?? 0;
-    const isMember = this.#source === 'member';
-    if (!isOperationKind(kind) || (kind === COUNT && !isMember)) {
-      throw this.error(`the kind ${kind} is unknown`);
-    }
-    const flags = readUint16(this.bytes, this.#at + 1);
-    const { required, optional, memberOnly } = KIND_FLAGS[kind];
-    if ((flags & ~(isMember ? optional | memberOnly : optional)) !== required) {
-      throw this.error(`the flags ${flags} are not valid for the kind ${kind}`);
-    }
-    this.kind = kind;
-    this.flags = flags;
-    this.#at += ROW_HEADER_BYTES;
-  }
-
-  #readField(flag: number): number {
-    if ((this.flags & flag) === 0) return NO_FIELD;
-    this.#at += FIELD_BYTES;
-    return this.#at - FIELD_BYTES;
-  }
-
-  #int64(at: number): bigint | undefined {
-    return at === NO_FIELD ? undefined : readInt64(this.bytes, at);
+  /** Returns the offset after the key and the row's values among the fields with these bits. */
+  #endOf(bits: number): number {
+    const valueBytes = VALUE_BYTES[bits & this.fieldBits & this.layout.valueBits] ?? 0;
+    return this.keyAt + this.keyLength + valueBytes;
   }
 }
 
 /**
- * Validates rows from a client or from the log by the rules of `checkOperation`, and counts them.
+ * Validates rows by the rules of `operationOf`, and counts them. Only a member may use what is
+ * member-only.
  *
  * @throws RowError for the first invalid row.
  */
@@ -202,36 +160,29 @@ export function parseRows(
   bytes: Uint8Array,
   source: RowSource,
 ): Rows & { readonly hasWrites: boolean } {
-  const row = new RowReader(bytes, source);
+  const row = new RowReader(bytes);
   let count = 0;
   let hasWrites = false;
+  let hasAbsoluteTimes = false;
   while (row.next()) {
     count++;
-    hasWrites ||= row.kind !== GET && row.kind !== COUNT;
+    hasWrites ||= !row.layout.isRead;
+    hasAbsoluteTimes ||= row.has(ABSOLUTE);
+    checkHeader(row, source);
     if (row.hasName) checkName(row);
-    checkFields(row, source);
+    if ((row.fieldBits & row.layout.durationBits) !== 0) checkDurations(row, source);
+    checkOrder(row);
   }
-  return { bytes, count, hasWrites };
+  return { bytes, count, hasWrites, hasAbsoluteTimes };
 }
 
 /** Returns the highest `since` of the operations in valid rows. */
 export function formatOfRows({ bytes }: Rows): number {
   let format = FIRST_FORMAT;
   for (const row = new RowReader(bytes); row.next();) {
-    format = Math.max(format, BY_CODE.get(row.kind)?.since ?? format);
+    format = Math.max(format, OPERATIONS[row.layout.type].since);
   }
   return format;
-}
-
-const BY_CODE = new Map(Object.values(OPERATIONS).map((each) => [each.code, each]));
-
-/** Whether valid rows use anything that only members may send. */
-export function isMemberOnly({ bytes }: Rows): boolean {
-  for (const row = new RowReader(bytes); row.next();) {
-    if (row.kind === COUNT || row.has(KIND_FLAGS[row.kind].memberOnly) || row.ttlMs === 0)
-      return true;
-  }
-  return false;
 }
 
 /** Decodes valid rows into objects. */
@@ -239,6 +190,18 @@ export function decodeRows({ bytes }: Rows): RowOperation[] {
   const operations: RowOperation[] = [];
   for (const row = new RowReader(bytes); row.next();) operations.push(row.operation());
   return operations;
+}
+
+function checkHeader(row: RowReader, source: RowSource): void {
+  const { layout, flags, fieldBits } = row;
+  const allowed = source === 'client' ? layout.forClients : layout.forMembers;
+  if (allowed === undefined) throw row.error(`the code ${layout.code} is unknown`);
+  if ((flags & ~allowed.flags) !== 0) {
+    throw row.error(`the flags ${flags} are not valid for ${layout.type}`);
+  }
+  if ((fieldBits & ~allowed.fieldBits) !== 0 || (layout.alwaysSetBits & ~fieldBits) !== 0) {
+    throw row.error(`the field bits ${fieldBits} are not valid for ${layout.type}`);
+  }
 }
 
 const ASCII_MAX = 0x7f;
@@ -260,16 +223,25 @@ function checkName(row: RowReader): void {
   }
 }
 
-function checkFields(row: RowReader, source: RowSource): void {
-  const { bytes, minAt, maxAt, ttlMs } = row;
-  const ttlMsMin = source === 'member' ? 0 : 1;
-  if (ttlMs !== undefined && !row.has(ABSOLUTE) && (ttlMs < ttlMsMin || ttlMs > TTL_MS_MAX)) {
-    throw row.error('the TTL is not valid; use 1 ms to 100 years');
+function checkDurations(row: RowReader, source: RowSource): void {
+  const { fields, ttl } = row.layout;
+  const msMin = source === 'member' ? 0 : 1;
+  for (const field of fields) {
+    if (field.kind !== 'duration' || (field === ttl && row.has(ABSOLUTE))) continue;
+    const ms = row.duration(field);
+    if (ms !== undefined && (ms < msMin || ms > TTL_MS_MAX)) {
+      throw row.error(`${field.name} is not valid; use ${msMin} ms to 100 years`);
+    }
   }
-  if (row.kind === EXPIRE && (row.marginMs ?? 0) > TTL_MS_MAX) {
-    throw row.error('the margin is not valid; use at most 100 years');
-  }
-  if (minAt !== NO_FIELD && maxAt !== NO_FIELD && compareInt64(bytes, minAt, maxAt) > 0) {
-    throw row.error('min is greater than max; lower min or raise max');
-  }
+}
+
+function checkOrder(row: RowReader): void {
+  const { ordered } = row.layout;
+  if (ordered === undefined) return;
+  const { low, high } = ordered;
+  if (!row.hasField(low) || !row.hasField(high)) return;
+  if (compareInt64(row.bytes, row.offsetOf(low), row.offsetOf(high)) <= 0) return;
+  throw row.error(
+    `${low.name} is greater than ${high.name}; lower ${low.name} or raise ${high.name}`,
+  );
 }

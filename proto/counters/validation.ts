@@ -1,86 +1,120 @@
 import { Buffer } from 'node:buffer';
-import {
-  INT64_MAX,
-  INT64_MIN,
-  NAME_BYTES_MAX,
-  TTL_MS_MAX,
-  type Key,
-  type Operation,
-} from './operation.ts';
+import { NAME_BYTES_MAX, TTL_MS_MAX, type Key, type Operation } from './operation.ts';
+import { findField, type Field } from './operations/layout.ts';
+import { layoutOf, type OperationType } from './operations/table.ts';
+import { INT64_MAX, INT64_MIN } from './words.ts';
 
-/**
- * An invalid argument. `field` is a property of `Operation`, which each API translates to its own
- * name for it. `text` gives the cause and the remedy.
- */
-export type Problem = { readonly field: OperationField; readonly text: string };
-
-export type OperationField =
-  'key' | 'delta' | 'min' | 'max' | 'value' | 'expectedValue' | 'newValue' | 'ttlMs';
+/** How an API reports an invalid argument. */
+export type Dialect = {
+  /** Returns the API's name for `key` or for a field. */
+  readonly nameOf: (field: string) => string;
+  /** The message starts with that name, and gives the cause and the remedy. */
+  readonly error: (message: string) => Error;
+};
 
 /** A UTF-16 code unit takes at most this many bytes in UTF-8. */
 const BYTES_PER_CODE_UNIT_MAX = 3;
 
-/** Returns the first invalid argument of an operation. Also checks the types, for JavaScript. */
-export function checkOperation(operation: Operation): Problem | undefined {
-  return checkKey(operation.key) ?? checkArguments(operation);
+/** A new object with the type and the key of an operation, and a caller's values for its fields. */
+export type Draft = { readonly type: OperationType; readonly key: Key; [field: string]: unknown };
+
+/**
+ * Turns a draft into an operation, in place: validates the values, including their types, converts
+ * safe integers to bigints, and fills in the defaults.
+ *
+ * @throws the dialect's error for the first invalid argument.
+ */
+export function operationOf(draft: Draft, dialect: Dialect): Operation {
+  const { clientFields, alwaysSetBits, ordered } = layoutOf(draft.type);
+  reject('key', checkKey(draft.key), dialect);
+  let bits = 0;
+  // V8 reads the properties that a loop enumerates much faster than those that it must look up.
+  for (const name in draft) {
+    const value = draft[name];
+    if (name === 'type' || name === 'key' || value === undefined) continue;
+    const field = findField(clientFields, name);
+    if (isSafeInteger(field, value)) draft[name] = BigInt(value);
+    else reject(name, checkField(field, value), dialect);
+    bits |= field?.bit ?? 0;
+  }
+  if ((alwaysSetBits & ~bits) !== 0) fillInDefaults(draft, dialect);
+  if (ordered !== undefined && (bits & ordered.low.bit) !== 0) checkOrder(draft, ordered, dialect);
+  // The draft now has the fields from which this type is derived.
+  return draft as Operation;
 }
 
-function checkArguments(operation: Operation): Problem | undefined {
-  switch (operation.type) {
-    case 'get':
-      return undefined;
-    case 'add':
-      return checkInt64('delta', operation.delta) ?? checkBounds(operation) ?? checkTtl(operation);
-    case 'exchange':
-      return checkInt64('value', operation.value) ?? checkTtl(operation);
-    case 'compareExchange':
-      return (
-        checkInt64('expectedValue', operation.expectedValue) ??
-        checkInt64('newValue', operation.newValue)
-      );
-    case 'delete':
-      return checkOptionalInt64('expectedValue', operation.expectedValue);
-    case 'expire':
-      return checkTtl(operation);
-  }
-}
-
-function checkKey(key: Key): Problem | undefined {
-  if (typeof key === 'bigint') return checkInt64('key', key);
-  const field = 'key';
-  if (typeof key !== 'string') {
-    return { field, text: `expected a string or a bigint, got ${typeof key}` };
-  }
-  if (key === '') return { field, text: `is empty; use 1 to ${NAME_BYTES_MAX} bytes` };
-  if (!key.isWellFormed()) {
-    return { field, text: 'has an unpaired surrogate; use text that can be encoded as UTF-8' };
-  }
+/** Returns the cause and the remedy if a key is invalid. Also checks its type, for JavaScript. */
+export function checkKey(key: Key): string | undefined {
+  if (typeof key === 'bigint') return checkInt64(key);
+  if (typeof key !== 'string') return `expected a string or a bigint, got ${typeName(key)}`;
+  if (key === '') return `is empty; use 1 to ${NAME_BYTES_MAX} bytes`;
+  if (!key.isWellFormed())
+    return 'has an unpaired surrogate; use text that can be encoded as UTF-8';
   if (key.length * BYTES_PER_CODE_UNIT_MAX <= NAME_BYTES_MAX) return undefined;
   const bytes = Buffer.byteLength(key);
   if (bytes <= NAME_BYTES_MAX) return undefined;
-  const text = `has ${bytes} bytes, but the limit is ${NAME_BYTES_MAX}; shorten or hash it`;
-  return { field, text };
+  return `has ${bytes} bytes, but the limit is ${NAME_BYTES_MAX}; shorten or hash it`;
 }
 
-function checkBounds({ min, max }: Extract<Operation, { type: 'add' }>): Problem | undefined {
-  const problem = checkOptionalInt64('min', min) ?? checkOptionalInt64('max', max);
-  if (problem !== undefined || min === undefined || max === undefined || min <= max) return problem;
-  return { field: 'min', text: `${min} is greater than max (${max}); lower min or raise max` };
+/** Returns the type of a value for an error message. */
+export function typeName(value: unknown): string {
+  return value === null ? 'null' : typeof value;
 }
 
-function checkTtl({ ttlMs }: { readonly ttlMs?: number | undefined }): Problem | undefined {
-  if (ttlMs === undefined) return undefined;
-  if (Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= TTL_MS_MAX) return undefined;
-  const text = `${ttlMs} ms is not valid; use whole milliseconds from 1 ms to 100 years, or omit it`;
-  return { field: 'ttlMs', text };
+function reject(field: string, problem: string | undefined, { nameOf, error }: Dialect): void {
+  if (problem !== undefined) throw error(`${nameOf(field)}: ${problem}`);
 }
 
-function checkOptionalInt64(field: OperationField, value: bigint | undefined): Problem | undefined {
-  return value === undefined ? undefined : checkInt64(field, value);
+function isSafeInteger(field: Field | undefined, value: unknown): value is number {
+  return field?.kind === 'int64' && Number.isSafeInteger(value);
 }
 
-function checkInt64(field: OperationField, value: bigint): Problem | undefined {
-  if (typeof value !== 'bigint') return { field, text: `expected a bigint, got ${typeof value}` };
-  if (value >= INT64_MIN && value <= INT64_MAX) return undefined;
-  return { field, text: `${value} is outside int64; use ${INT64_MIN} to ${INT64_MAX}` };
+function fillInDefaults(draft: Draft, dialect: Dialect): void {
+  for (const { name, isAlwaysSet, defaultValue } of layoutOf(draft.type).clientFields) {
+    if (!isAlwaysSet || draft[name] !== undefined) continue;
+    if (defaultValue === undefined) reject(name, 'is required; set it, even if it is 0', dialect);
+    draft[name] = defaultValue;
+  }
+}
+
+function checkField(field: Field | undefined, value: unknown): string | undefined {
+  switch (field?.kind) {
+    case undefined:
+      return 'is not a field of this operation; omit it';
+    case 'int64':
+      return checkInt64(value);
+    case 'duration':
+      return checkDuration(value);
+    case 'boolean':
+      return typeof value === 'boolean' ? undefined : `expected a boolean, got ${typeName(value)}`;
+  }
+}
+
+function checkInt64(value: unknown): string | undefined {
+  if (typeof value === 'number') {
+    return `${value} is not a safe integer; use a whole number, or a bigint beyond 2^53`;
+  }
+  if (typeof value !== 'bigint') return `expected a bigint or an integer, got ${typeName(value)}`;
+  if (BigInt.asIntN(64, value) === value) return undefined;
+  return `${value} is outside int64; use ${INT64_MIN} to ${INT64_MAX}`;
+}
+
+function checkDuration(ms: unknown): string | undefined {
+  if (typeof ms !== 'number') return `expected a number of milliseconds, got ${typeName(ms)}`;
+  if (Number.isInteger(ms) && ms >= 1 && ms <= TTL_MS_MAX) return undefined;
+  return `${ms} ms is not valid; use whole milliseconds from 1 ms to 100 years, or omit it`;
+}
+
+function checkOrder(
+  draft: Draft,
+  fields: { readonly low: Field; readonly high: Field },
+  { nameOf, error }: Dialect,
+): void {
+  const low = draft[fields.low.name];
+  const high = draft[fields.high.name];
+  if (typeof low !== 'bigint' || typeof high !== 'bigint' || low <= high) return;
+  const [first, second] = [nameOf(fields.low.name), nameOf(fields.high.name)];
+  throw error(
+    `${first}: ${low} is greater than ${second} (${high}); lower ${first} or raise ${second}`,
+  );
 }

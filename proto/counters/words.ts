@@ -1,6 +1,9 @@
 // Little-endian integers in byte arrays. These functions avoid DataView, because creating one takes
 // longer than applying a small entry.
 
+export const INT64_MIN = -(2n ** 63n);
+export const INT64_MAX = 2n ** 63n - 1n;
+
 const TWO_32 = 2 ** 32;
 
 export function readUint16(bytes: Uint8Array, at: number): number {

@@ -2,8 +2,7 @@ import fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { RowError, decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
-import { checkOperation } from '../../proto/counters/validation.ts';
-import { clientOperation } from '../support/client-operation.ts';
+import { clientOperation, problemOf } from '../support/client-operation.ts';
 import { MEMBER_ONLY_ROWS } from '../support/member-only-rows.ts';
 import { OPERATIONS, sampleEntries, sampleState } from './sample-operations.ts';
 import {
@@ -135,7 +134,7 @@ function rows(): Decoder {
     inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
     decode: (bytes) => {
       const operations = decodeRows(parseRows(bytes, 'client')).map(clientOperation);
-      assert.deepEqual(operations.map(checkOperation).filter(Boolean), []);
+      assert.deepEqual(operations.map(problemOf).filter(Boolean), []);
       assert.deepEqual(asBuffer(encodeRows(operations).bytes), asBuffer(bytes));
     },
     rejection: RowError,

@@ -3,7 +3,10 @@ import {
   ExchangeRequest,
   GetRequest,
 } from '../../proto/gen/example/atomic.ts';
-import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../../proto/counters/rows.ts';
+
+const GET = 1;
+const EXCHANGE = 2;
+const COMPARE_EXCHANGE = 3;
 
 /** An entry in the log of braft's example. */
 export type BraftCommand =

@@ -1,10 +1,24 @@
-import type { Operation } from '../../proto/counters/operation.ts';
-import { isMemberOnly } from '../../proto/counters/row-reader.ts';
+import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
+import { parseRows } from '../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
-import type { RowOperation } from '../../proto/counters/rows.ts';
+import { operationOf } from '../../proto/counters/validation.ts';
 
-/** Narrows a row to an operation of the gRPC API. @throws Error if it is member-only. */
+/** Narrows a row to an operation of the gRPC API. @throws RowError if it is member-only. */
 export function clientOperation(row: RowOperation): Operation {
-  if (row.type !== 'count' && !isMemberOnly(encodeRows([row]))) return row;
-  throw new Error(`the ${row.type} of ${row.key} is member-only`);
+  parseRows(encodeRows([row]).bytes, 'client');
+  return row as Operation;
+}
+
+/** Returns the message with which the APIs reject an operation, if they do. */
+export function problemOf(operation: Operation): string | undefined {
+  try {
+    operationOf(
+      { ...operation },
+      { nameOf: (field) => field, error: (text) => new RangeError(text) },
+    );
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return error.message;
+  }
 }

@@ -1,3 +1,4 @@
+import type { RowOperation } from '../../proto/counters/operation.ts';
 import {
   IF_EARLIER,
   IF_EXISTS,
@@ -7,7 +8,6 @@ import {
   LINKED,
   REPLACE_TTL,
   SATURATE,
-  type RowOperation,
 } from '../../proto/counters/rows.ts';
 
 const EXCHANGE = { type: 'exchange', key: 'a', value: 2n } as const;

@@ -1,6 +1,6 @@
 import { resultAt, type Result, type ResultColumns } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
-import type { RowOperation } from '../../proto/counters/rows.ts';
+import type { RowOperation } from '../../proto/counters/operation.ts';
 import type { Failure } from '../../proto/counters/failure.ts';
 import type { Call, ReadCall } from '../../proto/counters/service.ts';
 import {

@@ -1,7 +1,6 @@
-import type { Operation } from '../../proto/counters/operation.ts';
+import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
 import { resultAt, type Result } from '../../proto/counters/results.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
-import type { RowOperation } from '../../proto/counters/rows.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import {

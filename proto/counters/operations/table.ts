@@ -1,12 +1,37 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { add } from './add.ts';
+import { compareExchange } from './compare-exchange.ts';
+import { count } from './count.ts';
+import { deletion } from './delete.ts';
+import { exchange } from './exchange.ts';
+import { expire } from './expire.ts';
+import { get } from './get.ts';
+import type { Layout } from './layout.ts';
 
-/** All operations, by their `type`. */
-export const OPERATIONS = {
-  get: { code: 1, since: FIRST_FORMAT },
-  exchange: { code: 2, since: FIRST_FORMAT },
-  compareExchange: { code: 3, since: FIRST_FORMAT },
-  add: { code: 4, since: FIRST_FORMAT },
-  delete: { code: 5, since: FIRST_FORMAT },
-  expire: { code: 6, since: FIRST_FORMAT },
-  count: { code: 7, since: FIRST_FORMAT },
-};
+/** The operations of all APIs by their type, in the order in which help texts list them. */
+export const CLIENT_OPERATIONS = { add, get, exchange, compareExchange, delete: deletion, expire };
+
+/** All operations by their type, including the member-only ones. */
+export const OPERATIONS = { ...CLIENT_OPERATIONS, count };
+
+export type OperationType = keyof typeof CLIENT_OPERATIONS;
+export type RowType = keyof typeof OPERATIONS;
+
+export const LAYOUTS: readonly Layout<RowType>[] = Object.values(OPERATIONS).map(
+  ({ layout }) => layout,
+);
+
+export const OPERATION_TYPES = Object.values(CLIENT_OPERATIONS).map(({ layout }) => layout.type);
+
+export function layoutOf(type: RowType): Layout<RowType> {
+  return OPERATIONS[type].layout;
+}
+
+/** Whether an operation changes nothing, so that it needs no log entry. */
+export function isRead({ type }: { readonly type: RowType }): boolean {
+  return layoutOf(type).isRead;
+}
+
+/** Returns a type or a field name as lowercase words, such as `compare_exchange`. */
+export function wordsOf(name: string, separator: '_' | '-'): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => separator + letter.toLowerCase());
+}

@@ -1,6 +1,6 @@
 import { TTL_MS_MAX } from '../../../proto/counters/operation.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
-import { ABSOLUTE, type Rows } from '../../../proto/counters/rows.ts';
+import { ABSOLUTE, FLAGS_AT, type Rows } from '../../../proto/counters/rows.ts';
 import { writeSigned, writeUint16 } from '../../../proto/counters/words.ts';
 
 /**
@@ -8,13 +8,16 @@ import { writeSigned, writeUint16 } from '../../../proto/counters/words.ts';
  * time `wallTimeMs`. It changes a copy, because a router may resend the rows to the next leader.
  */
 export function withRelativeTimes(rows: Rows, wallTimeMs: number): Rows {
+  if (rows.hasAbsoluteTimes === false) return rows;
   let bytes: Uint8Array | undefined;
   for (const row = new RowReader(rows.bytes); row.next();) {
     if (!row.has(ABSOLUTE)) continue;
     bytes ??= new Uint8Array(rows.bytes);
-    writeUint16(bytes, row.startAt + 1, row.flags & ~ABSOLUTE);
-    if (row.ttlMs === undefined) continue;
-    writeSigned(bytes, row.ttlAt, Math.min(Math.max(0, row.ttlMs - wallTimeMs), TTL_MS_MAX));
+    writeUint16(bytes, row.startAt + FLAGS_AT, row.flags & ~ABSOLUTE);
+    const { layout, ttlMs: timeMs } = row;
+    if (layout.ttl === undefined || timeMs === undefined) continue;
+    const ttlMs = Math.min(Math.max(0, timeMs - wallTimeMs), TTL_MS_MAX);
+    writeSigned(bytes, row.offsetOf(layout.ttl), ttlMs);
   }
   return bytes === undefined ? rows : { bytes, count: rows.count };
 }

@@ -1,3 +1,4 @@
+import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
 import {
   CANCELLED,
   DONE,
@@ -11,28 +12,8 @@ import {
   WINDOW_EXCEEDED,
 } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
-import {
-  ADD,
-  COMPARE_EXCHANGE,
-  COUNT,
-  DELETE,
-  EXCHANGE,
-  EXPIRE,
-  GET,
-  type OperationKind,
-  type Rows,
-} from '../../../proto/counters/rows.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
-
-const KIND_NAMES: Readonly<Record<OperationKind, string>> = {
-  [GET]: 'get',
-  [EXCHANGE]: 'exchange',
-  [COMPARE_EXCHANGE]: 'compare_exchange',
-  [ADD]: 'add',
-  [DELETE]: 'delete',
-  [EXPIRE]: 'expire',
-  [COUNT]: 'count',
-};
 
 const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [DONE, 'done'],
@@ -47,12 +28,13 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [REQUEST_TABLE_FULL, 'request_table_full'],
 ]);
 
-/** Kinds and statuses are below this number. */
-const CODES = 16;
+/** Statuses are below this number. */
+const STATUSES = 16;
+const CODE_MAX = Math.max(...LAYOUTS.map(({ code }) => code));
 
 /** Counts the results and the rejections of one member's service since the process started. */
 export class OperationCounts {
-  readonly #counts = new Float64Array(CODES * CODES);
+  readonly #counts = new Float64Array(cellOf(CODE_MAX + 1, 0));
   readonly #rejections = new Map<Failure['reason'], number>();
 
   /** Batches that were rejected without being proposed, by reason. */
@@ -60,13 +42,11 @@ export class OperationCounts {
     return this.#rejections;
   }
 
-  recordReads(operations: number): void {
-    this.#add(GET * CODES + DONE, operations);
-  }
-
-  recordWrites({ bytes }: Rows, statuses: Uint8Array): void {
-    const row = new RowReader(bytes);
-    for (let at = 0; row.next(); at++) this.#add(row.kind * CODES + (statuses[at] ?? 0), 1);
+  record({ bytes }: Rows, statuses: Uint8Array): void {
+    for (let row = new RowReader(bytes), at = 0; row.next(); at++) {
+      const cell = cellOf(row.layout.code, statuses[at] ?? 0);
+      this.#counts[cell] = (this.#counts[cell] ?? 0) + 1;
+    }
   }
 
   recordRejection({ reason }: Failure, batches = 1): void {
@@ -75,14 +55,15 @@ export class OperationCounts {
 
   /** Returns the number of operations for every kind and status. */
   results(): readonly { readonly kind: string; readonly status: string; readonly count: number }[] {
-    return Object.entries(KIND_NAMES).flatMap(([code, kind]) =>
+    return LAYOUTS.flatMap(({ type, code }) =>
       [...STATUS_NAMES].map(([statusCode, status]) => {
-        return { kind, status, count: this.#counts[Number(code) * CODES + statusCode] ?? 0 };
+        const count = this.#counts[cellOf(code, statusCode)] ?? 0;
+        return { kind: wordsOf(type, '_'), status, count };
       }),
     );
   }
+}
 
-  #add(cell: number, operations: number): void {
-    this.#counts[cell] = (this.#counts[cell] ?? 0) + operations;
-  }
+function cellOf(code: number, status: number): number {
+  return code * STATUSES + status;
 }

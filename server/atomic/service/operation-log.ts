@@ -1,7 +1,7 @@
-import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
+import type { RowOperation } from '../../../proto/counters/operation.ts';
+import { CLIENT_OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import { DONE, SESSION_UNKNOWN, resultAt } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import { SATURATE, type RowOperation } from '../../../proto/counters/rows.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Results } from '../state/results.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
@@ -25,7 +25,10 @@ export function logWrites(
     if (status >= SESSION_UNKNOWN) continue;
     const { type } = operation;
     const name = type === 'compareExchange' ? 'cas' : type;
-    const [oldValue, newValue] = status === DONE ? valuesOf(operation, value) : [value, value];
+    const [oldValue = 'unknown', newValue] =
+      status === DONE && type !== 'count'
+        ? CLIENT_OPERATIONS[type].api.change(operation, value)
+        : [value, value];
     logger.info(
       `Handled operation ${name} on ${subjectOf(operation)} at log_index=${index} ` +
         `success=${Number(status === DONE)} old_value=${oldValue} new_value=${newValue}`,
@@ -36,28 +39,4 @@ export function logWrites(
 function subjectOf({ type, key }: RowOperation): string {
   if (type === 'count') return 'all keys';
   return typeof key === 'bigint' ? `id=${key}` : `name=${JSON.stringify(key)}`;
-}
-
-/** Returns the values before and after a successful operation that reported `value`. */
-function valuesOf(operation: RowOperation, value: bigint): readonly [bigint | 'unknown', bigint] {
-  switch (operation.type) {
-    case 'get':
-    case 'count':
-    case 'expire':
-      return [value, value];
-    case 'add':
-      return [mayHaveSaturated(operation, value) ? 'unknown' : value - operation.delta, value];
-    case 'exchange':
-      return [value, operation.value];
-    case 'compareExchange':
-      return [value, operation.newValue];
-    case 'delete':
-      return [value, 0n];
-  }
-}
-
-/** The result of an add that stopped at a bound does not show how much was added. */
-function mayHaveSaturated(add: Extract<RowOperation, { type: 'add' }>, sum: bigint): boolean {
-  const { modifiers = 0, min = INT64_MIN, max = INT64_MAX } = add;
-  return (modifiers & SATURATE) !== 0 && (sum === min || sum === max);
 }

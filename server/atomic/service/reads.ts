@@ -100,7 +100,7 @@ export class ReadBatcher {
     }
     if (isDue) return 'due';
     read.finish();
-    counts.recordReads(request.rows.count);
+    counts.record(request.rows, results.statuses);
     request.succeeded(results, node.commitPosition());
     return 'served';
   }

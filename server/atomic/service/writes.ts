@@ -160,7 +160,7 @@ export class WriteBatcher {
     for (const write of writes) {
       const columns = results.columns(at, write.operations);
       const { statuses } = columns;
-      counts.recordWrites(write.batch.rows, statuses);
+      counts.record(write.batch.rows, statuses);
       if (statuses[0] === TABLE_FULL || statuses.includes(MEMORY_FULL)) expiry.hurry();
       const failure = BATCH_FAILURES.get(statuses[0]);
       if (failure === undefined) write.succeed(columns, position);

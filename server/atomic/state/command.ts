@@ -2,13 +2,7 @@ import { Buffer } from 'node:buffer';
 import { REQUEST_ID_BYTES_MAX, type Operation } from '../../../proto/counters/operation.ts';
 import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import {
-  COMPARE_EXCHANGE,
-  EXCHANGE,
-  FIELD_BYTES,
-  GET,
-  type Rows,
-} from '../../../proto/counters/rows.ts';
+import { FIELD_BYTES, type Rows } from '../../../proto/counters/rows.ts';
 import {
   CompareExchangeRequest,
   ExchangeRequest,
@@ -23,8 +17,11 @@ import { POSITIONS, type PositionRange } from './key-table.ts';
 import type { Settings } from './settings.ts';
 import type { Registration } from './sessions.ts';
 
-// Command types, the first byte of a log entry's data. An entry in braft's format starts with its
-// `OperationKind` (1 to 3) instead. Never reuse a number.
+// Command types, the first byte of a log entry's data. The first three are those of braft's
+// example. Never reuse a number.
+const GET = 1;
+const EXCHANGE = 2;
+const COMPARE_EXCHANGE = 3;
 const DEVELOPMENT_TYPES = { first: 16, last: 24 };
 const CONFIGURE = 32;
 const WRITES = 33;

@@ -4,6 +4,8 @@ import {
   NAME_BYTES_MAX,
   type Key,
 } from '../../../proto/counters/operation.ts';
+import type { Field } from '../../../proto/counters/operations/layout.ts';
+import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import {
   CANCELLED,
   DONE,
@@ -15,16 +17,9 @@ import {
   resultAt,
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
-import { NO_FIELD, RowReader } from '../../../proto/counters/row-reader.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import {
-  ADD,
-  COMPARE_EXCHANGE,
-  COUNT,
-  DELETE,
-  EXCHANGE,
-  EXPIRE,
-  GET,
   IF_EARLIER,
   IF_EXISTS,
   IF_LATER,
@@ -36,6 +31,7 @@ import {
   type Rows,
 } from '../../../proto/counters/rows.ts';
 import { readInt64, readWord } from '../../../proto/counters/words.ts';
+import { fail } from '../../raft/index.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { KeyTable } from './key-table.ts';
 import {
@@ -66,6 +62,12 @@ export type ReadResult = {
   /** True if one of the keys will be expired once a stamp of the read's time is applied. */
   readonly isDue: boolean;
 };
+
+const ADD = OPERATIONS.add.layout.field;
+const EXCHANGE = OPERATIONS.exchange.layout.field;
+const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
+const DELETE = OPERATIONS.delete.layout.field;
+const EXPIRE = OPERATIONS.expire.layout.field;
 
 /** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
 const PAST = -1;
@@ -101,7 +103,9 @@ export class Counters {
 
   /** Executes the next `count` rows, and writes their results from `at`. */
   execute(row: RowReader, count: number, results: Results, at: number): void {
-    for (let index = 0; index < count && row.next(); index++) {
+    checkCapacity(results, at, count);
+    for (let index = 0; index < count; index++) {
+      if (!row.next()) fail(`the batch has only ${index} of ${count} rows`);
       if (row.has(LINKED)) {
         const linked = linkedRows(row, count - index);
         this.#executeAtomically(linked, results, at + index, (status) => status === MEMORY_FULL);
@@ -115,6 +119,7 @@ export class Counters {
 
   /** Executes all rows or, if one of them fails, none. */
   executeTransaction(rows: Rows, results: Results, at: number): void {
+    checkCapacity(results, at, rows.count);
     this.#executeAtomically(rows, results, at, (status) => status !== DONE);
   }
 
@@ -124,14 +129,17 @@ export class Counters {
     const timeMs = Math.max(nowMs, this.#environment.timeMs);
     let hasTtl = false;
     let isDue = false;
-    for (let row = new RowReader(rows.bytes), index = 0; row.next(); index++) {
+    let index = 0;
+    for (const row = new RowReader(rows.bytes); row.next(); index++) {
       this.#find(row);
-      if (row.kind === COUNT) this.#count();
-      results.set(index, DONE, this.#low, this.#high);
+      if (!row.layout.isRead) fail(`row ${index} of a read is the write ${row.layout.type}`);
+      const status = this.#apply(row);
+      results.set(index, status, this.#low, this.#high);
       results.setTtl(index, this.#ttl(timeMs));
       hasTtl ||= this.#expiresAt !== NEVER;
       isDue ||= isExpired(this.#expiresAt, timeMs);
     }
+    checkCount(rows, index);
     return { results: results.columns(0, rows.count), hasTtl, isDue };
   }
 
@@ -168,46 +176,48 @@ export class Counters {
       this.#cancel(rows, results, at, index);
       return;
     }
+    checkCount(rows, undoLog.length);
   }
 
   #apply(row: RowReader): number {
-    switch (row.kind) {
-      case GET:
+    switch (row.layout.type) {
+      case 'get':
         return DONE;
-      case ADD:
+      case 'add':
         return row.has(SATURATE) ? this.#addSaturating(row) : this.#add(row);
-      case EXCHANGE:
-        return row.ifAbsent && this.#exists ? NOT_APPLIED : this.#exchange(row);
-      case COMPARE_EXCHANGE:
-        return this.#matches(row) ? this.#exchange(row) : NOT_APPLIED;
-      case DELETE:
+      case 'exchange':
+        if (row.hasField(EXCHANGE.ifAbsent) && this.#exists) return NOT_APPLIED;
+        return this.#exchange(row, EXCHANGE.value);
+      case 'compareExchange':
+        if (!this.#matches(row, COMPARE_EXCHANGE.expectedValue)) return NOT_APPLIED;
+        return this.#exchange(row, COMPARE_EXCHANGE.newValue);
+      case 'delete':
         return this.#delete(row);
-      case EXPIRE:
+      case 'expire':
         return this.#expire(row);
-      case COUNT:
+      case 'count':
         return this.#count();
     }
   }
 
   #add(row: RowReader): number {
-    const { bytes, minAt, maxAt } = row;
-    const deltaHigh = readWord(bytes, row.valueAt + 4);
-    const low = (this.#low + readWord(bytes, row.valueAt)) | 0;
+    const deltaAt = row.offsetOf(ADD.delta);
+    const deltaHigh = readWord(row.bytes, deltaAt + 4);
+    const low = (this.#low + readWord(row.bytes, deltaAt)) | 0;
     const carry = low >>> 0 < this.#low >>> 0 ? 1 : 0;
     const high = (this.#high + deltaHigh + carry) | 0;
     // The sum overflows if its sign differs from the signs of both operands.
     if (((this.#high ^ high) & (deltaHigh ^ high)) < 0) return OVERFLOW;
-    if (minAt !== NO_FIELD && compareToField(low, high, bytes, minAt) < 0) return NOT_APPLIED;
-    if (maxAt !== NO_FIELD && compareToField(low, high, bytes, maxAt) > 0) return NOT_APPLIED;
+    if (row.hasField(ADD.min) && compareToField(low, high, row, ADD.min) < 0) return NOT_APPLIED;
+    if (row.hasField(ADD.max) && compareToField(low, high, row, ADD.max) > 0) return NOT_APPLIED;
     return this.#storeSum(row, low, high);
   }
 
   #addSaturating(row: RowReader): number {
-    const { bytes, minAt, maxAt } = row;
-    const min = minAt === NO_FIELD ? INT64_MIN : readInt64(bytes, minAt);
-    const max = maxAt === NO_FIELD ? INT64_MAX : readInt64(bytes, maxAt);
+    const min = row.int64(ADD.min) ?? INT64_MIN;
+    const max = row.int64(ADD.max) ?? INT64_MAX;
     const value = (BigInt(this.#high) << 32n) | BigInt(this.#low >>> 0);
-    let sum = value + readInt64(bytes, row.valueAt);
+    let sum = value + readInt64(row.bytes, row.offsetOf(ADD.delta));
     if (sum < min) sum = min;
     if (sum > max) sum = max;
     if (sum - value < INT64_MIN || sum - value > INT64_MAX) return OVERFLOW;
@@ -225,17 +235,19 @@ export class Counters {
     return DONE;
   }
 
-  #exchange(row: RowReader): number {
+  #exchange(row: RowReader, value: Field): number {
     if (row.has(IF_EXISTS) && !this.#exists) return NOT_APPLIED;
-    const keepsTtl = row.ttlAt === NO_FIELD && !row.has(REPLACE_TTL);
+    const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
     const expiresAt = keepsTtl ? this.#expiresAt : this.#expiryFrom(row);
-    const low = readWord(row.bytes, row.valueAt);
-    const high = readWord(row.bytes, row.valueAt + 4);
+    const at = row.offsetOf(value);
+    const low = readWord(row.bytes, at);
+    const high = readWord(row.bytes, at + 4);
     return this.#store(low, high, expiresAt) ? DONE : MEMORY_FULL;
   }
 
   #delete(row: RowReader): number {
-    if (row.expectedAt !== NO_FIELD && !this.#matches(row)) return NOT_APPLIED;
+    const { expectedValue } = DELETE;
+    if (row.hasField(expectedValue) && !this.#matches(row, expectedValue)) return NOT_APPLIED;
     this.#remove();
     return DONE;
   }
@@ -260,8 +272,8 @@ export class Counters {
     return DONE;
   }
 
-  #matches({ bytes, expectedAt }: RowReader): boolean {
-    return compareToField(this.#low, this.#high, bytes, expectedAt) === 0;
+  #matches(row: RowReader, expected: Field): boolean {
+    return compareToField(this.#low, this.#high, row, expected) === 0;
   }
 
   #expiryFrom({ ttlMs }: RowReader): number {
@@ -351,6 +363,15 @@ export class Counters {
   }
 }
 
+/** A typed array ignores writes beyond its end, which would lose results without a trace. */
+function checkCapacity({ statuses: { length } }: Results, at: number, count: number): void {
+  if (at + count > length) fail(`cannot write ${count} results at ${at}: there are ${length}`);
+}
+
+function checkCount({ count }: Rows, rowsRead: number): void {
+  if (rowsRead !== count) fail(`the batch has ${rowsRead} rows, but its count is ${count}`);
+}
+
 /** Advances `row` to the last of at most `countMax` linked rows, and returns all of them. */
 function linkedRows(row: RowReader, countMax: number): Rows {
   const { startAt } = row;
@@ -362,13 +383,16 @@ function linkedRows(row: RowReader, countMax: number): Rows {
 /** Whether the conditions of an expire hold. `remainingMs` is Infinity for a key without a TTL. */
 function allowsExpiry(row: RowReader, remainingMs: number): boolean {
   if (row.has(remainingMs === Infinity ? IF_TTL : IF_NO_TTL)) return false;
-  const { ttlMs = Infinity, marginMs = 0 } = row;
+  const { ttlMs = Infinity } = row;
+  const marginMs = row.duration(EXPIRE.marginMs) ?? 0;
   if (row.has(IF_LATER) && ttlMs <= remainingMs + marginMs) return false;
   return !row.has(IF_EARLIER) || ttlMs === 0 || ttlMs < remainingMs - marginMs;
 }
 
-/** Returns -1, 0 or 1, as the int64 with the given halves is to the one at `at`. */
-function compareToField(low: number, high: number, bytes: Uint8Array, at: number): number {
+/** Returns -1, 0 or 1, as the int64 with the given halves is to a field of the row. */
+function compareToField(low: number, high: number, row: RowReader, field: Field): number {
+  const { bytes } = row;
+  const at = row.offsetOf(field);
   const otherHigh = readWord(bytes, at + 4);
   if (high !== otherHigh) return high < otherHigh ? -1 : 1;
   const otherLow = readWord(bytes, at);

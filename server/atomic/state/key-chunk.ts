@@ -1,3 +1,4 @@
+import { fail } from '../../raft/index.ts';
 import { NEVER, WORD_BYTES, compareKeys, expiryOf, recordEnd } from './record.ts';
 
 /** The offset that a free slot holds. The first word of an arena is therefore unused. */
@@ -111,6 +112,9 @@ export class KeyChunk {
 
   /** Copies a record into the chunk. It must fit, and its key must be new. */
   insert(hash: number, words: Int32Array, at: number): void {
+    // The search for a free slot would not end in a full chunk.
+    if (!this.#hasFreeSlot)
+      fail(`cannot insert: ${this.count} of ${this.slotCount} slots are used`);
     const mask = this.slotCount - 1;
     let slot = hash & mask;
     while (this.recordAt(slot) !== NO_RECORD) slot = (slot + 1) & mask;
@@ -125,6 +129,9 @@ export class KeyChunk {
   write(to: number, words: Int32Array, at: number): number {
     const length = recordEnd(words, at) - at;
     const arena = this.words;
+    if (at + length > words.length || to === NO_RECORD || to + length > arena.length) {
+      fail(`cannot copy ${length} words from ${at} of ${words.length} to ${to} of ${arena.length}`);
+    }
     for (let offset = 0; offset < length; offset++) arena[to + offset] = words[at + offset] ?? 0;
     const expiresAt = expiryOf(words, at);
     if (expiresAt !== NEVER && expiresAt < this.earliestExpiry) this.earliestExpiry = expiresAt;
@@ -134,6 +141,7 @@ export class KeyChunk {
   /** Removes a slot's record. A later record may move into the slot. */
   remove(slot: number): void {
     const at = this.recordAt(slot);
+    if (at === NO_RECORD) fail(`cannot remove slot ${slot} of ${this.slotCount}: it has no record`);
     this.liveWords -= recordEnd(this.words, at) - at;
     this.count--;
     // Move back every following record whose probe sequence passes through the hole.

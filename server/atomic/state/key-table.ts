@@ -1,7 +1,16 @@
+import { fail } from '../../raft/index.ts';
 import { TableDigest } from './digest.ts';
 import type { Hashing } from './hashing.ts';
 import { KeyChunk, NO_RECORD, logicalBytes } from './key-chunk.ts';
-import { ID_RECORD_WORDS, NEVER, WORD_BYTES, expiryOf, isExpired, recordEnd } from './record.ts';
+import {
+  ID_RECORD_WORDS,
+  NEVER,
+  WORD_BYTES,
+  compareKeys,
+  expiryOf,
+  isExpired,
+  recordEnd,
+} from './record.ts';
 
 /** The number of hash positions. */
 export const POSITIONS = 2 ** 32;
@@ -113,6 +122,11 @@ export class KeyTable {
   put(words: Int32Array, at = 0): void {
     const length = recordEnd(words, at) - at;
     const old = this.#chunk.recordAt(this.#slot);
+    if (old !== NO_RECORD && compareKeys(this.found, old, words, at) !== 0) {
+      fail(
+        `cannot put a record into slot ${this.#slot} at position ${this.position}: it holds another key`,
+      );
+    }
     if (old !== NO_RECORD && recordEnd(this.found, old) - old === length) {
       this.digest.count(this.found, old, -1);
       this.#writableChunk().write(old, words, at);
@@ -204,7 +218,7 @@ export class KeyTable {
 
   #chunkOf(hash: number): KeyChunk {
     const chunk = this.#directory[this.#prefixOf(hash)];
-    if (chunk === undefined) throw new Error(`the directory has no chunk for the hash ${hash}`);
+    if (chunk === undefined) fail(`the directory of depth ${this.#depth} lacks the hash ${hash}`);
     return chunk;
   }
 
@@ -240,6 +254,7 @@ export class KeyTable {
     const prefix = this.#prefixOf(this.#hash);
     const start = prefix - (prefix % width);
     const share = width / chunks.length;
+    if (share < 1) fail(`cannot divide ${width} directory entries among ${chunks.length} chunks`);
     this.#allocatedBytes -= this.#chunk.allocatedBytes;
     for (const [at, chunk] of chunks.entries()) {
       this.#directory.fill(chunk, start + at * share, start + (at + 1) * share);

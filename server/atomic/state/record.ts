@@ -7,6 +7,7 @@
 // contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
 import { readWord, writeWord } from '../../../proto/counters/words.ts';
+import { fail } from '../../raft/index.ts';
 
 export const WORD_BYTES = 4;
 /** Offset of the key within a record. */
@@ -20,6 +21,7 @@ export const ID_RECORD_WORDS = KEY_AT + 2 * INT64_WORDS;
 
 const NAME_LENGTH_BITS = 10;
 const NAME_LENGTH_MASK = (1 << NAME_LENGTH_BITS) - 1;
+const VALUE_WORDS_MAX = 2 ** (32 - NAME_LENGTH_BITS) - 1;
 const TWO_32 = 2 ** 32;
 
 /** Returns the length of the record's name in bytes, or 0 if its key is an ID. */
@@ -54,12 +56,18 @@ export function isExpired(expiresAt: number, timeMs: number): boolean {
 
 /** Sets the header of the record at the start of `words`. */
 export function setHeader(words: Int32Array, nameBytes: number, valueWords: number): void {
+  if (nameBytes > NAME_LENGTH_MASK || valueWords > VALUE_WORDS_MAX) {
+    fail(`a header cannot hold a name of ${nameBytes} bytes and a value of ${valueWords} words`);
+  }
   words[0] = nameBytes | (valueWords << NAME_LENGTH_BITS);
 }
 
 /** Sets the key of the record at the start of `words` to `length` bytes of `bytes`. */
 export function setKey(words: Int32Array, bytes: Uint8Array, from: number, length: number): void {
   const end = from + length;
+  if (end > bytes.length || length > (words.length - KEY_AT) * WORD_BYTES) {
+    fail(`cannot copy bytes ${from}..${end} of ${bytes.length} to a key in ${words.length} words`);
+  }
   let to = KEY_AT;
   let at = from;
   for (; at + WORD_BYTES <= end; at += WORD_BYTES) words[to++] = readWord(bytes, at);

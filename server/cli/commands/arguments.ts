@@ -1,5 +1,6 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
+import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
 import { DEFAULT_GROUP } from '../../../client/atomic-client.ts';
 import type { ClientTls } from '../../../client/connection/tls.ts';
 
@@ -9,9 +10,11 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'log-each-request',
   'exactly-once',
   'verify',
-  'if-absent',
   'add',
   'allow-stale',
+  ...LAYOUTS.flatMap(({ clientFields }) => clientFields)
+    .filter(({ kind }) => kind === 'boolean')
+    .map(({ name }) => flagOf(name)),
 ]);
 
 /** Addresses of the servers that `npm start` runs. */
@@ -47,6 +50,11 @@ function switchOf(name: string, value: string | undefined): string[] | undefined
 /** Only `--exactly-once` can be true by default, so the other flags have no negated form. */
 function falseSwitch(name: string): string[] {
   return name === 'exactly-once' ? ['--no-exactly-once'] : [];
+}
+
+/** Returns the name of an operation's field on the command line: `ttl` for `ttlMs`. */
+export function flagOf(field: string): string {
+  return wordsOf(field.replace(/(Ms|Value)$/, ''), '-');
 }
 
 /** Parses a signed 64-bit integer argument. */

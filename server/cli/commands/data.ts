@@ -1,5 +1,6 @@
 import { Command } from 'commander';
-import type { Key, Operation } from '../../../proto/counters/operation.ts';
+import type { Key } from '../../../proto/counters/operation.ts';
+import { isRead } from '../../../proto/counters/operations/table.ts';
 import type { WriteOptions } from '../../../client/api/call-types.ts';
 import { connect, DEFAULT_TIMEOUT_MS, type AtomicClient } from '../../../client/atomic-client.ts';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
@@ -11,13 +12,7 @@ import {
   withExactlyOnceFlags,
   type CounterFlags,
 } from './counter-flags.ts';
-import {
-  reportOf,
-  ttlReportOf,
-  ttlText,
-  type OperationResult,
-  type Report,
-} from './operation-report.ts';
+import { reportOf, ttlReportOf, ttlText, type Report } from './operation-report.ts';
 import { keyCommand, operationSyntaxes, requestId } from './operation-syntax.ts';
 import { parseTransaction, transactionReportOf } from './transaction.ts';
 
@@ -27,11 +22,11 @@ const LIST_PAGE_SIZE = 1_000;
 
 /** Creates the commands that read and write counters. */
 export function dataCommands(terminal: Terminal): Command[] {
-  const operations = operationSyntaxes().map(({ command, operation }) => {
-    if (command.name() !== 'get') withRequestIdFlag(command);
+  const operations = operationSyntaxes().map(({ type, command, operation }) => {
+    if (!isRead({ type })) withRequestIdFlag(command);
     return withAction(command, terminal, async (client, options) => {
       const parsed = operation();
-      return reportOf(parsed, await execute(client, parsed, options));
+      return reportOf(parsed, await client.execute(parsed, options));
     });
   });
   return [...operations, ttlCommand(terminal), listCommand(terminal), transactionCommand(terminal)];
@@ -101,8 +96,9 @@ function withAction(
   return command.action(async () => {
     const flags = command.opts<DataFlags>();
     const { requestId } = flags;
+    const options = requestId === undefined ? {} : { requestId };
     await using client = connect(connectOptionsOf(flags));
-    const { json, text, failure } = await run(client, { requestId }).catch((error: unknown) => {
+    const { json, text, failure } = await run(client, options).catch((error: unknown) => {
       throw requestId === undefined ? error : withRetryAdvice(error);
     });
     const output = flags.json === true ? jsonOf(json) : text;
@@ -117,36 +113,4 @@ function withRetryAdvice(error: unknown): unknown {
     'it may have taken effect: repeat the command with the same --request-id within the ' +
     'request window (2 minutes by default)';
   return new CommandError(`${error.message}; ${advice}`, EXIT.unknownOutcome);
-}
-
-async function execute(
-  client: AtomicClient,
-  operation: Operation,
-  options: WriteOptions,
-): Promise<OperationResult> {
-  const { key } = operation;
-  switch (operation.type) {
-    case 'get':
-      return { value: await client.get(key) };
-    case 'add': {
-      const { delta, min, max, ttlMs } = operation;
-      return client.add(key, delta, { ...options, min, max, ttlMs });
-    }
-    case 'exchange': {
-      const withTtl = { ...options, ttlMs: operation.ttlMs };
-      if (operation.ifAbsent !== true) {
-        return { oldValue: await client.exchange(key, operation.value, withTtl) };
-      }
-      const { created, value } = await client.create(key, operation.value, withTtl);
-      return { applied: created, existed: !created, oldValue: created ? 0n : value };
-    }
-    case 'compareExchange': {
-      const { expectedValue, newValue } = operation;
-      return client.compareExchange(key, { expectedValue, newValue }, options);
-    }
-    case 'delete':
-      return client.delete(key, { ...options, expectedValue: operation.expectedValue });
-    case 'expire':
-      return client.expire(key, operation.ttlMs, options);
-  }
 }

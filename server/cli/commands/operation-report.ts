@@ -1,13 +1,12 @@
 import prettyMs from 'pretty-ms';
 import type { Key, Operation } from '../../../proto/counters/operation.ts';
+import { CLIENT_OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import type { OperationResults } from '../../../client/api/call-types.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
 import { printableName } from '../terminal.ts';
 import { NO_TTL } from './operation-syntax.ts';
 
-/** What the client returns for an operation. A plain get or exchange returns only a value. */
-export type OperationResult =
-  OperationResults[Operation['type']] | { readonly value: bigint } | { readonly oldValue: bigint };
+type OperationResult = OperationResults[Operation['type']];
 
 /** The output of a command. A `failure` is reported after the output is printed. */
 export type Report = {
@@ -24,7 +23,7 @@ export function reportOf(operation: Operation, result: OperationResult): Report 
   if (isApplied(result)) return { json, text, failure: undefined };
   const failure = failureOf(operation, result);
   // A script must not mistake the unchanged value for the result of its addition.
-  return { json, text: operation.type === 'add' ? undefined : text, failure };
+  return { json, text: failure.exitCode === EXIT.outOfBounds ? undefined : text, failure };
 }
 
 /** Returns the output of `ttl` and `expire`. */
@@ -39,45 +38,26 @@ export function ttlText(ttlMs: number | undefined): string {
   return ttlMs === undefined ? NO_TTL : prettyMs(ttlMs, { hideYear: true });
 }
 
-/** Returns the key and the result, and for an exchange or a cas also the value after it. */
+/** Returns the key and the result. If that has the old value, it adds the new one. */
 export function jsonResultOf(operation: Operation, result: OperationResult): object {
   const json = { ...keyFieldOf(operation.key), ...result };
-  if (operation.type !== 'exchange' && operation.type !== 'compareExchange') return json;
-  const stored = operation.type === 'exchange' ? operation.value : operation.newValue;
-  return { ...json, newValue: isApplied(result) ? stored : valueOf(result) };
+  if (!('oldValue' in result)) return json;
+  const [, stored] = CLIENT_OPERATIONS[operation.type].api.change(operation, result.oldValue);
+  return { ...json, newValue: isApplied(result) ? stored : result.oldValue };
 }
 
-/** Returns the value after a get, add or expire, and the value before any other operation. */
+/** Returns the value that the operation reports, which is the one after it or the one before. */
 export function valueOf(result: OperationResult): bigint {
   return 'value' in result ? result.value : result.oldValue;
 }
 
 /** Explains which bound or condition kept an operation from being applied. */
 export function failureOf(operation: Operation, result: OperationResult): CommandError {
+  const { command } = CLIENT_OPERATIONS[operation.type].api;
   const value = valueOf(result);
-  const cause = `${keyText(operation.key)} ${causeOf(operation, value)}`;
-  const exitCode = operation.type === 'add' ? EXIT.outOfBounds : EXIT.mismatch;
-  return new CommandError(`${cause}; nothing was changed`, exitCode);
-}
-
-function causeOf(operation: Operation, value: bigint): string {
-  switch (operation.type) {
-    case 'add': {
-      const { delta, min, max } = operation;
-      const sum = value + delta;
-      const bound =
-        min !== undefined && sum < min ? `below --min ${min}` : `above --max ${String(max)}`;
-      return `holds ${value}, and adding ${delta} would give ${sum}, which is ${bound}`;
-    }
-    case 'exchange':
-      return `already exists and holds ${value}`;
-    case 'compareExchange':
-    case 'delete':
-      return `holds ${value}, not ${String(operation.expectedValue)}`;
-    case 'get':
-    case 'expire':
-      throw new Error(`${operation.type} has no condition that could fail`);
-  }
+  const cause = command.explain?.(operation, value) ?? `holds ${value}`;
+  const exitCode = command.failsAtBound === true ? EXIT.outOfBounds : EXIT.mismatch;
+  return new CommandError(`${keyText(operation.key)} ${cause}; nothing was changed`, exitCode);
 }
 
 function isApplied(result: OperationResult): boolean {

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { Argument, Command, InvalidArgumentError } from 'commander';
+import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import {
   canonicalKey,
   REQUEST_ID_BYTES_MAX,
@@ -7,12 +7,23 @@ import {
   type Key,
   type Operation,
 } from '../../../proto/counters/operation.ts';
-import { checkOperation } from '../../../proto/counters/validation.ts';
+import type { Field } from '../../../proto/counters/operations/layout.ts';
+import {
+  CLIENT_OPERATIONS,
+  OPERATION_TYPES,
+  wordsOf,
+  type OperationType,
+} from '../../../proto/counters/operations/table.ts';
+import { checkKey, operationOf, type Dialect } from '../../../proto/counters/validation.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
-import { int64 } from './arguments.ts';
+import { flagOf, int64 } from './arguments.ts';
 
 /** The command of one operation, without connection flags, and a getter for what it has parsed. */
-export type OperationSyntax = { readonly command: Command; readonly operation: () => Operation };
+export type OperationSyntax = {
+  readonly type: OperationType;
+  readonly command: Command;
+  readonly operation: () => Operation;
+};
 
 const DURATION_UNITS_MS = new Map([
   ['ms', 1],
@@ -26,85 +37,52 @@ const DURATION_PART = /(\d{1,15})(ms|s|m|h|d) ?/g;
 /** The word for "no TTL", in arguments and in output. */
 export const NO_TTL = 'none';
 
+const DIALECT: Dialect = {
+  nameOf: (field) => `--${flagOf(field)}`,
+  error: (message) => new CommandError(message, EXIT.badInput),
+};
+
 /** Creates the syntax of every operation. Each can parse one command line. */
 export function operationSyntaxes(): OperationSyntax[] {
-  return [add(), get(), exchange(), compareExchange(), deletion(), expire()];
+  return OPERATION_TYPES.map(syntaxOf);
 }
 
-function add(): OperationSyntax {
-  const delta = new Argument('[delta]', 'a 64-bit integer, which may be negative');
-  const command = keyCommand('add')
-    .description('Add to a counter and print the new value.')
-    .addArgument(delta.argParser(int64).default(1n, '1'))
-    .option('--min <value>', 'change nothing if the result would be lower (exit code 7)', int64)
-    .option('--max <value>', 'change nothing if the result would be higher (exit code 7)', int64)
-    .option('--ttl <duration>', 'set a TTL, such as 30s or 1h30m, if the key has none', duration);
+function syntaxOf(type: OperationType): OperationSyntax {
+  const { layout, api } = CLIENT_OPERATIONS[type];
+  const { name, summary, help } = api.command;
+  const command = keyCommand(name ?? wordsOf(type, '-')).description(summary);
+  if (name !== undefined) command.alias(wordsOf(type, '-'));
+  const getters = layout.clientFields.map((field) => {
+    const declare = field.isPositional ? declareArgument : declareFlag;
+    return { name: field.name, get: declare(command, field, help[field.name]) };
+  });
   const operation = (): Operation => {
-    const [key, delta] = command.processedArgs as [Key, bigint];
-    const { min, max, ttl } = command.opts<{ min?: bigint; max?: bigint; ttl?: number }>();
-    if (min !== undefined && max !== undefined && min > max) {
-      const message = `--min ${min} is greater than --max ${max}; lower --min or raise --max`;
-      throw new CommandError(message, EXIT.badInput);
-    }
-    return { type: 'add', key, delta, min, max, ttlMs: ttl };
+    const values = Object.fromEntries(getters.map(({ name, get }) => [name, get()]));
+    return operationOf({ ...values, type, key: command.processedArgs[0] as Key }, DIALECT);
   };
-  return { command, operation };
+  return { type, command, operation };
 }
 
-function get(): OperationSyntax {
-  const command = keyCommand('get').description('Print the value of a counter; 0 if it is absent.');
-  return { command, operation: () => ({ type: 'get', key: command.processedArgs[0] as Key }) };
+/** Returns a getter for the parsed value. An argument that may be undefined accepts `none`. */
+function declareArgument(command: Command, field: Field, help?: string): () => unknown {
+  const { name, kind, isAlwaysSet, defaultValue } = field;
+  const parse = kind === 'duration' ? duration : int64;
+  const argument = new Argument(flagOf(name), help);
+  argument.argParser((text) => (text === NO_TTL && !isAlwaysSet ? undefined : parse(text)));
+  if (defaultValue !== undefined)
+    argument.argOptional().default(defaultValue, String(defaultValue));
+  const at = command.registeredArguments.length;
+  command.addArgument(argument);
+  return (): unknown => command.processedArgs[at];
 }
 
-function exchange(): OperationSyntax {
-  const command = keyCommand('exchange')
-    .description('Store a value and print the previous value.')
-    .argument('<value>', 'a 64-bit integer', int64)
-    .option('--ttl <duration>', 'replace the TTL, such as 30s or 1h30m', duration)
-    .option('--if-absent', 'change nothing if the key exists (exit code 5)');
-  const operation = (): Operation => {
-    const [key, value] = command.processedArgs as [Key, bigint];
-    const { ttl, ifAbsent } = command.opts<{ ttl?: number; ifAbsent?: boolean }>();
-    return { type: 'exchange', key, value, ttlMs: ttl, ifAbsent };
-  };
-  return { command, operation };
-}
-
-function compareExchange(): OperationSyntax {
-  const command = keyCommand('cas')
-    .alias('compare-exchange')
-    .description('Store <new> if the value is <expected>, and print the previous value.')
-    .argument('<expected>', 'change nothing if the value differs (exit code 5)', int64)
-    .argument('<new>', 'a 64-bit integer', int64);
-  const operation = (): Operation => {
-    const [key, expectedValue, newValue] = command.processedArgs as [Key, bigint, bigint];
-    return { type: 'compareExchange', key, expectedValue, newValue };
-  };
-  return { command, operation };
-}
-
-function deletion(): OperationSyntax {
-  const command = keyCommand('delete')
-    .description('Delete a counter and print its value; 0 if it was absent.')
-    .option('--expected <value>', 'change nothing if the value differs (exit code 5)', int64);
-  const operation = (): Operation => {
-    const [key] = command.processedArgs as [Key];
-    return { type: 'delete', key, expectedValue: command.opts<{ expected?: bigint }>().expected };
-  };
-  return { command, operation };
-}
-
-function expire(): OperationSyntax {
-  const command = keyCommand('expire')
-    .description('Set or clear the time to live (TTL) of a counter, and print it.')
-    .argument('<duration>', `such as 30s, 1h30m or 7d, or ${NO_TTL} to clear the TTL`, (text) =>
-      text === NO_TTL ? text : duration(text),
-    );
-  const operation = (): Operation => {
-    const [key, ttl] = command.processedArgs as [Key, number | typeof NO_TTL];
-    return { type: 'expire', key, ttlMs: ttl === NO_TTL ? undefined : ttl };
-  };
-  return { command, operation };
+/** Returns a getter for the parsed value. */
+function declareFlag(command: Command, { name, kind }: Field, help?: string): () => unknown {
+  const operand = { int64: ' <value>', duration: ' <duration>', boolean: '' }[kind];
+  const option = new Option(`--${flagOf(name)}${operand}`, help);
+  if (kind !== 'boolean') option.argParser<unknown>(kind === 'duration' ? duration : int64);
+  command.addOption(option);
+  return (): unknown => command.getOptionValue(option.attributeName());
 }
 
 /** Creates a command whose first argument is a key. */
@@ -113,8 +91,8 @@ export function keyCommand(name: string): Command {
 }
 
 function parseKey(text: string): Key {
-  const problem = checkOperation({ type: 'get', key: text });
-  if (problem !== undefined) throw new InvalidArgumentError(`it ${problem.text}.`);
+  const problem = checkKey(text);
+  if (problem !== undefined) throw new InvalidArgumentError(`it ${problem}.`);
   // Node.js decodes invalid bytes in arguments as U+FFFD, which would merge different names.
   if (text.includes('\uFFFD')) {
     throw new InvalidArgumentError('it is not valid UTF-8 or contains U+FFFD; use another name.');

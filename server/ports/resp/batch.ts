@@ -1,5 +1,6 @@
+import { isRead } from '../../../proto/counters/operations/table.ts';
 import { resultAt, type Result, type ResultColumns } from '../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../proto/counters/operation.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 import type { OperationsPlan } from './commands/command.ts';
 import { error, utf8Bytes, type Reply } from './protocol/reply.ts';
@@ -17,7 +18,7 @@ export class Batch {
 
   /** If true, the reads also go through the log, which keeps them in order with the writes. */
   get hasWrites(): boolean {
-    return this.operations.some(({ type }) => type !== 'get' && type !== 'count');
+    return !this.operations.every(isRead);
   }
 
   add(plan: Reply | OperationsPlan): void {

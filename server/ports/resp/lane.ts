@@ -1,6 +1,7 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { RowOperation, Rows } from '../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../proto/counters/operation.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { DEADLINE_PASSED, invalid, type Failure } from '../../../proto/counters/failure.ts';
 import { BatchPacer, type Load } from '../../atomic/service/batch-pacer.ts';

@@ -4,6 +4,7 @@ import {
   canonicalKey,
   type Key,
   type Operation,
+  type RowOperation,
 } from '../../../proto/counters/operation.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import {
@@ -15,7 +16,6 @@ import {
   LINKED,
   REPLACE_TTL,
   SATURATE,
-  type RowOperation,
 } from '../../../proto/counters/rows.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
@@ -212,7 +212,7 @@ export class ClientWorkload {
     return memberReads && this.#random.chance(0.5) ? 'member' : 'linearizable';
   }
 
-  #compareExchange(key: Key, newValue: bigint): Operation {
+  #compareExchange(key: Key, newValue: bigint): Extract<Operation, { type: 'compareExchange' }> {
     return { type: 'compareExchange', key, expectedValue: this.#lastSeen(key), newValue };
   }
 

@@ -6,7 +6,7 @@ import type { WriteId } from '../../../proto/counters/write-id.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { Result } from '../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../proto/counters/operation.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
 import type { Write } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';

@@ -1,5 +1,5 @@
 import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
-import type { Key } from '../../../proto/counters/operation.ts';
+import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -8,7 +8,7 @@ import {
   OVERFLOW,
   type Result,
 } from '../../../proto/counters/results.ts';
-import { LINKED, type RowOperation } from '../../../proto/counters/rows.ts';
+import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { keyBytes } from './logical-size.ts';
 import { hasModifier, rowTransition } from './row-transition.ts';

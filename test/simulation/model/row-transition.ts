@@ -7,7 +7,12 @@ import {
   type Transition,
 } from '../../../client/testing/counter-model.ts';
 import { callOf } from '../../../client/testing/history.ts';
-import { INT64_MAX, INT64_MIN, type Operation } from '../../../proto/counters/operation.ts';
+import {
+  INT64_MAX,
+  INT64_MIN,
+  type Operation,
+  type RowOperation,
+} from '../../../proto/counters/operation.ts';
 import {
   IF_EARLIER,
   IF_EXISTS,
@@ -16,10 +21,10 @@ import {
   IF_TTL,
   REPLACE_TTL,
   SATURATE,
-  type RowOperation,
 } from '../../../proto/counters/rows.ts';
 
-type KeyOperation = RowOperation & Operation;
+type KeyOperation = RowOperation &
+  Operation & { readonly ttlMs?: number | undefined; readonly marginMs?: number | undefined };
 
 export function hasModifier({ modifiers = 0 }: RowOperation, modifier: number): boolean {
   return (modifiers & modifier) !== 0;

@@ -1,4 +1,5 @@
 import type { Operation } from '../../../../proto/counters/operation.ts';
+import { isRead } from '../../../../proto/counters/operations/table.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type {
@@ -69,7 +70,7 @@ function handlerOf<Request extends object>(
       const rows = encodeRows([operation]);
       const { seen } = reply;
       const deadline = deadlineOf(call, core);
-      if (operation.type === 'get') {
+      if (isRead(operation)) {
         core.read({
           rows,
           consistency: 'linearizable',

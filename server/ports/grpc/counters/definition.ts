@@ -1,15 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
+import { OPERATION_TYPES } from '../../../../proto/counters/operations/table.ts';
 import {
-  AddRequest,
   AtomicServiceService,
-  CompareExchangeRequest,
-  DeleteRequest,
-  ExchangeRequest,
-  ExpireRequest,
-  GetRequest,
-  ListRequest,
   SessionRequest,
   TransactionRequest,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
@@ -32,13 +26,8 @@ const INVALID_TEXT = '\ud800';
 /** Definition of atomic.v1.AtomicService with decoders for untrusted requests. */
 export const ATOMIC_SERVICE = {
   ...AtomicServiceService,
-  add: decodedBy(AtomicServiceService.add, AddRequest),
-  get: decodedBy(AtomicServiceService.get, GetRequest),
-  exchange: decodedBy(AtomicServiceService.exchange, ExchangeRequest),
-  compareExchange: decodedBy(AtomicServiceService.compareExchange, CompareExchangeRequest),
-  delete: decodedBy(AtomicServiceService.delete, DeleteRequest),
-  expire: decodedBy(AtomicServiceService.expire, ExpireRequest),
-  list: decodedBy(AtomicServiceService.list, ListRequest),
+  ...Object.fromEntries(OPERATION_TYPES.map((type) => [type, strict(AtomicServiceService[type])])),
+  list: strict(AtomicServiceService.list),
   transaction: { ...AtomicServiceService.transaction, requestDeserialize: transactionRequestFrom },
   session: { ...AtomicServiceService.session, requestDeserialize: sessionRequestFrom },
 } as const;
@@ -57,11 +46,14 @@ function transactionRequestFrom(bytes: Uint8Array): TransactionRequest {
   return TransactionRequest.decode(readerOf(truncated(bytes, TRANSACTION_OPERATIONS_MAX)));
 }
 
-function decodedBy<Method extends object, Request>(
+/** Makes a method use `readerOf`. Its generated decoder accepts a reader in place of the bytes. */
+function strict<Method extends { requestDeserialize(input: unknown): unknown }>(
   method: Method,
-  message: { decode(reader: BinaryReader): Request },
-) {
-  return { ...method, requestDeserialize: (bytes: Uint8Array) => message.decode(readerOf(bytes)) };
+): Method {
+  return {
+    ...method,
+    requestDeserialize: (bytes: Uint8Array) => method.requestDeserialize(readerOf(bytes)),
+  };
 }
 
 /**

@@ -5,8 +5,15 @@ import {
   type Key,
   type Operation,
 } from '../../../../proto/counters/operation.ts';
-import { DONE, type Result } from '../../../../proto/counters/results.ts';
-import { checkOperation } from '../../../../proto/counters/validation.ts';
+import type { Field } from '../../../../proto/counters/operations/layout.ts';
+import {
+  CLIENT_OPERATIONS,
+  layoutOf,
+  wordsOf,
+  type OperationType,
+} from '../../../../proto/counters/operations/table.ts';
+import type { Result } from '../../../../proto/counters/results.ts';
+import { operationOf, type Dialect, type Draft } from '../../../../proto/counters/validation.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError, checkText } from './arguments.ts';
@@ -14,7 +21,12 @@ import { ArgumentError, checkText } from './arguments.ts';
 const NANOS_PER_MS = 1_000_000;
 const NANOS_MAX = 999_999_999;
 
-/** The fields that the requests of all operations may have. */
+const DIALECT: Dialect = {
+  nameOf: (field) => wordsOf(field, '_'),
+  error: (message) => new ArgumentError(message),
+};
+
+/** The request of any operation. It also has the fields of the operation's definition. */
 export type OperationRequest = {
   readonly id?: bigint | undefined;
   readonly name: string;
@@ -23,82 +35,25 @@ export type OperationRequest = {
   readonly consistency?: api.Consistency;
 };
 
-/** Converts the request and the result of one kind of operation. */
-export type Mapping<Request, Response> = {
-  /** @throws ArgumentError */
-  readonly operationOf: (request: Request, key: Key) => Operation;
-  readonly responseOf: (result: Result) => Response;
-};
-
-export const ADD: Mapping<api.AddRequest, api.AddResponse> = {
-  operationOf: ({ delta = 1n, min, max, ttl }, key) => {
-    return { type: 'add', key, delta, min, max, ttlMs: ttlMsOf(ttl) };
-  },
-  responseOf: ({ status, value, exists, ttlMs }) => {
-    return { value, applied: status === DONE, exists, ttl: durationOf(ttlMs) };
-  },
-};
-
-export const GET: Mapping<api.GetRequest, api.GetResponse> = {
-  operationOf: (_request, key) => ({ type: 'get', key }),
-  responseOf: ({ value, exists, ttlMs }) => ({ value, exists, ttl: durationOf(ttlMs) }),
-};
-
-export const EXCHANGE: Mapping<api.ExchangeRequest, api.ExchangeResponse> = {
-  operationOf: ({ value, ttl, ifAbsent }, key) => {
-    return {
-      type: 'exchange',
-      key,
-      value: required('value', value),
-      ttlMs: ttlMsOf(ttl),
-      ifAbsent,
-    };
-  },
-  responseOf: previousStateOf,
-};
-
-export const COMPARE_EXCHANGE: Mapping<api.CompareExchangeRequest, api.CompareExchangeResponse> = {
-  operationOf: (request, key) => ({
-    type: 'compareExchange',
-    key,
-    expectedValue: required('expected_value', request.expectedValue),
-    newValue: required('new_value', request.newValue),
-  }),
-  responseOf: ({ status, value, exists }) => {
-    return { exchanged: status === DONE, oldValue: value, existed: exists };
-  },
-};
-
-export const DELETE: Mapping<api.DeleteRequest, api.DeleteResponse> = {
-  operationOf: ({ expectedValue }, key) => ({ type: 'delete', key, expectedValue }),
-  responseOf: previousStateOf,
-};
-
-export const EXPIRE: Mapping<api.ExpireRequest, api.ExpireResponse> = {
-  operationOf: ({ ttl }, key) => ({ type: 'expire', key, ttlMs: ttlMsOf(ttl) }),
-  responseOf: GET.responseOf,
-};
-
 /** Converts and validates a request. @throws ArgumentError */
-export function operationOf<Request extends OperationRequest>(
-  mapping: Mapping<Request, unknown>,
-  request: Request,
-): Operation {
-  const operation = mapping.operationOf(request, keyOf(request));
-  // The key and the TTL are valid by now, and the remaining fields have the same names in the proto.
-  const problem = checkOperation(operation);
-  if (problem !== undefined) throw new ArgumentError(`${problem.field}: ${problem.text}`);
-  return operation;
+export function requestedOperation(type: OperationType, request: OperationRequest): Operation {
+  const draft: Draft = { type, key: keyOf(request) };
+  for (const field of layoutOf(type).clientFields) draft[field.name] = valueOf(field, request);
+  return operationOf(draft, DIALECT);
+}
+
+/** Returns the response message of an operation. */
+export function responseOf(type: OperationType, result: Result): object {
+  const { api } = CLIENT_OPERATIONS[type];
+  const response: object = (api.response ?? api.result)(result);
+  if (!('ttlMs' in response) || typeof response.ttlMs !== 'number') return response;
+  return { ...response, ttl: durationOf(response.ttlMs) };
 }
 
 /** Converts a remaining TTL in milliseconds. */
 export function durationOf(ttlMs: number | undefined): Duration | undefined {
   if (ttlMs === undefined) return undefined;
   return { seconds: BigInt(Math.floor(ttlMs / 1_000)), nanos: (ttlMs % 1_000) * NANOS_PER_MS };
-}
-
-function previousStateOf({ status, value, exists }: Result): api.ExchangeResponse {
-  return { oldValue: value, applied: status === DONE, existed: exists };
 }
 
 function keyOf({ id, name }: OperationRequest): Key {
@@ -113,20 +68,18 @@ function keyOf({ id, name }: OperationRequest): Key {
   return name;
 }
 
-function required(field: string, value: bigint | undefined): bigint {
-  if (value === undefined)
-    throw new ArgumentError(`${field}: is required; set it, even if it is 0`);
-  return value;
-}
-
-function ttlMsOf(ttl: Duration | undefined): number | undefined {
-  if (ttl === undefined) return undefined;
-  const { seconds, nanos } = ttl;
-  const ttlMs = Number(seconds) * 1_000 + Math.ceil(nanos / NANOS_PER_MS);
+/** In a request, a duration such as `ttlMs` is the `google.protobuf.Duration` named `ttl`. */
+function valueOf({ name, kind }: Field, request: Readonly<Record<string, unknown>>): unknown {
+  if (kind !== 'duration') return request[name];
+  const field = name.slice(0, -'Ms'.length);
+  const duration = request[field] as Duration | undefined;
+  if (duration === undefined) return undefined;
+  const { seconds, nanos } = duration;
+  const ms = Number(seconds) * 1_000 + Math.ceil(nanos / NANOS_PER_MS);
   const isWellFormed = seconds >= 0n && nanos >= 0 && nanos <= NANOS_MAX;
-  if (isWellFormed && ttlMs > 0 && ttlMs <= TTL_MS_MAX) return ttlMs;
+  if (isWellFormed && ms > 0 && ms <= TTL_MS_MAX) return ms;
   throw new ArgumentError(
-    `ttl: ${seconds} seconds and ${nanos} nanos is not valid; use a positive duration of at most ` +
-      `100 years, with nanos from 0 to ${NANOS_MAX}, or omit it`,
+    `${DIALECT.nameOf(field)}: ${seconds} seconds and ${nanos} nanos is not valid; use a positive ` +
+      `duration of at most 100 years, with nanos from 0 to ${NANOS_MAX}, or omit it`,
   );
 }

@@ -1,4 +1,9 @@
 import type { Operation } from '../../../../proto/counters/operation.ts';
+import {
+  OPERATION_TYPES,
+  isRead,
+  type OperationType,
+} from '../../../../proto/counters/operations/table.ts';
 import { resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
@@ -7,18 +12,7 @@ import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } fro
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
-import {
-  ADD,
-  COMPARE_EXCHANGE,
-  DELETE,
-  EXCHANGE,
-  EXPIRE,
-  GET,
-  durationOf,
-  operationOf,
-  type Mapping,
-  type OperationRequest,
-} from './messages.ts';
+import { durationOf, requestedOperation, responseOf, type OperationRequest } from './messages.ts';
 import { failureOfResult } from './operation-failure.ts';
 import { SessionStream, type SessionCall } from './session.ts';
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
@@ -47,12 +41,7 @@ export function createAtomicStreams(groups: ServedGroups) {
 /** Creates the unary handlers of atomic.v1.AtomicService. */
 export function createAtomicCalls(groups: ServedGroups) {
   return {
-    add: handlerOf(groups, single(ADD)),
-    get: handlerOf(groups, single(GET)),
-    exchange: handlerOf(groups, single(EXCHANGE)),
-    compareExchange: handlerOf(groups, single(COMPARE_EXCHANGE)),
-    delete: handlerOf(groups, single(DELETE)),
-    expire: handlerOf(groups, single(EXPIRE)),
+    ...Object.fromEntries(OPERATION_TYPES.map((type) => [type, handlerOf(groups, single(type))])),
     transaction: handlerOf(groups, transaction),
     list: handlerOf(groups, list),
     registerSession: handlerOf(groups, registerSession),
@@ -83,18 +72,16 @@ function handlerOf<Request extends object, Response extends object>(
 }
 
 /** Returns the method that runs one operation. */
-function single<Request extends OperationRequest, Response>(
-  mapping: Mapping<Request, Response>,
-): Method<Request, Response> {
+function single(type: OperationType): Method<OperationRequest, object> {
   return (request, service, call) => {
     const { deadline, seen, failed } = call;
-    const operation = operationOf(mapping, request);
+    const operation = requestedOperation(type, request);
     const rows = encodeRows([operation]);
     const succeeded = call.succeededWith((columns: ResultColumns) => {
       const result = resultAt(columns, 0);
-      return failureOfResult(result) ?? mapping.responseOf(result);
+      return failureOfResult(result) ?? responseOf(type, result);
     });
-    if (operation.type === 'get') {
+    if (isRead(operation)) {
       const consistency = consistencyOf(request.consistency);
       service.read({ rows, consistency, deadline, seen, succeeded, failed });
       return;
@@ -118,7 +105,7 @@ function transaction(
     (columns: ResultColumns) =>
       firstFailureOf(operations, columns) ?? transactionResponseOf(operations, columns),
   );
-  if (requestId === undefined && operations.every(({ type }) => type === 'get')) {
+  if (requestId === undefined && operations.every(isRead)) {
     service.read({ rows, consistency: 'linearizable', deadline, seen, succeeded, failed });
   } else {
     service.write({

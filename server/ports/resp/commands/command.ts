@@ -1,5 +1,6 @@
 import { MEMORY_FULL, type Result } from '../../../../proto/counters/results.ts';
-import { LINKED, type RowOperation } from '../../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { LINKED } from '../../../../proto/counters/rows.ts';
 import { MEMORY_FULL_TEXT } from '../../../../proto/counters/failure.ts';
 import type { CounterPage, ListCall } from '../../../../proto/counters/service.ts';
 import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.ts';

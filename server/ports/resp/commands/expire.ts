@@ -1,11 +1,6 @@
 import { DONE, KEY_ABSENT, NO_TTL } from '../../../../proto/counters/results.ts';
-import {
-  IF_EARLIER,
-  IF_LATER,
-  IF_NO_TTL,
-  IF_TTL,
-  type RowOperation,
-} from '../../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../../../../proto/counters/rows.ts';
 import { integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, syntaxError } from './arguments.ts';

@@ -1,6 +1,7 @@
 // INCREX, the bounded increment of Redis 8.8.
 import { DONE, OVERFLOW } from '../../../../proto/counters/results.ts';
-import { REPLACE_TTL, SATURATE, type RowOperation } from '../../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { REPLACE_TTL, SATURATE } from '../../../../proto/counters/rows.ts';
 import { array, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, integerOf, syntaxError } from './arguments.ts';

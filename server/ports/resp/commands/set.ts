@@ -1,5 +1,6 @@
 import { DONE, type Result } from '../../../../proto/counters/results.ts';
-import { IF_EXISTS, REPLACE_TTL, type RowOperation } from '../../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { IF_EXISTS, REPLACE_TTL } from '../../../../proto/counters/rows.ts';
 import { OK, integer, nil, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import {

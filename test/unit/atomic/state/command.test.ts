@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { RowOperation } from '../../../../proto/counters/rows.ts';
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import {
@@ -80,7 +80,7 @@ describe('decodeCommand', () => {
     for (let end = 0; end < data.length; end++) {
       expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
     }
-    expect(() => decodeCommand(data.with(-rows.bytes.length, 99))).toThrow(/kind 99 is unknown/);
+    expect(() => decodeCommand(data.with(-rows.bytes.length, 99))).toThrow(/code 99 is unknown/);
   });
 
   it('does not encode an entry that no member could decode', () => {

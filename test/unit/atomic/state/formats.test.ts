@@ -51,7 +51,7 @@ describe('the data format', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      'e6fe7b5bcdce7ffec119981bb168ba05bde37c70f863fbc3c0fcf59826fe6890',
+      '5820fe3a58af6aa9f412d8d8b253d08fc92961c4a561a14fc7c0318cbd1f2e97',
       'c87db6fe6673306f',
       '80f9ceb050bd973be56541b3580305a0718edffa1d22182fb5f8354f4b98d8cf',
     ]);

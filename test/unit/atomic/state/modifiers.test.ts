@@ -1,6 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { INT64_MAX, INT64_MIN, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
+import {
+  INT64_MAX,
+  INT64_MIN,
+  TTL_MS_MAX,
+  type RowOperation,
+} from '../../../../proto/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
@@ -19,7 +24,6 @@ import {
   LINKED,
   REPLACE_TTL,
   SATURATE,
-  type RowOperation,
 } from '../../../../proto/counters/rows.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { KeysModel } from '../../../simulation/model/keys-model.ts';

@@ -6,15 +6,11 @@ import {
   TTL_MS_MAX,
   canonicalKey,
   type Operation,
+  type RowOperation,
 } from '../../../../proto/counters/operation.ts';
-import {
-  RowError,
-  decodeRows,
-  isMemberOnly,
-  parseRows,
-} from '../../../../proto/counters/row-reader.ts';
+import { RowError, decodeRows, parseRows } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { checkOperation } from '../../../../proto/counters/validation.ts';
+import { problemOf } from '../../../support/client-operation.ts';
 import { MEMBER_ONLY_ROWS } from '../../../support/member-only-rows.ts';
 
 const int64 = fc.bigInt({ min: INT64_MIN, max: INT64_MAX });
@@ -30,7 +26,14 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.record({ type: fc.constant('delete'), key, expectedValue: bound }),
   fc.record({ type: fc.constant('expire'), key, ttlMs }),
 );
-const valid = operation.filter((each) => checkOperation(each) === undefined);
+const valid = operation.filter((each) => problemOf(each) === undefined);
+
+function isMemberOnly(row: RowOperation): boolean {
+  if (row.type === 'count' || row.modifiers !== undefined) return true;
+  if (row.type === 'compareExchange') return row.ttlMs !== undefined;
+  if (row.type === 'expire' && row.marginMs !== undefined) return true;
+  return 'ttlMs' in row && row.ttlMs === 0;
+}
 
 describe('canonicalKey', () => {
   it.each(['0', '7', '-3', String(INT64_MIN), String(INT64_MAX)])('reads %s as an ID', (name) => {
@@ -52,6 +55,22 @@ describe('rows', () => {
         );
       }),
     );
+  });
+
+  // Members of different builds must agree on these bytes.
+  it.each<[Operation, string]>([
+    [{ type: 'get', key: -2n }, '01 0000 00 feffffffffffffff'],
+    [
+      { type: 'exchange', key: 'a', value: 1n, ttlMs: 2, ifAbsent: true },
+      '02 0100 07 010061 0100000000000000 0200000000000000',
+    ],
+    [
+      { type: 'add', key: 'a', delta: 1n, min: 2n, max: 3n, ttlMs: 4 },
+      '04 0100 0f 010061 0100000000000000 0200000000000000 0300000000000000 0400000000000000',
+    ],
+    [{ type: 'delete', key: 'a', expectedValue: 1n }, '05 0100 01 010061 0100000000000000'],
+  ])('have a stable encoding: case %#', (each, hex) => {
+    expect(encodeRows([each]).bytes).toEqual(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
   });
 
   it('hold a batch that is larger than the initial buffer', () => {
@@ -78,15 +97,17 @@ describe('rows', () => {
     [{ type: 'expire', key: 'a', ttlMs: -1 }, 'ttlMs'],
     [{ type: 'expire', key: 'a', ttlMs: TTL_MS_MAX + 1 }, 'ttlMs'],
   ])('follow the same rules as operations: case %#', (invalid, field) => {
-    expect(checkOperation(invalid)?.field).toBe(field);
+    expect(problemOf(invalid)).toMatch(`${field}: `);
     expect(() => parseRows(encodeRows([invalid]).bytes, 'client')).toThrow(RowError);
   });
 
   it.each([
-    ['an unknown kind', [7, 1, 0, 1, 0, 0x61], 'kind 7'],
-    ['an unknown flag', [1, 1, 1, 1, 0, 0x61], 'flags 257'],
-    ['a name that is not UTF-8', [1, 1, 0, 1, 0, 0xff], 'UTF-8'],
-    ['an ID that is encoded as a name', [1, 1, 0, 1, 0, 0x37], 'decimal'],
+    ['an unknown code', [0, 1, 0, 0, 1, 0, 0x61], 'code 0'],
+    ['an unknown flag', [1, 1, 128, 0, 1, 0, 0x61], 'flags 32769'],
+    ['an unknown field', [1, 1, 0, 1, 1, 0, 0x61], 'field bits 1'],
+    ['a missing field', [4, 1, 0, 0, 1, 0, 0x61], 'field bits 0'],
+    ['a name that is not UTF-8', [1, 1, 0, 0, 1, 0, 0xff], 'UTF-8'],
+    ['an ID that is encoded as a name', [1, 1, 0, 0, 1, 0, 0x37], 'decimal'],
   ])('are rejected with %s', (_, bytes, text) => {
     expect(() => parseRows(Uint8Array.from(bytes), 'client')).toThrow(text);
   });
@@ -95,22 +116,22 @@ describe('rows', () => {
 describe('member-only rows', () => {
   // Members of different builds must agree on these bytes.
   it.each<[keyof typeof MEMBER_ONLY_ROWS, string]>([
-    ['count', '07 0000 0000000000000000'],
-    ['exchange if it exists', '02 8300 010061 0200000000000000'],
-    ['exchange that replaces the TTL', '02 0310 010061 0200000000000000'],
-    ['linked exchange', '02 0340 010061 0200000000000000'],
+    ['count', '07 0000 00 0000000000000000'],
+    ['exchange if it exists', '02 0300 01 010061 0200000000000000'],
+    ['exchange that replaces the TTL', '02 4100 01 010061 0200000000000000'],
+    ['linked exchange', '02 0101 01 010061 0200000000000000'],
     [
       'compare-exchange with a TTL',
-      '03 2700 010061 0300000000000000 0200000000000000 0900000000000000',
+      '03 0100 07 010061 0200000000000000 0300000000000000 0900000000000000',
     ],
-    ['compare-exchange with modifiers', '03 8710 010061 0300000000000000 0200000000000000'],
-    ['add that replaces the TTL', '04 0310 010061 0200000000000000'],
-    ['saturating add', '04 0320 010061 0200000000000000'],
-    ['expire if it has a TTL', '06 2101 010061 0900000000000000'],
-    ['expire if it has no TTL', '06 2102 010061 0900000000000000'],
-    ['expire if later', '06 2104 010061 0900000000000000'],
-    ['expire if earlier, with a margin', '06 2308 010061 0500000000000000 0900000000000000'],
-    ['TTL of 0', '06 2100 010061 0000000000000000'],
+    ['compare-exchange with modifiers', '03 4300 03 010061 0200000000000000 0300000000000000'],
+    ['add that replaces the TTL', '04 4100 01 010061 0200000000000000'],
+    ['saturating add', '04 8100 01 010061 0200000000000000'],
+    ['expire if it has a TTL', '06 0500 01 010061 0900000000000000'],
+    ['expire if it has no TTL', '06 0900 01 010061 0900000000000000'],
+    ['expire if later', '06 1100 01 010061 0900000000000000'],
+    ['expire if earlier, with a margin', '06 2100 03 010061 0900000000000000 0500000000000000'],
+    ['TTL of 0', '06 0100 01 010061 0000000000000000'],
   ])('have a stable encoding that clients may not send: %s', (name, hex) => {
     const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex');
     expect(encodeRows([MEMBER_ONLY_ROWS[name]]).bytes).toEqual(bytes);
@@ -118,7 +139,7 @@ describe('member-only rows', () => {
     expect(() => parseRows(bytes, 'client')).toThrow(RowError);
   });
 
-  it('are exactly the valid rows that clients may not send', () => {
+  it('are the only valid rows that a client cannot build, and all have one encoding', () => {
     const accepts = (bytes: Uint8Array, source: 'client' | 'member'): boolean => {
       try {
         return parseRows(bytes, source).count === 1;
@@ -126,19 +147,26 @@ describe('member-only rows', () => {
         return false;
       }
     };
-    const flagSets = fc.uniqueArray(fc.nat(15), { maxLength: 4 });
-    const property = fc.property(fc.nat(8), flagSets, fc.nat(1), (kind, bits, field) => {
-      const flags = bits.reduce((all, bit) => all | (1 << bit), 0) & ~1;
-      const fields = 1 + bits.filter((bit) => bit >= 1 && bit <= 5).length;
-      const bytes = Buffer.alloc(3 + 8 * fields);
-      bytes.writeUInt8(kind);
-      bytes.writeUInt16LE(flags, 1);
-      for (let at = 3; at < bytes.length; at += 8) bytes.writeUInt8(field, at);
-      const isValid = accepts(bytes, 'member');
-      const rows = { bytes, count: 1 };
-      expect(accepts(bytes, 'client')).toBe(isValid && !isMemberOnly(rows));
-      if (isValid) expect(encodeRows(decodeRows(rows)).bytes).toEqual(bytes);
-    });
+    const flags = fc.oneof(
+      fc.constant(0),
+      fc.integer({ min: 1, max: 15 }).map((bit) => 1 << bit),
+    );
+    const property = fc.property(
+      fc.nat(8),
+      flags,
+      fc.nat(31),
+      fc.nat(1),
+      (code, flag, fieldBits, value) => {
+        for (let values = 0; values <= 5; values++) {
+          const bytes = Buffer.alloc(4 + 8 + 8 * values);
+          bytes.set([code, flag & 0xff, flag >> 8, fieldBits]);
+          for (let at = 4; at < bytes.length; at += 8) bytes.writeUInt8(value, at);
+          const [row] = accepts(bytes, 'member') ? decodeRows({ bytes, count: 1 }) : [];
+          if (row !== undefined) expect(encodeRows([row]).bytes).toEqual(bytes);
+          expect(accepts(bytes, 'client')).toBe(row !== undefined && !isMemberOnly(row));
+        }
+      },
+    );
     fc.assert(property, { numRuns: 2_000 });
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import { OriginMetadata } from '../../../../../server/ports/grpc/counters/origin.ts';
 import { Metadata } from '@grpc/grpc-js';
 import { EventEmitter } from 'node:events';
@@ -21,13 +22,9 @@ import type { WriteCall } from '../../../../../proto/counters/service.ts';
 const write = (count: number): SessionRequest => ({
   batches: Array.from({ length: count }, () => ({
     number: 1,
-    kinds: Uint8Array.of(2),
-    ids: new Uint8Array(8),
     timeoutMs: 0,
-    expectedValues: new Uint8Array(8),
-    newValues: new Uint8Array(8),
     consistency: Consistency.CONSISTENCY_LINEARIZABLE,
-    operations: new Uint8Array(0),
+    operations: encodeRows([{ type: 'exchange', key: 0n, value: 0n }]).bytes,
     transaction: false,
     requestId: '',
     firstWriteId: undefined,
@@ -48,7 +45,7 @@ function stream() {
     deadlineAfter: () => 1_000,
     write: ({ succeeded }: Pick<WriteCall, 'succeeded'>) => {
       seen.executed++;
-      succeeded({ ttls: new Uint8Array(0), statuses: Uint8Array.of(1), values: new Uint8Array(8) });
+      succeeded({ ttls: new Uint8Array(8), statuses: Uint8Array.of(1), values: new Uint8Array(8) });
     },
   };
   const call = Object.assign(new EventEmitter(), {

@@ -1,0 +1,11 @@
+import { FIRST_FORMAT } from '../format.ts';
+import { defineMemberOperation } from './define.ts';
+
+/** Reads the number of keys, including expired ones that have not been swept. Ignores its key. */
+export const count = defineMemberOperation({
+  type: 'count',
+  code: 7,
+  access: 'read',
+  since: FIRST_FORMAT,
+  fields: {},
+});

@@ -1,0 +1,21 @@
+import { FIRST_FORMAT } from '../format.ts';
+import { defineOperation } from './define.ts';
+import { exchange } from './exchange.ts';
+
+export const deletion = defineOperation({
+  type: 'delete',
+  code: 5,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: {
+    /** Deletes the key only if it has this value. An absent key equals 0. */
+    expectedValue: { kind: 'int64' },
+  },
+  result: exchange.api.result,
+  change: (_, oldValue) => [oldValue, 0n],
+  command: {
+    summary: 'Delete a counter and print its value; 0 if it was absent.',
+    help: { expectedValue: 'change nothing if the value differs (exit code 5)' },
+    explain: ({ expectedValue }, value) => `holds ${value}, not ${String(expectedValue)}`,
+  },
+});

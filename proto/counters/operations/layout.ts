@@ -1,0 +1,123 @@
+import { FIELDS_MAX, LINKED, NAME } from '../rows.ts';
+
+/** An argument of an operation, other than its key. */
+export type FieldSpec = {
+  /** A duration is in whole milliseconds, from 1 ms to 100 years. */
+  readonly kind: 'int64' | 'duration' | 'boolean';
+  readonly required?: true;
+  /** The value if the caller omits the field. */
+  readonly default?: bigint;
+  /**
+   * The client's method and the command take the field as an argument and not as an option. Implied
+   * by `required` and by `default`.
+   */
+  readonly positional?: true;
+  /** Only the Redis protocol port sets the field. The other APIs do not have it. */
+  readonly memberOnly?: true;
+};
+
+export type FieldSpecs = Readonly<Record<string, FieldSpec>>;
+
+/** The part of a definition that determines the operation's rows. */
+export type LayoutSpec<Type extends string, Fields, Name = keyof Fields & string> = {
+  /** The `type` of the operation's objects, and the name of its methods in gRPC and the client. */
+  readonly type: Type;
+  /** The first byte of a row, from 1 to 255. It must never change. */
+  readonly code: number;
+  /** A read changes nothing, so it needs no log entry. */
+  readonly access: 'read' | 'write';
+  /** The first format version that has the operation. */
+  readonly since: number;
+  /** At most 8. Their order is part of the encoding. */
+  readonly fields: Fields;
+  /** Two int64 fields. If both are set, the first must not be greater than the second. */
+  readonly ordered?: readonly [Name, Name];
+  /** The modifiers that a member may set, other than LINKED; see rows.ts. */
+  readonly modifiers?: number;
+};
+
+/** A field with its place in a row. */
+export type Field = {
+  readonly name: string;
+  readonly kind: FieldSpec['kind'];
+  /** Whether every row has the field. */
+  readonly isAlwaysSet: boolean;
+  readonly defaultValue: bigint | undefined;
+  readonly isPositional: boolean;
+  /** Its position in the definition, and its bit in a row's field bits. */
+  readonly index: number;
+  readonly bit: number;
+};
+
+/** The flags and the field bits that may be set. */
+type Allowed = { readonly flags: number; readonly fieldBits: number };
+
+/** What rows of one operation may hold. All layouts share one shape, which keeps the codec fast. */
+export class Layout<Type extends string = string, Name extends string = never> {
+  readonly type: Type;
+  readonly code: number;
+  readonly isRead: boolean;
+  /** The fields in their order, and by name. */
+  readonly fields: readonly Field[];
+  readonly field: Readonly<Record<Name, Field>>;
+  /** The fields that are not member-only. */
+  readonly clientFields: readonly Field[];
+  readonly ordered: { readonly low: Field; readonly high: Field } | undefined;
+  /** The field `ttlMs`. */
+  readonly ttl: Field | undefined;
+  /** Undefined if the operation is member-only. */
+  readonly forClients: Allowed | undefined;
+  readonly forMembers: Allowed;
+  /** The bits of the fields that every row has, that take 8 bytes, and that are durations. */
+  readonly alwaysSetBits: number;
+  readonly valueBits: number;
+  readonly durationBits: number;
+
+  constructor(
+    spec: LayoutSpec<Type, Readonly<Record<Name, FieldSpec>>, Name>,
+    isMemberOnly: boolean,
+  ) {
+    const specs: FieldSpecs = spec.fields;
+    const fields = Object.entries(specs).map(fieldOf);
+    if (fields.length > FIELDS_MAX) {
+      throw new RangeError(`${spec.type} has ${fields.length} fields; a row holds ${FIELDS_MAX}`);
+    }
+    this.type = spec.type;
+    this.code = spec.code;
+    this.isRead = spec.access === 'read';
+    this.fields = fields;
+    this.field = Object.fromEntries(fields.map((field) => [field.name, field])) as Record<
+      Name,
+      Field
+    >;
+    this.clientFields = fields.filter(({ name }) => specs[name]?.memberOnly !== true);
+    this.ordered = spec.ordered && {
+      low: this.field[spec.ordered[0]],
+      high: this.field[spec.ordered[1]],
+    };
+    this.ttl = fields.find(({ name }) => name === 'ttlMs');
+    this.forClients = isMemberOnly
+      ? undefined
+      : { flags: NAME, fieldBits: bitsOf(this.clientFields) };
+    this.forMembers = { flags: NAME | LINKED | (spec.modifiers ?? 0), fieldBits: bitsOf(fields) };
+    this.alwaysSetBits = bitsOf(fields.filter(({ isAlwaysSet }) => isAlwaysSet));
+    this.valueBits = bitsOf(fields.filter(({ kind }) => kind !== 'boolean'));
+    this.durationBits = bitsOf(fields.filter(({ kind }) => kind === 'duration'));
+  }
+}
+
+export function findField(fields: readonly Field[], name: string): Field | undefined {
+  for (const field of fields) if (field.name === name) return field;
+  return undefined;
+}
+
+function fieldOf([name, spec]: [string, FieldSpec], index: number): Field {
+  const isAlwaysSet = spec.required === true || spec.default !== undefined;
+  const isPositional = isAlwaysSet || spec.positional === true;
+  const { kind, default: defaultValue } = spec;
+  return { name, kind, isAlwaysSet, defaultValue, isPositional, index, bit: 1 << index };
+}
+
+function bitsOf(fields: readonly Field[]): number {
+  return fields.reduce((bits, { bit }) => bits | bit, 0);
+}
