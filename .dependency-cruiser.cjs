@@ -273,7 +273,7 @@ module.exports = {
         '^operator/(api|resources|observation)/',
         '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
-        '^operator/controller/(api-client|api-error|clock|event-recorder|kubernetes-object)\\.ts$',
+        '^operator/controller/(api-client|api-error|clock|event-recorder|kubernetes-(object|time))\\.ts$',
       ],
       packages: ['@kubernetes/client-node', 'commander', 'pretty-ms', 'wrap-ansi', 'zod'],
     }),

@@ -23,7 +23,7 @@ import { REPLACE_MEMBER } from './raft/storage/storage-error.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import { rejectingService } from './ports/grpc/listener/rejecting-service.ts';
 import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
-import { openSecret } from './config/secret.ts';
+import { openSecret } from './config/secrets.ts';
 import { MemoryBudget } from './ports/resources/memory-budget.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
 import { serverTls } from './config/tls.ts';

@@ -21,14 +21,13 @@ import {
 } from '../observation/kubernetes-objects.ts';
 import { currentTls } from '../observation/pod-tls.ts';
 import { serviceAccountProblem } from '../observation/service-account.ts';
-import { StaleObservation } from '../observation/stale-observation.ts';
+import { StaleObservation } from '../observation/observe.ts';
 import { backupJob } from '../resources/backup-job.ts';
 import { OPERATOR } from '../api/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
 import { admit, keepOf } from './admission.ts';
-import { backupEvent } from './backup-event.ts';
+import { backupEvent, failed, statusAfter, type Transition } from './backup-status.ts';
 import { isPending, isRunning, jobNameOf } from './backup-object.ts';
-import { failed, statusAfter, type Transition } from './backup-status.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
 import { dueBackup } from './due-backup.ts';
 import { mustAbandon, progressOf, withIntegrityWarning, withoutJob } from './progress.ts';

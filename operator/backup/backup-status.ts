@@ -1,7 +1,13 @@
-import type { AtomicBackupObject, BackupStatus } from '../api/atomic-backup.ts';
+import { ATOMIC_BACKUP, type AtomicBackupObject, type BackupStatus } from '../api/atomic-backup.ts';
 import type { BACKUP_CONDITIONS } from '../api/condition-reasons.ts';
+import type { RecordedEvent } from '../controller/event-recorder.ts';
+import { apiVersionOf } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, type NewCondition } from '../controller/status-writer.ts';
+import { completionOf } from './backup-object.ts';
+
+/** Reasons that need attention although the backup has not failed. */
+const WARNINGS: readonly BackupReason[] = ['ClusterNotFound', 'CannotStart', 'Retrying'];
 
 export type BackupReason = keyof typeof BACKUP_CONDITIONS.Complete.reasons;
 
@@ -45,4 +51,19 @@ function conditionsOf({ phase, reason, message }: Transition): readonly NewCondi
     case 'Expired':
       return [complete];
   }
+}
+
+/** Returns the event for a transition, or undefined if it changes neither phase nor reason. */
+export function backupEvent(
+  backup: AtomicBackupObject,
+  { phase, reason, message }: Transition,
+): RecordedEvent | undefined {
+  if (backup.status?.phase === phase && completionOf(backup)?.reason === reason) return undefined;
+  return {
+    regarding: { ...backup, apiVersion: apiVersionOf(ATOMIC_BACKUP), kind: ATOMIC_BACKUP.kind },
+    type: phase === 'Failed' || WARNINGS.includes(reason) ? 'Warning' : 'Normal',
+    reason: `Backup${phase === 'Running' ? reason : phase}`,
+    action: 'Backup',
+    note: message,
+  };
 }

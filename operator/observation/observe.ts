@@ -14,6 +14,11 @@ import { problemViews, type ProblemReport } from './problems.ts';
 import type { InspectedReplica, Replicas } from './replicas.ts';
 import { exposesResp } from './resp-port.ts';
 
+/** Thrown when an object changed after it was observed. No action was taken; reconcile again. */
+export class StaleObservation extends Error {
+  override readonly name = 'StaleObservation';
+}
+
 /** The planner's input, without facts and recovery, plus the data needed to execute an action. */
 export type Observation = Omit<Observed, 'facts' | 'recovery'> & {
   readonly template: PodTemplate;

@@ -43,11 +43,10 @@ import { invalidSpecStatus, unobservedStatus } from '../cluster/status/unobserve
 import { observedFacts, FactMemory } from '../observation/evidence.ts';
 import { eventMessageOf, withCallName } from '../cluster/execute/action-event.ts';
 import { execute } from '../cluster/execute/execute.ts';
-import { StaleObservation } from '../observation/stale-observation.ts';
+import { StaleObservation, observe, type Observation } from '../observation/observe.ts';
 import type { AtomicClusterObject, ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { maintain } from './maintain.ts';
 import { reconcileServiceMonitor, type MonitorMemory } from '../cluster/objects/monitoring.ts';
-import { observe, type Observation } from '../observation/observe.ts';
 import {
   ForeignObject,
   belongsToFormerCluster,

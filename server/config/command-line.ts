@@ -1,10 +1,20 @@
 import { Command, CommanderError, Option } from 'commander';
 import * as z from 'zod';
+import { RaftError } from '../../proto/model/error.ts';
 import type { FlagMeta } from './flag-kinds.ts';
 
 /** Invalid flags or an invalid config file. Each line of the message describes one problem. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
+}
+
+/** Reads the value or the file of a flag. @throws UsageError instead of a RaftError. */
+export function forFlag<Value>(flag: string, read: () => Value): Value {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof RaftError ? new UsageError(`${flag}: ${error.message}`) : error;
+  }
 }
 
 /** Describes a program for command-line parsing and --help. */

@@ -1,8 +1,8 @@
-import { UsageError } from './command-line.ts';
+import { UsageError, forFlag } from './command-line.ts';
 import { loadCertificates } from './credentials.ts';
 import { isLoopback } from './loopback.ts';
 import type { RawServerFlags } from './server-flags.ts';
-import { RaftError, type Logger } from '../raft/index.ts';
+import type { Logger } from '../raft/index.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 
@@ -73,15 +73,7 @@ function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
 export function serverTls(options: TlsOptions | undefined, logger: Logger): ServerTls | undefined {
   if (options === undefined) return undefined;
   const { mode, folder, rules } = options;
-  try {
-    const identity = loadCertificates(
-      folder,
-      { rule: rules.peers, setting: '--tls_peer_names=' },
-      logger,
-    );
-    return { mode, rules, identity };
-  } catch (error) {
-    if (!(error instanceof RaftError)) throw error;
-    throw new UsageError(`--tls_path: ${error.message}`);
-  }
+  const peers = { rule: rules.peers, setting: '--tls_peer_names=' };
+  const identity = forFlag('--tls_path', () => loadCertificates(folder, peers, logger));
+  return { mode, rules, identity };
 }

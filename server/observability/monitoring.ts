@@ -3,9 +3,7 @@ import { joinHostPort } from '../../proto/model/host-port.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
 import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cluster-view.ts';
-import type { CounterMeasurements } from '../ports/http/counter-metrics.ts';
-import type { ServerMetrics } from '../ports/http/metrics.ts';
-import type { GroupMeasurements } from '../ports/http/status-metrics.ts';
+import type { ServerMetrics, GroupMeasurements } from '../ports/http/metrics.ts';
 import type { MonitoringSource } from '../ports/http/routes.ts';
 import type { ClusterView, MemberActivityView } from '../ports/http/view.ts';
 import { statusFrom, type PeerObserver } from './peer-observer.ts';
@@ -46,9 +44,7 @@ export function monitoringSource(
 }
 
 /** Returns the current measurements of each group, for metrics. */
-export function measurements(
-  groups: readonly GroupServer[],
-): readonly (GroupMeasurements & CounterMeasurements)[] {
+export function measurements(groups: readonly GroupServer[]): readonly GroupMeasurements[] {
   return groups.map(({ group, node, stateMachine, service, router, clockSkews }) => ({
     group,
     status: node.status(),

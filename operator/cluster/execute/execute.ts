@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { randomUUID, createHash } from 'node:crypto';
 import { bytesOf } from '../../api/quantity.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
@@ -29,9 +29,8 @@ import {
 import { executeRestoreAction } from './restore-actions.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
 import type { ClaimObject } from '../../observation/kubernetes-objects.ts';
-import type { Observation } from '../../observation/observe.ts';
+import { StaleObservation, type Observation } from '../../observation/observe.ts';
 import { replacementPatch } from '../../controller/merge-patch.ts';
-import { operationId } from '../plan/operation-id.ts';
 import {
   ForeignObject,
   hasLabels,
@@ -41,7 +40,6 @@ import {
   type OwnerDependencies,
 } from '../objects/ownership.ts';
 import type { ReplicaActions, Replicas } from '../../observation/replicas.ts';
-import { StaleObservation } from '../../observation/stale-observation.ts';
 
 /** Separate field manager for `spec.replicas`, so that applying other fields never changes it. */
 const SCALE_MANAGER = `${OPERATOR}-scale`;
@@ -381,4 +379,17 @@ function desiredStatefulSet(observation: Observation, owner: OwnerReference) {
  */
 function claimSizeOf({ statefulSet: live, spec }: Observation): string {
   return live?.claimSize ?? spec.storage.size;
+}
+
+/**
+ * Derives the ID of a membership change from its content. An operator that plans the same change
+ * again, after a crash or a failover, retries the operation instead of starting a second one.
+ */
+function operationId(
+  clusterId: string,
+  configurationIndex: number,
+  peers: readonly string[],
+): string {
+  const text = [clusterId, String(configurationIndex), ...[...peers].sort()].join('\n');
+  return createHash('sha256').update(text).digest('hex').slice(0, 32);
 }

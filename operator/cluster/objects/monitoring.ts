@@ -1,7 +1,8 @@
 import { conditionOf } from '../../api/condition.ts';
+import { commonLabels, LABELS, selectorLabels, type ClusterName } from '../../api/names.ts';
 import { ApiError } from '../../controller/api-error.ts';
+import type { KubernetesObject, OwnerReference } from '../../controller/kubernetes-object.ts';
 import { SERVICE_MONITORS } from '../../resources/resource-types.ts';
-import { serviceMonitor } from '../../resources/service-monitor.ts';
 import type { WriteAttempts } from './write-attempts.ts';
 import type { Monitored, Observed } from '../../observation/observed.ts';
 import {
@@ -103,4 +104,22 @@ async function remove(
  */
 function wasCreated({ status }: Observed): boolean {
   return conditionOf(status, 'Monitored')?.status === 'True';
+}
+
+/**
+ * Returns a ServiceMonitor that scrapes all members, ready or not, through the headless Service,
+ * the only one with the `http` port. Samples are labeled with the cluster name.
+ */
+function serviceMonitor(
+  { namespace, name }: ClusterName,
+  owner: OwnerReference,
+): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
+  return {
+    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
+    spec: {
+      selector: { matchLabels: selectorLabels(name) },
+      targetLabels: [LABELS.cluster],
+      endpoints: [{ port: 'http', path: '/metrics' }],
+    },
+  };
 }

@@ -12,7 +12,6 @@ import { clusterPermission, createCluster } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';
 import { withPermission } from '../kube/permissions.ts';
 import { backupPermission, phaseLine } from './backup-object.ts';
-import { isRestored, restoreLine } from './restore-progress.ts';
 
 export type RestoreRequest = {
   readonly restoreFrom: RestoreSource;
@@ -124,4 +123,45 @@ function resultText({ metadata: { name }, spec, status }: AtomicClusterObject): 
       ? []
       : [`a restore copies no settings: ${name} has no ${unset.join(' and no ')}`]),
   ].join('\n');
+}
+
+/**
+ * Returns whether a cluster has started with the restored data and reached its size.
+ * @throws PluginError if it needs an administrator, or has started with other data.
+ */
+function isRestored({ metadata, status }: AtomicClusterObject, targetFlags: string): boolean {
+  const { name } = metadata;
+  const restored = conditionOf(status, 'Restored');
+  if (restored?.reason === 'Adopted') {
+    throw new PluginError(
+      `nothing was restored into ${name}: ${restored.message}; restore under another name`,
+    );
+  }
+  const hasData = restored?.status === 'True';
+  const stalled = conditionOf(status, 'Stalled');
+  if (stalled?.status !== 'True') return hasData && conditionOf(status, 'Ready')?.status === 'True';
+  const state = hasData
+    ? `was restored, but is not ready (${stalled.reason})`
+    : `is not restored (${restored?.reason ?? stalled.reason})`;
+  throw new PluginError(
+    [
+      `${name} ${state}: ${stalled.message}`,
+      'to follow it while you fix the cause:',
+      `  kubectl atomic status ${name} ${targetFlags} -w`,
+      ...(hasData
+        ? []
+        : [
+            'to change the source, which is immutable, delete the cluster and restore again:',
+            `  kubectl delete atomiccluster ${name} ${targetFlags}`,
+          ]),
+    ].join('\n'),
+  );
+}
+
+/** Describes the current step: first that of the restore, then that of the scale-up. */
+function restoreLine({ status }: AtomicClusterObject): string {
+  const restored = conditionOf(status, 'Restored');
+  const current = restored?.status === 'False' ? restored : conditionOf(status, 'Ready');
+  if (current === undefined) return 'Unknown: the operator has not reported any progress yet';
+  return `${current.reason}: ${current.message}`;
 }

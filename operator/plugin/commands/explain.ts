@@ -1,6 +1,7 @@
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
 import { eventMessageOf } from '../../cluster/execute/action-event.ts';
+import type { CommandContext } from '../dependencies.ts';
 import { adviceFor, OPERATOR_PODS } from '../render/advice.ts';
 import {
   backupAdvice,
@@ -11,10 +12,14 @@ import { findCluster } from '../kube/clusters.ts';
 import { eventsOf, type ClusterEvent } from '../kube/events.ts';
 import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';
 import { missingEvidence } from '../observe/missing-evidence.ts';
-import type { PluginDependencies } from '../dependencies.ts';
 import { PermissionTracker, missingPermissionText } from '../kube/permissions.ts';
-import { durationText, tableText, type Column } from '../render/text.ts';
-import type { Terminal } from '../io/terminal.ts';
+import {
+  durationText,
+  tableText,
+  sectionLines,
+  type Column,
+  type Section,
+} from '../render/text.ts';
 
 export type ExplainFlags = { readonly output: 'text' | 'json' };
 
@@ -45,7 +50,7 @@ type Blocker = {
 export async function explain(
   name: string,
   { output }: ExplainFlags,
-  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  { deps, terminal }: CommandContext,
 ): Promise<void> {
   const cluster = await findCluster(name, deps);
   const observation = await observeCluster(cluster, deps, { volumes: true });
@@ -162,7 +167,7 @@ function explanationText(found: Explanation, nowMs: number): string {
   const isSettled = blockers.length === 0 && next === undefined;
   const settled = 'the cluster matches its spec';
   const aged = events.map((one) => ({ ...one, age: durationText(nowMs - one.atMs) }));
-  const sections: readonly (readonly [string, readonly string[]])[] = [
+  const sections: readonly Section[] = [
     ['Blocked by:', blockers.map((blocker) => blockerText(blocker, nowMs))],
     ['Expected next step of the operator:', next === undefined ? [] : [next]],
     ['Waiting for:', isSettled ? [] : missing],
@@ -172,9 +177,7 @@ function explanationText(found: Explanation, nowMs: number): string {
   ];
   return [
     `${namespace}/${name}: ${status}${isSettled ? `, ${settled}` : ''}`,
-    ...sections
-      .filter(([, lines]) => lines.length > 0)
-      .flatMap(([title, lines]) => ['', title, ...lines.map((line) => `  ${line}`)]),
+    ...sectionLines(sections),
   ].join('\n');
 }
 

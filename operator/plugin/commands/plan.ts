@@ -1,11 +1,10 @@
 import type { Observed } from '../../observation/observed.ts';
+import type { CommandContext } from '../dependencies.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { observeCluster, type Goal, type ClusterObservation } from '../observe/observe-cluster.ts';
-import type { PluginDependencies } from '../dependencies.ts';
 import { canI, missingPermissionText } from '../kube/permissions.ts';
 import { tableText, type Column } from '../render/text.ts';
-import type { Terminal } from '../io/terminal.ts';
 import { whatIf, type Step, type WhatIf } from '../what-if/what-if.ts';
 
 export type PlanFlags = Goal & { readonly output: 'text' | 'json' };
@@ -14,7 +13,7 @@ export type PlanFlags = Goal & { readonly output: 'text' | 'json' };
 export async function showPlan(
   name: string,
   flags: PlanFlags,
-  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  { deps, terminal }: CommandContext,
 ): Promise<void> {
   const { output, replicas, version } = flags;
   const cluster = await findCluster(name, deps);

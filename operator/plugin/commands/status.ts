@@ -1,13 +1,12 @@
 import { conditionOf } from '../../api/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
+import type { CommandContext, PluginDependencies } from '../dependencies.ts';
 import { findCluster, listClusters } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { omitUndefined } from '../omit-undefined.ts';
 import { observeCluster } from '../observe/observe-cluster.ts';
 import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
 import { eventLines, listText, summaryText, type SummaryRow } from './summary-text.ts';
-import type { PluginDependencies } from '../dependencies.ts';
-import type { Terminal } from '../io/terminal.ts';
 import { showView, type View } from '../render/view.ts';
 
 export type StatusFlags = {
@@ -20,7 +19,7 @@ export type StatusFlags = {
 export async function showStatus(
   name: string | undefined,
   flags: StatusFlags,
-  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  { deps, terminal }: CommandContext,
 ): Promise<void> {
   await showView(() => viewOf(name, flags, deps), flags, { deps, terminal });
 }

@@ -1,9 +1,8 @@
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
+import type { CommandContext } from '../dependencies.ts';
 import { clusterPermission, findCluster } from '../kube/clusters.ts';
-import type { PluginDependencies } from '../dependencies.ts';
 import { withPermission } from '../kube/permissions.ts';
-import type { Terminal } from '../io/terminal.ts';
 
 const FIELD_MANAGER = 'kubectl-atomic';
 
@@ -45,7 +44,7 @@ export type SwitchName = keyof typeof SWITCHES;
 export async function setSwitch(
   which: SwitchName,
   name: string,
-  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  { deps, terminal }: CommandContext,
 ): Promise<void> {
   const { field, value, done, effect } = SWITCHES[which];
   const { spec = {}, status } = await findCluster(name, deps);

@@ -5,12 +5,11 @@ import { identityIn, secretToSend, type SecretObject } from '../../resources/sec
 import { authSecretName, ordinalOf, peerId, podName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import { memberCertificateName } from '../../resources/tls.ts';
+import type { CommandContext, OpenReplica, PluginDependencies } from '../dependencies.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';
-import type { OpenReplica, PluginDependencies } from '../dependencies.ts';
 import { withPermission } from '../kube/permissions.ts';
-import type { Terminal } from '../io/terminal.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 const POLL_INTERVAL_MS = 200;
@@ -19,7 +18,7 @@ const POLL_INTERVAL_MS = 200;
 export async function transferLeader(
   name: string,
   { to, timeoutMs }: { readonly to: string; readonly timeoutMs: number },
-  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  { deps, terminal }: CommandContext,
 ): Promise<void> {
   const { namespace } = deps;
   const observation = await observeCluster(await findCluster(name, deps), deps);

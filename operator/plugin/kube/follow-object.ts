@@ -1,5 +1,6 @@
 import { delay } from '../../controller/clock.ts';
 import type { KubernetesObject, ResourceType } from '../../controller/kubernetes-object.ts';
+import { timestamp } from '../../controller/kubernetes-time.ts';
 import type { CommandContext, PluginDependencies } from '../dependencies.ts';
 import { describeFailure, PluginError } from '../io/failure.ts';
 import { OPERATOR_PODS } from '../render/advice.ts';
@@ -55,7 +56,7 @@ export async function followObject<T extends Reconciled>(
     if (poll.type === 'observed' && isDone(poll.object)) return poll.object;
     if (poll.type !== 'pending' && keyOf(poll.line) !== lastKey) {
       lastKey = keyOf(poll.line);
-      terminal.print(`${deps.clock.wallTime().toISOString().slice(0, 19)}Z ${poll.line}`);
+      terminal.print(`${timestamp(deps.clock.wallTime())} ${poll.line}`);
     }
     const why = timeoutReason(poll, deps.clock.now() - startMs, followed);
     if (why !== undefined) throw new PluginError(`${name} ${why}`);

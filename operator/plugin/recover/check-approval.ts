@@ -1,9 +1,9 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
+import { timestamp } from '../../controller/kubernetes-time.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 import { commandText, isApproved, stateLine, stateOf } from './find-recovery.ts';
-import { approveFlags } from './next-steps.ts';
-import { rejection } from './rejection.ts';
+import { approveFlags, rejection } from './next-steps.ts';
 
 /** The values that an administrator submits with an approval. */
 export type Approval = {
@@ -76,5 +76,5 @@ function planMismatch(
     return `plan ${hash} is for cluster ID ${clusterID}, but ${clusterName} now has ID ${approval.clusterID}`;
   }
   if (Date.parse(expiresAt) > now.getTime()) return undefined;
-  return `plan ${hash} expired at ${expiresAt} (this machine's clock shows ${now.toISOString().slice(0, 19)}Z)`;
+  return `plan ${hash} expired at ${expiresAt} (this machine's clock shows ${timestamp(now)})`;
 }

@@ -1,5 +1,6 @@
 import type { RecoveryPlan, RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
+import { PluginError } from '../io/failure.ts';
 import { OPERATOR_PODS } from '../render/advice.ts';
 import type { PluginDependencies } from '../dependencies.ts';
 import {
@@ -117,4 +118,9 @@ function readOnlySteps({ spec }: RecoveryObject, step: MakeStep): readonly NextS
     step('if the data is correct, to enable writes (this cannot be undone)', 'reopen'),
     step('otherwise, to roll back to the state before the recovery', 'rollback'),
   ];
+}
+
+/** Builds the error for a request that is rejected before any write, with a suggested command. */
+export function rejection(why: string, { description, command }: NextStep): PluginError {
+  return new PluginError(`${why}; nothing was changed\n${description}:\n  ${command}`);
 }

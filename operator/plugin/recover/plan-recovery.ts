@@ -19,7 +19,7 @@ import {
 } from './find-recovery.ts';
 import { follow } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
-import { rejection } from './rejection.ts';
+import { rejection } from './next-steps.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
 
 export type PlanRecoveryFlags = {

@@ -5,7 +5,15 @@ import { findLosslessAlternatives } from '../../recovery/plan/lossless-alternati
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { hasStarted, isFinal } from '../../recovery/phases/step-of.ts';
 import { restoreCommandText } from '../backup/location-flags.ts';
-import { durationText, pairsText, tableText, wrapped, type Column } from '../render/text.ts';
+import {
+  durationText,
+  pairsText,
+  tableText,
+  wrapped,
+  sectionLines,
+  type Column,
+  type Section,
+} from '../render/text.ts';
 import { isApproved, messageOf, stateOf } from './find-recovery.ts';
 import { nextSteps, type RenderContext } from './next-steps.ts';
 import { approvalRows, planRows } from './plan-text.ts';
@@ -30,7 +38,7 @@ export function recoveryText(
   { disks, ...renderContext }: RenderContext & { readonly disks: boolean },
 ): string {
   const { replicas = [] } = recovery.status ?? {};
-  const sections: readonly (readonly [string, readonly string[]])[] = [
+  const sections: readonly Section[] = [
     ['Disks:', disks && replicas.length > 0 ? tableText(COLUMNS, replicas) : []],
     [
       'Try these first (no data loss):',
@@ -46,12 +54,7 @@ export function recoveryText(
       suspendedLines(cluster, renderContext) ?? endLines(recovery, cluster, renderContext),
     ],
   ];
-  return [
-    ...headLines(recovery, renderContext),
-    ...sections
-      .filter(([, lines]) => lines.length > 0)
-      .flatMap(([title, lines]) => ['', title, ...lines.map((line) => `  ${line}`)]),
-  ].join('\n');
+  return [...headLines(recovery, renderContext), ...sectionLines(sections)].join('\n');
 }
 
 /** Returns how to resume a paused or hibernating cluster, or undefined if it is active. */
@@ -147,10 +150,7 @@ function backupLines(
   return [...wrapped(alternative), `  ${restoreCommandText(location, targetFlags)}`];
 }
 
-function planSection(
-  recovery: RecoveryObject,
-  { nowMs }: RenderContext,
-): readonly [string, readonly string[]] {
+function planSection(recovery: RecoveryObject, { nowMs }: RenderContext): Section {
   const { plan } = recovery.status ?? {};
   if (plan === undefined) return ['', []];
   const rows = planRows(plan, nowMs);

@@ -9,7 +9,7 @@ import {
   type RecoveryState,
 } from './find-recovery.ts';
 import { follow, printOutcome } from './follow.ts';
-import { rejection } from './rejection.ts';
+import { rejection } from './next-steps.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
 
 type Resolution = {

@@ -51,3 +51,13 @@ export function pairsText(pairs: readonly (readonly [string, string])[]): readon
 export function wrapped(text: string, length: number = LINE_LENGTH): readonly string[] {
   return wrapAnsi(text, length).split('\n');
 }
+
+/** A title and the lines below it. */
+export type Section = readonly [title: string, lines: readonly string[]];
+
+/** Formats the sections that have lines, indented and each after an empty line. */
+export function sectionLines(sections: readonly Section[]): readonly string[] {
+  return sections
+    .filter(([, lines]) => lines.length > 0)
+    .flatMap(([title, lines]) => ['', title, ...lines.map((line) => `  ${line}`)]);
+}

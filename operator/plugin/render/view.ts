@@ -1,6 +1,7 @@
 import { delay } from '../../controller/clock.ts';
+import { timestamp } from '../../controller/kubernetes-time.ts';
+import type { CommandContext, PluginDependencies } from '../dependencies.ts';
 import { describeFailure } from '../io/failure.ts';
-import type { PluginDependencies } from '../dependencies.ts';
 import type { Terminal } from '../io/terminal.ts';
 
 const REFRESH_INTERVAL_MS = 1_000;
@@ -22,7 +23,7 @@ export type View = {
 export async function showView(
   fetchView: () => Promise<View>,
   flags: ViewFlags,
-  context: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  context: CommandContext,
 ): Promise<void> {
   if (flags.watch === true) {
     await watch(fetchView, flags, context);
@@ -35,7 +36,7 @@ export async function showView(
 async function watch(
   fetchView: () => Promise<View>,
   { output }: ViewFlags,
-  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
+  { deps, terminal }: CommandContext,
 ): Promise<void> {
   // Fetch before opening the screen, so that a first failure is reported like any other error.
   let lastGood = await fetchView();
@@ -94,7 +95,7 @@ function jsonPrinter({ print }: Terminal): (view: View) => void {
 function linePrinter({ print }: Terminal, { clock }: PluginDependencies): (view: View) => void {
   let last: readonly string[] = [];
   return ({ lines }) => {
-    const time = `${clock.wallTime().toISOString().slice(0, 19)}Z`;
+    const time = timestamp(clock.wallTime());
     for (const line of lines) if (!last.includes(line)) print(`${time} ${line}`);
     last = lines;
   };

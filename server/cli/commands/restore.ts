@@ -1,13 +1,21 @@
 import { randomBytes } from 'node:crypto';
 import { Command, Option } from 'commander';
-import { RESTORE_ID_PATTERN, type RestoreRequest } from '../../../proto/backup/manifest.ts';
+import { access, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  RESTORE_ID_PATTERN,
+  RESTORE_RECORD_FILE,
+  RESTORE_REQUEST_FILE,
+  restoreRequestSchema,
+  type RestoreRequest,
+} from '../../../proto/backup/manifest.ts';
 import { groupNameRejection } from '../../../proto/model/group-name.ts';
 import { parsePeers, peersText } from '../../../proto/model/peer-id.ts';
+import { unsealedJson } from '../../../proto/model/sealed-json.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import { saveBackup, stageBackup, warningsOf } from '../backup/backup.ts';
 import { findBackup } from '../backup/catalog.ts';
 import { stagingWriter } from '../backup/directory-store.ts';
-import { previousRestore } from '../backup/previous-restore.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
@@ -189,4 +197,29 @@ function checkRestoreId(restoreId: string | undefined): asserts restoreId is str
       'again, so that members of another restore cannot join. If this is the first member, use ' +
       `--restore-id=${example}`,
   );
+}
+
+/**
+ * Returns the restore that is staged in a data directory, or from which its server started.
+ * Returns undefined if there is none or it is unreadable; the directory then counts as occupied.
+ */
+async function previousRestore(dataPath: string): Promise<RestoreRequest | undefined> {
+  // In this order, because a starting server renames the request to the record.
+  return (await requestIn(dataPath, RESTORE_REQUEST_FILE)) ?? executedRestore(dataPath);
+}
+
+async function executedRestore(dataPath: string): Promise<RestoreRequest | undefined> {
+  const hasData = await access(join(dataPath, 'identity.json')).then(
+    () => true,
+    () => false,
+  );
+  return hasData ? requestIn(dataPath, RESTORE_RECORD_FILE) : undefined;
+}
+
+async function requestIn(dataPath: string, name: string): Promise<RestoreRequest | undefined> {
+  try {
+    return restoreRequestSchema.parse(unsealedJson(await readFile(join(dataPath, name), 'utf8')));
+  } catch {
+    return undefined;
+  }
 }

@@ -1,7 +1,8 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
 import type { ClockSkews } from '../../atomic/clock-skews.ts';
+import type { RouterStats } from '../../atomic/forwarding/router.ts';
 import type { OperationCounts } from '../../atomic/service/operation-counts.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
+import type { ScrapedMetric } from './scraped-metrics.ts';
 
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {
@@ -9,16 +10,11 @@ export type CounterMeasurements = {
   readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage'>;
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
+  readonly appliedOperations: number;
+  readonly routing: RouterStats;
 };
 
-type Measure = () => readonly CounterMeasurements[];
-
-/** Gauges read from the state at each scrape, as [name, help, value]. Undefined is omitted. */
-const STATE_GAUGES: readonly (readonly [
-  string,
-  string,
-  (state: CounterMeasurements['state']) => number | undefined,
-])[] = [
+export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>[] = [
   [
     'atomic_counters',
     'Keys, including expired ones that have not been reclaimed.',
@@ -65,66 +61,40 @@ const STATE_GAUGES: readonly (readonly [
   ['atomic_group_time_seconds', 'Last applied group time.', (state) => state.timeMs / 1_000],
 ];
 
-/** Registers the metrics of the counter service. `measure` is called at each scrape. */
-export function addCounterMetrics(registry: Registry, measure: Measure): void {
-  for (const [name, help, valueOf] of STATE_GAUGES) {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      labelNames: ['group'],
-      registers: [registry],
-      collect: () => {
-        for (const { group, state } of measure()) {
-          const value = valueOf(state);
-          if (value !== undefined) gauge.set({ group }, value);
-        }
-      },
-    });
-  }
-  addOperationCounts(registry, measure);
-  addClockSkews(registry, measure);
-}
-
-function addClockSkews(registry: Registry, measure: Measure): void {
-  const gauge: Gauge = new Gauge({
-    name: 'atomic_clock_skew_seconds',
-    help: "How far a member's wall clock is ahead of the leader's. Only the leader measures it.",
-    labelNames: ['group', 'peer'],
-    registers: [registry],
-    collect: () => {
-      gauge.reset();
-      for (const { group, clockSkews } of measure()) {
-        for (const { peer, skewMs } of clockSkews) gauge.set({ group, peer }, skewMs / 1_000);
-      }
-    },
-  });
-}
-
-function addOperationCounts(registry: Registry, measure: Measure): void {
-  const operations: Counter = new Counter({
-    name: 'atomic_operations_total',
-    help: 'Results of the writes that this member proposed and of the reads that it served.',
-    labelNames: ['group', 'kind', 'status'],
-    registers: [registry],
-    collect: () => {
-      operations.reset();
-      for (const { group, counts } of measure()) {
-        for (const { kind, status, count } of counts.results()) {
-          operations.inc({ group, kind, status }, count);
-        }
-      }
-    },
-  });
-  const rejected: Counter = new Counter({
-    name: 'atomic_rejected_batches_total',
-    help: 'Attempts that this member rejected without proposing them, including retried ones.',
-    labelNames: ['group', 'reason'],
-    registers: [registry],
-    collect: () => {
-      rejected.reset();
-      for (const { group, counts } of measure()) {
-        for (const [reason, count] of counts.rejections) rejected.inc({ group, reason }, count);
-      }
-    },
-  });
-}
+export const SERVICE_METRICS: readonly ScrapedMetric<CounterMeasurements>[] = [
+  ['atomic_applied_operations_total', 'Operations applied.', (group) => group.appliedOperations],
+  [
+    'atomic_operations_total',
+    'Results of the writes that this member proposed and of the reads that it served.',
+    ({ counts }) =>
+      Array.from(counts.results(), ({ kind, status, count }) => [kind, status, count] as const),
+    ['kind', 'status'],
+  ],
+  [
+    'atomic_rejected_batches_total',
+    'Attempts that this member rejected without proposing them, including retried ones.',
+    ({ counts }) => counts.rejections,
+    ['reason'],
+  ],
+  [
+    'atomic_forwarded_calls_total',
+    'Calls sent to the leader, including resent ones. A batch of operations is one call.',
+    ({ routing }) => routing.forwarded,
+  ],
+  [
+    'atomic_resent_calls_total',
+    'Calls other than reads that were sent again after a failed attempt.',
+    ({ routing }) => routing.resent,
+  ],
+  [
+    'atomic_held_calls',
+    'Calls that are waiting for a leader or for their next attempt.',
+    ({ routing }) => routing.held,
+  ],
+  [
+    'atomic_clock_skew_seconds',
+    "How far a member's wall clock is ahead of the leader's. Only the leader measures it.",
+    ({ clockSkews }) => clockSkews.map(({ peer, skewMs }) => [peer, skewMs / 1_000] as const),
+    ['peer'],
+  ],
+];

@@ -1,15 +1,14 @@
+import type { StatsFs } from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
-import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
+import { collectDefaultMetrics, Registry } from 'prom-client';
+import type { NodeStatus } from '../../raft/index.ts';
 import type { MemoryBudget } from '../resources/memory-budget.ts';
 import type { RespStats } from '../resp/stats.ts';
-import { addCallerMetrics } from './caller-metrics.ts';
-import { addCounterMetrics, type CounterMeasurements } from './counter-metrics.ts';
-import { addDiskMetrics } from './disk-metrics.ts';
-import { addForwardingMetrics } from './forwarding-metrics.ts';
-import { addProblemMetrics } from './problem-metrics.ts';
+import { SERVICE_METRICS, STATE_METRICS, type CounterMeasurements } from './counter-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
-import { addRespMetrics } from './resp-metrics.ts';
-import { addStatusMetrics, type GroupMeasurements } from './status-metrics.ts';
+import { addScrapedMetrics, type ScrapedMetric } from './scraped-metrics.ts';
+import { NODE_METRICS, PEER_METRICS, peersOf } from './status-metrics.ts';
 
 /**
  * The metrics of this process: the Node.js defaults (event loop, memory, GC), raft_* and atomic_*.
@@ -25,11 +24,68 @@ type ProcessMeasurements = {
   readonly resp?: RespStats | undefined;
 };
 
+/** The current measurements of one group on this server. */
+export type GroupMeasurements = CounterMeasurements & { readonly status: NodeStatus };
+
+type Group = { readonly name: string; readonly dataPath: string };
+
+const DISK_METRICS: readonly ScrapedMetric<StatsFs | undefined>[] = [
+  [
+    'atomic_disk_size_bytes',
+    'Size of the disk that holds the data.',
+    (disk) => disk && disk.blocks * disk.bsize,
+  ],
+  [
+    'atomic_disk_free_bytes',
+    'Free space available to the server on the disk that holds the data.',
+    (disk) => disk && disk.bavail * disk.bsize,
+  ],
+];
+
+const CALLER_METRICS: readonly ScrapedMetric<MemoryBudget>[] = [
+  [
+    'atomic_caller_memory_budget_bytes',
+    'Memory for the requests and unread responses of all ports.',
+    (memory) => memory.bytesMax,
+  ],
+  [
+    'atomic_caller_memory_used_bytes',
+    'Estimated memory of the requests and unread responses of all ports.',
+    (memory) => memory.usedBytes,
+  ],
+  [
+    'atomic_caller_memory_rejections_total',
+    'gRPC calls that were rejected because the memory for callers was nearly used up.',
+    (memory) => memory.rejectedCalls,
+  ],
+];
+
+const RESP_METRICS: readonly ScrapedMetric<RespStats>[] = [
+  ['atomic_resp_connections', 'Open connections of Redis clients.', (stats) => stats.connections],
+  [
+    'atomic_resp_wrong_passwords_total',
+    'Wrong passwords that Redis clients have sent.',
+    (stats) => stats.wrongPasswords,
+  ],
+  [
+    'atomic_resp_rejected_connections_total',
+    'Connections of Redis clients that the server has rejected or closed.',
+    (stats) => Object.entries(stats.rejected),
+    ['reason'],
+  ],
+  [
+    'atomic_resp_operations_total',
+    'Operations on counters that Redis clients have requested, except for SCAN.',
+    (stats) => Object.entries(stats.operations),
+    ['outcome'],
+  ],
+];
+
 /** Creates the metrics registry. `measure` is called at each scrape. */
 export function createServerMetrics(
   version: string,
-  groups: readonly { readonly name: string; readonly dataPath: string }[],
-  measure: () => readonly (GroupMeasurements & CounterMeasurements)[],
+  groups: readonly Group[],
+  measure: () => readonly GroupMeasurements[],
   { droppedLogLines = () => 0, memory, resp }: ProcessMeasurements = {},
 ): ServerMetrics {
   const registry = new Registry();
@@ -39,28 +95,29 @@ export function createServerMetrics(
   for (const kind of ['handles', 'requests', 'resources']) {
     registry.removeSingleMetric(`nodejs_active_${kind}_total`);
   }
-  new Gauge({
-    name: 'atomicraft_info',
-    help: 'Version of the server, as a label. The value is always 1.',
-    labelNames: ['version'],
-    registers: [registry],
-  }).set({ version }, 1);
-  const dropped: Counter = new Counter({
-    name: 'atomic_log_lines_dropped_total',
-    help: 'Log lines that standard output did not accept.',
-    registers: [registry],
-    collect: () => {
-      dropped.reset();
-      dropped.inc(droppedLogLines());
-    },
-  });
-  addStatusMetrics(registry, measure);
-  addForwardingMetrics(registry, measure);
-  addCounterMetrics(registry, measure);
-  addProblemMetrics(registry, measure);
-  addDiskMetrics(registry, groups);
-  if (memory !== undefined) addCallerMetrics(registry, memory);
-  if (resp !== undefined) addRespMetrics(registry, resp);
+  const ofProcess = <Source>(metrics: readonly ScrapedMetric<Source>[], source: Source): void => {
+    addScrapedMetrics(registry, metrics, [], () => [[{}, source]]);
+  };
+  ofProcess(
+    [
+      [
+        'atomicraft_info',
+        'Version of the server, as a label. The value is always 1.',
+        () => [[version, 1]],
+        ['version'],
+      ],
+      [
+        'atomic_log_lines_dropped_total',
+        'Log lines that standard output did not accept.',
+        droppedLogLines,
+      ],
+      ['raft_nodes', 'Nodes in this process.', () => measure().length],
+    ],
+    undefined,
+  );
+  if (memory !== undefined) ofProcess(CALLER_METRICS, memory);
+  if (resp !== undefined) ofProcess(RESP_METRICS, resp);
+  addGroupMetrics(registry, groups, measure);
   // A scrape takes milliseconds, so the requests of one event loop turn share one.
   let scrape: ReturnType<ServerMetrics['text']> | undefined;
   const text = async (): ReturnType<ServerMetrics['text']> => {
@@ -75,4 +132,31 @@ export function createServerMetrics(
     ),
     text: () => (scrape ??= text()),
   };
+}
+
+function addGroupMetrics(
+  registry: Registry,
+  groups: readonly Group[],
+  measure: () => readonly GroupMeasurements[],
+): void {
+  const ofGroups = <Source>(
+    metrics: readonly ScrapedMetric<Source>[],
+    sourceOf: (group: GroupMeasurements) => Source,
+  ): void => {
+    addScrapedMetrics(registry, metrics, ['group'], () =>
+      measure().map((one) => [{ group: one.group }, sourceOf(one)] as const),
+    );
+  };
+  ofGroups(NODE_METRICS, ({ status }) => status);
+  ofGroups(STATE_METRICS, ({ state }) => state);
+  ofGroups(SERVICE_METRICS, (group) => group);
+  addScrapedMetrics(registry, PEER_METRICS, ['group', 'peer'], () =>
+    measure().flatMap(({ group, status }) =>
+      peersOf(status).map(([peer, progress]) => [{ group, peer }, progress] as const),
+    ),
+  );
+  // A disk is omitted if `statfs` fails.
+  const diskOf = async ({ name, dataPath }: Group) =>
+    [{ group: name }, await statfs(dataPath).catch(() => undefined)] as const;
+  addScrapedMetrics(registry, DISK_METRICS, ['group'], () => Promise.all(groups.map(diskOf)));
 }

@@ -1,5 +1,4 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
-import type { RouterStats } from '../../atomic/forwarding/router.ts';
+import { PROBLEM_KINDS } from '../../../proto/model/problem.ts';
 import {
   faultTolerance,
   isResponsive,
@@ -7,24 +6,14 @@ import {
   type NodeStatus,
   type PeerStatus,
 } from '../../raft/index.ts';
-
-/** The current measurements of one group on this server. */
-export type GroupMeasurements = {
-  readonly group: string;
-  readonly status: NodeStatus;
-  readonly appliedOperations: number;
-  readonly routing: RouterStats;
-};
-
-type Measure = () => readonly GroupMeasurements[];
+import type { ScrapedMetric } from './scraped-metrics.ts';
 
 const STATES: readonly NodeState[] = [
   ...(['leader', 'transferring', 'candidate', 'follower', 'superseded', 'closed'] as const),
   ...(['conflict', 'error', 'uninitialized', 'shutting', 'shutdown'] as const),
 ];
 
-/** Gauges read from a node's status at each scrape, as [name, help, value]. */
-const STATUS_GAUGES: readonly (readonly [string, string, (status: NodeStatus) => number])[] = [
+export const NODE_METRICS: readonly ScrapedMetric<NodeStatus>[] = [
   ['raft_term', 'Current term.', (status) => status.term],
   ['raft_is_leader', '1 on the leader.', (status) => Number(status.state === 'leader')],
   ['raft_has_leader', '1 when a leader is known.', (status) => Number(status.leader !== undefined)],
@@ -60,31 +49,50 @@ const STATUS_GAUGES: readonly (readonly [string, string, (status: NodeStatus) =>
     'Time without a leader after which a follower starts an election.',
     (status) => status.electionTimeoutMs / 1_000,
   ],
+  [
+    'raft_state',
+    '1 for the state the node is in.',
+    (status) => STATES.map((state) => [state, Number(status.state === state)] as const),
+    ['state'],
+  ],
+  [
+    'raft_fault_tolerance',
+    'Voters that can still fail without losing the quorum. Reported only by the leader.',
+    faultTolerance,
+  ],
+  [
+    'raft_peers',
+    'Peers that this node replicates to; 0 unless it is the leader.',
+    (status) => peersOf(status).length,
+  ],
+  [
+    'raft_rejected_messages_total',
+    'Peer messages that were rejected, by reason.',
+    (status) => Object.entries(status.rejectedMessages),
+    ['reason'],
+  ],
+  [
+    'atomic_problems',
+    'Problems that this member has detected: active, or resolved in the last 15 minutes.',
+    problemCounts,
+    ['kind', 'state'],
+  ],
 ];
 
-/**
- * Gauges that a leader reports for each peer, as [name, help, value]. An undefined value is
- * omitted.
- */
-const PEER_GAUGES: readonly (readonly [
-  string,
-  string,
-  (progress: PeerStatus, status: NodeStatus) => number | undefined,
-])[] = [
-  [
-    'raft_peer_match_index',
-    'Last index known to be on the peer.',
-    (progress) => progress.matchIndex,
-  ],
+/** A peer that a leader replicates to. */
+type Peer = PeerStatus & { readonly leader: NodeStatus };
+
+export const PEER_METRICS: readonly ScrapedMetric<Peer>[] = [
+  ['raft_peer_match_index', 'Last index known to be on the peer.', (peer) => peer.matchIndex],
   [
     'raft_peer_lag_entries',
     'Entries that the peer has not yet replicated.',
-    (progress, status) => Math.max(0, status.lastIndex - progress.matchIndex),
+    ({ leader, matchIndex }) => Math.max(0, leader.lastIndex - matchIndex),
   ],
   [
     'raft_peer_responsive',
     '1 if the peer has recently responded to the leader, otherwise 0.',
-    (progress, status) => Number(isResponsive(progress, status)),
+    (peer) => Number(isResponsive(peer, peer.leader)),
   ],
   [
     'raft_peer_last_contact_seconds',
@@ -94,133 +102,29 @@ const PEER_GAUGES: readonly (readonly [
   [
     'raft_peer_in_flight_entries',
     'Entries sent and not acknowledged.',
-    (progress) => progress.inFlightEntries,
+    (peer) => peer.inFlightEntries,
   ],
   [
     'raft_peer_installing_snapshot',
     '1 while the peer receives a snapshot.',
-    (progress) => Number(progress.installingSnapshot),
+    (peer) => Number(peer.installingSnapshot),
   ],
 ];
 
-/** Registers the metrics that are read from the groups. `measure` is called at each scrape. */
-export function addStatusMetrics(registry: Registry, measure: Measure): void {
-  addStatusGauges(registry, measure);
-  addFaultTolerance(registry, measure);
-  addPeerGauges(registry, measure);
-  addCounts(registry, measure);
+/** Returns the peers that a node replicates to, by ID. */
+export function peersOf(leader: NodeStatus): (readonly [string, Peer])[] {
+  const peers = [...leader.stableFollowers, ...leader.unstableFollowers];
+  return peers.map(([id, peer]) => [id, { ...peer, leader }]);
 }
 
-function addStatusGauges(registry: Registry, measure: Measure): void {
-  const registers = [registry];
-  for (const [name, help, valueOf] of STATUS_GAUGES) {
-    const labelNames = ['group'];
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      labelNames,
-      registers,
-      collect: () => {
-        for (const { group, status } of measure()) gauge.set({ group }, valueOf(status));
-      },
-    });
-  }
-  const state: Gauge = new Gauge({
-    name: 'raft_state',
-    help: '1 for the state the node is in.',
-    labelNames: ['group', 'state'],
-    registers,
-    collect: () => {
-      for (const { group, status } of measure()) {
-        for (const each of STATES) state.set({ group, state: each }, Number(status.state === each));
-      }
-    },
-  });
-  const nodes: Gauge = new Gauge({
-    name: 'raft_nodes',
-    help: 'Nodes in this process.',
-    registers,
-    collect: () => {
-      nodes.set(measure().length);
-    },
-  });
-}
-
-function addFaultTolerance(registry: Registry, measure: Measure): void {
-  const gauge: Gauge = new Gauge({
-    name: 'raft_fault_tolerance',
-    help: 'Voters that can still fail without losing the quorum. Reported only by the leader.',
-    labelNames: ['group'],
-    registers: [registry],
-    collect: () => {
-      gauge.reset();
-      for (const { group, status } of measure()) {
-        const tolerance = faultTolerance(status);
-        if (tolerance !== undefined) gauge.set({ group }, tolerance);
-      }
-    },
-  });
-}
-
-function addPeerGauges(registry: Registry, measure: Measure): void {
-  const registers = [registry];
-  const peersOf = ({ stableFollowers, unstableFollowers }: NodeStatus) => [
-    ...stableFollowers,
-    ...unstableFollowers,
-  ];
-  const peers: Gauge = new Gauge({
-    name: 'raft_peers',
-    help: 'Peers that this node replicates to; 0 unless it is the leader.',
-    labelNames: ['group'],
-    registers,
-    collect: () => {
-      for (const { group, status } of measure()) peers.set({ group }, peersOf(status).length);
-    },
-  });
-  for (const [name, help, valueOf] of PEER_GAUGES) {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      labelNames: ['group', 'peer'],
-      registers,
-      collect: () => {
-        // Drop the series of removed peers, and all series when this node is no longer the leader.
-        gauge.reset();
-        for (const { group, status } of measure()) {
-          for (const [peer, progress] of peersOf(status)) {
-            const value = valueOf(progress, status);
-            if (value !== undefined) gauge.set({ group, peer }, value);
-          }
-        }
-      },
-    });
-  }
-}
-
-function addCounts(registry: Registry, measure: Measure): void {
-  const registers = [registry];
-  const rejected: Counter = new Counter({
-    name: 'raft_rejected_messages_total',
-    help: 'Peer messages that were rejected, by reason.',
-    labelNames: ['group', 'reason'],
-    registers,
-    collect: () => {
-      rejected.reset();
-      for (const { group, status } of measure()) {
-        for (const [reason, count] of Object.entries(status.rejectedMessages)) {
-          rejected.inc({ group, reason }, count);
-        }
-      }
-    },
-  });
-  const applied: Counter = new Counter({
-    name: 'atomic_applied_operations_total',
-    help: 'Operations applied.',
-    labelNames: ['group'],
-    registers,
-    collect: () => {
-      applied.reset();
-      for (const each of measure()) applied.inc({ group: each.group }, each.appliedOperations);
-    },
+/** Returns a series for every kind and state, so that Prometheus sees the first problem as a change. */
+function problemCounts({ problems }: NodeStatus): (readonly [string, string, number])[] {
+  return PROBLEM_KINDS.flatMap((kind) => {
+    const found = problems.filter((problem) => problem.kind === kind);
+    const active = found.filter((problem) => problem.active).length;
+    return [
+      [kind, 'active', active],
+      [kind, 'resolved', found.length - active],
+    ] as const;
   });
 }

@@ -72,3 +72,13 @@ function isAvailable(status: NodeStatus, peer: PeerId): boolean {
   if (seen === undefined || seen.consecutiveErrors > 0 || !isResponsive(seen, status)) return false;
   return seen.keepsUp && !seen.impaired && !seen.installingSnapshot && seen.readonlyIndex === 0;
 }
+
+/** Whether this leader cannot commit until `peer`, or another unavailable voter, has caught up. */
+export function commitsWaitFor(status: NodeStatus, peer: PeerId): boolean {
+  const unavailable = new Set(unavailableVoters(status));
+  const { voters, outgoing = voters } = status.configuration.configuration;
+  return [voters, outgoing].some((members) => {
+    const available = [...members].filter((member) => !unavailable.has(member));
+    return members.has(peer) && available.length <= members.size / 2;
+  });
+}

@@ -11,7 +11,7 @@ import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
 import { commitPositionOf, lacksPosition } from './commit-position.ts';
-import { commitsWaitFor } from './commit-waits.ts';
+import { commitsWaitFor } from './fault-tolerance.ts';
 import type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node-api.ts';
 import { NodeEngine } from './node-engine.ts';
 import type { NodeOptions, Task } from './node-options.ts';

@@ -2,7 +2,7 @@ import { assert } from '../../core/assert.ts';
 import { LogIndex, type LogId } from '../../../../proto/model/ids.ts';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
-import { isIntact } from '../fs/is-intact.ts';
+import { isIntact } from '../storage-error.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';
 import { replaceFile } from '../meta/meta-file.ts';
 import { keepReserve } from '../meta/reserve.ts';

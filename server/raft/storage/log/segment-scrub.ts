@@ -2,7 +2,7 @@ import { LogIndex } from '../../../../proto/model/ids.ts';
 import { RecordCursor } from '../../encoding/record.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { isZeroFrom } from '../fs/zeros.ts';
-import { isIntact } from '../fs/is-intact.ts';
+import { isIntact } from '../storage-error.ts';
 import type { LogCorruption, Pace } from '../storage-scrub.ts';
 import type { Segment } from './segment.ts';
 

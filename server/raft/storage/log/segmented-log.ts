@@ -13,10 +13,9 @@ import { recoverLog } from './log-recovery.ts';
 import { closedName, openName, type Segment } from './segment.ts';
 import { SegmentFactory } from './segment-factory.ts';
 import { verifySegment, type ScrubbedLog } from './segment-scrub.ts';
-import { isIntact } from '../fs/is-intact.ts';
+import { isIntact, storageError } from '../storage-error.ts';
 import { keepReserve } from '../meta/reserve.ts';
 import type { LogCorruption, OnCorruptFile, Pace } from '../storage-scrub.ts';
-import { storageError } from '../storage-error.ts';
 
 export type SegmentedLogOptions = {
   /** A segment is closed once it is larger (braft raft_max_segment_size). */

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Incarnation } from '../../../../proto/model/ids.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { isIntact } from '../fs/is-intact.ts';
+import { isIntact } from '../storage-error.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';
 import type { Identity, IdentityStorage } from './identity-storage.ts';
 import { decodeIdentity, encodeIdentity } from './identity-format.ts';

@@ -5,12 +5,11 @@ import { Incarnation, Term } from '../../../../proto/model/ids.ts';
 import { ANY_PEER, parsePeerId } from '../../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { isIntact } from '../fs/is-intact.ts';
+import { isIntact, corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
 import type { OnCorruptFile } from '../storage-scrub.ts';
 import { loadMetaFile, saveMetaFile } from './meta-file.ts';
 import type { MetaStorage } from './meta-storage.ts';
 import { keepReserve } from './reserve.ts';
-import { corruptFile, REPLACE_MEMBER } from '../storage-error.ts';
 
 /** Evidence from the rest of the data directory about whether the member may have voted. */
 export type VoteEvidence = {

@@ -3,7 +3,7 @@ import { LogIndex } from '../../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../core/message.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { isIntact } from '../fs/is-intact.ts';
+import { isIntact, storageError } from '../storage-error.ts';
 import { snapshotChecksum } from './checksum.ts';
 import { checkFiles, loadMeta, saveMeta, snapshotFiles, snapshotsAmong } from './content.ts';
 import { checkFileName } from './file-name.ts';
@@ -16,7 +16,6 @@ import type {
   SnapshotStorage,
   SnapshotWriter,
 } from './snapshot-storage.ts';
-import { storageError } from '../storage-error.ts';
 
 type Saved = {
   readonly meta: SnapshotMeta;

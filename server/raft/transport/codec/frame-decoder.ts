@@ -4,8 +4,7 @@ import { messageOf } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
 import type { AddressedMessage, RejectionReason } from '../transport.ts';
 import type { Hello, ReceivedBatch, ReceivedFrame, RejectionNotice } from './wire-frame.ts';
-import { WireError } from './wire-error.ts';
-import { envelopeFromWire, messageFromWire, name, peer } from './wire.ts';
+import { WireError, envelopeFromWire, messageFromWire, name, peer } from './wire.ts';
 
 /** Further nodes in a Hello are ignored. No process runs this many. */
 const HELLO_NODES_MAX = 1024;

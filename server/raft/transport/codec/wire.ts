@@ -28,7 +28,11 @@ import {
 } from '../../encoding/configuration-payload.ts';
 import { decodeRecords, RECORD_HEADER_BYTES, recordOf } from '../../encoding/record.ts';
 import type { AddressedMessage } from '../transport.ts';
-import { WireError } from './wire-error.ts';
+
+/** Data from the network is not a valid message. The message is dropped and counted. */
+export class WireError extends Error {
+  override readonly name = 'WireError';
+}
 
 /** The message kinds that are sent on the stream of their request. */
 export type Response = Extract<Message, { readonly type: `${string}Response` }>;

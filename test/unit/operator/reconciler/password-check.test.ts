@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PasswordCheck } from '../../../../operator/reconciler/password-check.ts';
 import { SECRETS } from '../../../../operator/resources/resource-types.ts';
-import { openRespPassword } from '../../../../server/config/resp-password.ts';
+import { openRespPassword } from '../../../../server/config/secrets.ts';
 import { FakeClock } from '../../../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../../../support/operator/fake-kubernetes.ts';
 import { silentLogger } from '../../../../proto/model/logger.ts';

@@ -5,9 +5,8 @@ import {
   execute,
   type ExecutionDependencies,
 } from '../../../../../operator/cluster/execute/execute.ts';
-import { StaleObservation } from '../../../../../operator/observation/stale-observation.ts';
+import { StaleObservation, type Observation } from '../../../../../operator/observation/observe.ts';
 import type { ClaimObject } from '../../../../../operator/observation/kubernetes-objects.ts';
-import type { Observation } from '../../../../../operator/observation/observe.ts';
 import { Replicas, type Replica } from '../../../../../operator/observation/replicas.ts';
 import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
 import { authSecretName, commonLabels, peerId } from '../../../../../operator/api/names.ts';

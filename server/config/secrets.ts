@@ -1,6 +1,8 @@
 import { SecretFile, type SecretFormat } from '../../proto/security/secret-file.ts';
-import { RaftError, systemClock, type Logger } from '../raft/index.ts';
-import { UsageError } from './command-line.ts';
+import { systemClock, type Logger } from '../raft/index.ts';
+import type { SharedSecret } from '../raft/transport/shared-secret.ts';
+import { forFlag } from './command-line.ts';
+import { loadSecret } from './credentials.ts';
 import type { ServerOptions } from './server-options.ts';
 
 /** Well below the size of a request that an unauthenticated client may send. */
@@ -30,12 +32,23 @@ export function openRespPassword(
       reason,
     });
   };
-  try {
-    const options = { now: () => systemClock.now(), onProblem };
-    const file = new SecretFile(respPasswordFile, options, PASSWORD);
-    return (password) => file.accepts(password);
-  } catch (error) {
-    if (!(error instanceof RaftError)) throw error;
-    throw new UsageError(`--resp_password_file: ${error.message}`);
-  }
+  const options = { now: () => systemClock.now(), onProblem };
+  const file = forFlag(
+    '--resp_password_file',
+    () => new SecretFile(respPasswordFile, options, PASSWORD),
+  );
+  return (password) => file.accepts(password);
+}
+
+/**
+ * Loads the shared secret that callers must present, or returns undefined if none is configured.
+ *
+ * @throws UsageError if the file is unreadable or invalid.
+ */
+export function openSecret(
+  { authSecretFile }: Pick<ServerOptions, 'authSecretFile'>,
+  logger: Logger,
+): SharedSecret | undefined {
+  if (authSecretFile === '') return undefined;
+  return forFlag('--auth_secret_file', () => loadSecret(authSecretFile, logger));
 }
