@@ -1746,9 +1746,9 @@ spec:
                       type: integer
                       description: All entries up to this index were committed.
                     lineage:
-                      description: Lineage of the index; not recorded by older operators.
                       type: string
                       maxLength: 1024
+                      description: Lineage of the index.
                     position:
                       description: Commit position of that entry, which the operator asks the leader to verify.
                       type: string
@@ -1760,6 +1760,7 @@ spec:
                   required:
                     - term
                     - commitIndex
+                    - lineage
                     - observedAt
                 historyConflict:
                   description: The last evidence that the group lost committed entries. Until it is accepted or a recovery starts a new lineage, the operator keeps all disks and the watermark.

@@ -18,13 +18,12 @@ import { startPidFile } from './start/runtime-folder.ts';
 const EXIT_USAGE = 64;
 /** Long enough for `npm start` to stop its client and servers first. */
 const STOP_TIMEOUT_MS = 25_000;
-const section = 'Flags';
 
 const schema = z.object({
-  force: boolean(false, { section, help: 'Send SIGKILL instead of stopping gracefully.' }),
+  force: boolean(false, 'Send SIGKILL instead of stopping gracefully.'),
   runtimeDir: text(
     { fallback: 'runtime', placeholder: 'folder' },
-    { section, help: 'Directory in which npm start keeps its data and logs.' },
+    'Directory in which npm start keeps its data and logs.',
   ),
 });
 

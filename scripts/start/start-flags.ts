@@ -5,68 +5,50 @@ import {
   UsageError,
   validateFlags,
 } from '../../server/config/command-line.ts';
-import { boolean, integer, text } from '../../server/config/flag-kinds.ts';
+import { boolean, integer, text, section } from '../../server/config/flag-kinds.ts';
 
 /** The gRPC port of the first server. */
 export const DEFAULT_PORT = 8300;
 const PORT_MAX = 65_000;
 
-const servers = 'Servers';
-const client = 'Counting client';
-
-const schema = z.object({
-  serverNum: integer(
-    { min: 1, max: 9, fallback: 3 },
-    { section: servers, help: 'Number of servers to run.' },
-  ),
+const SERVER_FLAGS = section('Servers', {
+  serverNum: integer({ min: 1, max: 9, fallback: 3 }, 'Number of servers to run.'),
   port: integer(
     { min: 1, max: PORT_MAX, fallback: DEFAULT_PORT },
-    {
-      section: servers,
-      help:
-        'gRPC port of the first server; the others use the following ports. Each status page ' +
-        'is on the gRPC port plus 100.',
-    },
+    'gRPC port of the first server; the others use the following ports. Each status page ' +
+      'is on the gRPC port plus 100.',
   ),
   respPort: text(
     { fallback: 'auto', placeholder: 'number', check: checkRespPort },
-    {
-      section: servers,
-      help:
-        'Port of the first server for Redis clients; 0 for none. auto selects 6379, or the gRPC ' +
-        'port plus 50 if those ports are in use or --port is not the default.',
-    },
+    'Port of the first server for Redis clients; 0 for none. auto selects 6379, or the gRPC ' +
+      'port plus 50 if those ports are in use or --port is not the default.',
   ),
-  clean: boolean(false, { section: servers, help: 'Delete the data of earlier runs first.' }),
+  clean: boolean(false, 'Delete the data of earlier runs first.'),
   maxSegmentSize: integer(
     { min: 4096, max: 1 << 30, fallback: 8_388_608 },
-    { section: servers, help: 'Maximum size in bytes of a log segment file.' },
+    'Maximum size in bytes of a log segment file.',
   ),
-  sync: boolean(true, {
-    section: servers,
-    help: 'Sync the log to disk before acknowledging a write.',
-  }),
+  sync: boolean(true, 'Sync the log to disk before acknowledging a write.'),
   runtimeDir: text(
     { fallback: 'runtime', placeholder: 'folder' },
-    { section: servers, help: "Directory for the servers' data and logs." },
+    "Directory for the servers' data and logs.",
   ),
-  client: boolean(true, { section: client, help: 'Run the counting client.' }),
+});
+
+const CLIENT_FLAGS = section('Counting client', {
+  client: boolean(true, 'Run the counting client.'),
   threadNum: integer(
     { min: 1, max: 10_000, fallback: 1 },
-    {
-      section: client,
-      help: 'Number of counters (demo:1, demo:2, ...) to increment concurrently.',
-    },
+    'Number of counters (demo:1, demo:2, ...) to increment concurrently.',
   ),
-  logEachRequest: boolean(false, {
-    section: client,
-    help: 'Print every response, and send one request per second.',
-  }),
-  exactlyOnce: boolean(true, {
-    section: client,
-    help: 'Use a registered session, so that a retried write is applied at most once.',
-  }),
+  logEachRequest: boolean(false, 'Print every response, and send one request per second.'),
+  exactlyOnce: boolean(
+    true,
+    'Use a registered session, so that a retried write is applied at most once.',
+  ),
 });
+
+const schema = z.object({ ...SERVER_FLAGS, ...CLIENT_FLAGS });
 
 function checkRespPort(value: string): string | undefined {
   if (value === 'auto' || (/^\d{1,5}$/.test(value) && Number(value) <= PORT_MAX)) return undefined;

@@ -122,7 +122,7 @@ function commandOf<Shape extends z.ZodRawShape>(program: Program<Shape>): Comman
 function optionOf(name: string, meta: FlagMeta): Option {
   const shown = meta.shownDefault === '' ? '' : ` (default: ${meta.shownDefault})`;
   const option = new Option(`--${snakeCase(name)} <${meta.placeholder}>`, meta.help + shown);
-  option.helpGroup(`${meta.section}:`);
+  option.helpGroup(`${meta.section ?? 'Flags'}:`);
   if (meta.kind === 'list') {
     option.argParser((value: string, before: readonly string[] | undefined) => [
       ...(before ?? []),

@@ -4,7 +4,7 @@ import * as z from 'zod';
 export type FlagMeta = {
   readonly kind: 'integer' | 'boolean' | 'text' | 'choice' | 'list';
   /** The heading under which --help lists the flag. */
-  readonly section: string;
+  readonly section?: string;
   readonly help: string;
   /** The default as shown by --help; empty if there is none. */
   readonly shownDefault: string;
@@ -12,12 +12,20 @@ export type FlagMeta = {
   readonly placeholder: string;
 };
 
-type About = { readonly section: string; readonly help: string };
+/** Lists `flags` under a heading of --help, and returns them. */
+export function section<Flags extends Readonly<Record<string, z.ZodType>>>(
+  heading: string,
+  flags: Flags,
+): Flags {
+  for (const flag of Object.values(flags))
+    z.globalRegistry.add(flag, { ...flag.meta(), section: heading });
+  return flags;
+}
 
 /** Defines an integer flag from `min` to `max`, inclusive. */
 export function integer(
   range: { readonly min: number; readonly max: number; readonly fallback: number },
-  about: About,
+  help: string,
 ) {
   const { min, max, fallback } = range;
   const schema = z
@@ -33,12 +41,12 @@ export function integer(
     kind: 'integer',
     shownDefault: String(fallback),
     placeholder: 'number',
-    ...about,
+    help,
   } satisfies FlagMeta);
 }
 
 /** Defines a boolean flag. Also accepts gflags' other spellings (1, 0, yes, no, t, f, y, n). */
-export function boolean(fallback: boolean, about: About) {
+export function boolean(fallback: boolean, help: string) {
   const schema = z
     .string()
     .transform((text, context) => {
@@ -52,7 +60,7 @@ export function boolean(fallback: boolean, about: About) {
     kind: 'boolean',
     shownDefault: String(fallback),
     placeholder: 'true|false',
-    ...about,
+    help,
   } satisfies FlagMeta);
 }
 
@@ -64,7 +72,7 @@ export function text(
     readonly shownDefault?: string;
     readonly check?: (value: string) => string | undefined;
   },
-  about: About,
+  help: string,
 ) {
   const { fallback, placeholder, check } = options;
   const schema = z
@@ -75,14 +83,14 @@ export function text(
     })
     .prefault(fallback);
   const shownDefault = options.shownDefault ?? fallback;
-  return schema.meta({ kind: 'text', shownDefault, placeholder, ...about } satisfies FlagMeta);
+  return schema.meta({ kind: 'text', shownDefault, placeholder, help } satisfies FlagMeta);
 }
 
 /** Defines a flag whose value is one of `choices`. */
 export function choice<const Choice extends string>(
   choices: readonly [Choice, ...Choice[]],
   fallback: Choice,
-  about: About,
+  help: string,
 ) {
   const schema = z
     .enum(choices, {
@@ -94,7 +102,7 @@ export function choice<const Choice extends string>(
     kind: 'choice',
     shownDefault: fallback,
     placeholder: choices.join('|'),
-    ...about,
+    help,
   } satisfies FlagMeta);
 }
 
@@ -105,7 +113,7 @@ export function list(
     readonly placeholder: string;
     readonly check: (values: readonly string[]) => string | undefined;
   },
-  about: About,
+  help: string,
 ) {
   const { fallback, placeholder, check } = options;
   const schema = z
@@ -119,7 +127,7 @@ export function list(
     kind: 'list',
     shownDefault: fallback.join(','),
     placeholder,
-    ...about,
+    help,
   } satisfies FlagMeta);
 }
 

@@ -2,32 +2,20 @@ import * as z from 'zod';
 import { groupNameRejection } from '../../proto/model/group-name.ts';
 import { ELECTION_TIMEOUT_MS_MIN } from '../raft/admin/cli-service.ts';
 import { parsePeerId, parsePeers } from '../raft/index.ts';
-import { boolean, choice, integer, list, text } from './flag-kinds.ts';
+import { boolean, choice, integer, list, text, section } from './flag-kinds.ts';
 
 const MIB = 1 << 20;
 const GIB = 1 << 30;
 const DAY_MS = 86_400_000;
 
-const addressing = 'Addresses and members';
-const storage = 'Data and log';
-const timing = 'Timing';
-const encryption = 'Encryption';
-const service = 'Counter service';
-const limits = 'Limits';
-const observing = 'Logs and monitoring';
-const processes = 'Process';
-
-const ADDRESSING_FLAGS = {
+const ADDRESSING_FLAGS = section('Addresses and members', {
   port: integer(
     { min: 1, max: 65_535, fallback: 8100 },
-    { section: addressing, help: 'Port of the gRPC services: counters, peers, administration.' },
+    'Port of the gRPC services: counters, peers, administration.',
   ),
   respPort: integer(
     { min: 0, max: 65_535, fallback: 0 },
-    {
-      section: addressing,
-      help: 'Port for Redis clients (RESP), which serves the first group. 0 disables it.',
-    },
+    'Port for Redis clients (RESP), which serves the first group. 0 disables it.',
   ),
   listenAddress: text(
     {
@@ -36,10 +24,7 @@ const ADDRESSING_FLAGS = {
       shownDefault: 'the address of --peer if it is a loopback address, otherwise all interfaces',
       check: checkListenAddress,
     },
-    {
-      section: addressing,
-      help: 'IP address or host name to listen on; :: for all, 0.0.0.0 for all of IPv4.',
-    },
+    'IP address or host name to listen on; :: for all, 0.0.0.0 for all of IPv4.',
   ),
   peer: text(
     {
@@ -48,327 +33,226 @@ const ADDRESSING_FLAGS = {
       shownDefault: '127.0.0.1:<port>:0',
       check: checkPeer,
     },
-    {
-      section: addressing,
-      help:
-        'Peer id of this server as listed in --conf: the address at which the other members ' +
-        'reach it. The host may be a DNS name.',
-    },
+    'Peer id of this server as listed in --conf: the address at which the other members ' +
+      'reach it. The host may be a DNS name.',
   ),
   conf: text(
     { fallback: '', placeholder: 'peer,peer,...', check: checkConf },
-    {
-      section: addressing,
-      help: 'Initial voters of a new group. Ignored once the data directory holds a configuration.',
-    },
+    'Initial voters of a new group. Ignored once the data directory holds a configuration.',
   ),
-  initialState: choice(['existing', 'new'], 'existing', {
-    section: addressing,
-    help:
-      'How to treat an empty data directory. new: create the group with the voters in --conf. ' +
+  initialState: choice(
+    ['existing', 'new'],
+    'existing',
+    'How to treat an empty data directory. new: create the group with the voters in --conf. ' +
       'existing: wait, without voting, until a leader adds this server or it is bootstrapped.',
-  }),
+  ),
   group: list(
     { fallback: ['Atomic'], placeholder: 'name', check: checkGroups },
-    {
-      section: addressing,
-      help:
-        'Name of the Raft group. Repeat the flag to run several groups in one process, each in ' +
-        'its own folder under --data_path.',
-    },
+    'Name of the Raft group. Repeat the flag to run several groups in one process, each in ' +
+      'its own folder under --data_path.',
   ),
   clusterId: text(
     { fallback: '', placeholder: 'text', check: checkClusterId },
-    {
-      section: addressing,
-      help:
-        'Name of the cluster. Messages and data directories of other clusters are rejected. If ' +
-        'empty, it is not checked.',
-    },
+    'Name of the cluster. Messages and data directories of other clusters are rejected. If ' +
+      'empty, it is not checked.',
   ),
   authSecretFile: text(
     { fallback: '', placeholder: 'file' },
-    {
-      section: addressing,
-      help:
-        'File with the shared secret (16 to 1024 characters) that authenticates peers and ' +
-        'administrators. To rotate it, use two lines: the first is sent and both are accepted. ' +
-        'Reloaded when it changes. Without this flag, none is required.',
-    },
+    'File with the shared secret (16 to 1024 characters) that authenticates peers and ' +
+      'administrators. To rotate it, use two lines: the first is sent and both are accepted. ' +
+      'Reloaded when it changes. Without this flag, none is required.',
   ),
   respPasswordFile: text(
     { fallback: '', placeholder: 'file' },
-    {
-      section: addressing,
-      help:
-        'File with the password that clients of --resp_port must send. To rotate it, use two ' +
-        'lines: both are accepted. Reloaded when it changes. Without this flag, none is required.',
-    },
+    'File with the password that clients of --resp_port must send. To rotate it, use two ' +
+      'lines: both are accepted. Reloaded when it changes. Without this flag, none is required.',
   ),
   config: text(
     { fallback: '', placeholder: 'file' },
-    {
-      section: addressing,
-      help: 'YAML file with values for these flags. The command line takes precedence.',
-    },
+    'YAML file with values for these flags. The command line takes precedence.',
   ),
-};
+});
 
-const TLS_FLAGS = {
+const TLS_FLAGS = section('Encryption', {
   tlsPath: text(
     { fallback: '', placeholder: 'folder' },
-    {
-      section: encryption,
-      help:
-        'Folder with tls.crt, tls.key and ca.crt (PEM), for incoming and outgoing connections. ' +
-        'Reloaded when the files change. Without it, the server starts only on loopback ' +
-        'addresses or with --tls_mode=off.',
-    },
+    'Folder with tls.crt, tls.key and ca.crt (PEM), for incoming and outgoing connections. ' +
+      'Reloaded when the files change. Without it, the server starts only on loopback ' +
+      'addresses or with --tls_mode=off.',
   ),
-  tlsMode: choice(['require', 'prefer', 'off'], 'require', {
-    section: encryption,
-    help:
-      'require: every caller must present a certificate. prefer: also accept plaintext ' +
+  tlsMode: choice(
+    ['require', 'prefer', 'off'],
+    'require',
+    'require: every caller must present a certificate. prefer: also accept plaintext ' +
       'connections, which have all permissions; use it only while migrating a cluster. off: no ' +
       'encryption, for trusted networks.',
-  }),
+  ),
   tlsPeerNames: text(
     { fallback: '', placeholder: 'name,name,...' },
-    {
-      section: encryption,
-      help:
-        'Certificate names (subjectAltName) of the servers of this cluster, which have all ' +
-        'permissions. * matches one part between dots or slashes.',
-    },
+    'Certificate names (subjectAltName) of the servers of this cluster, which have all ' +
+      'permissions. * matches one part between dots or slashes.',
   ),
   tlsAdminNames: text(
     { fallback: '', placeholder: 'name,name,...' },
-    {
-      section: encryption,
-      help: 'Certificate names of administrators, who also have all client permissions.',
-    },
+    'Certificate names of administrators, who also have all client permissions.',
   ),
   tlsClientNames: text(
     { fallback: '', placeholder: 'name,name,...' },
-    {
-      section: encryption,
-      help:
-        'Certificate names of clients, which may use the counters and look up the leader. If ' +
-        'empty, any trusted certificate is accepted.',
-    },
+    'Certificate names of clients, which may use the counters and look up the leader. If ' +
+      'empty, any trusted certificate is accepted.',
   ),
-};
+});
 
-const STORAGE_FLAGS = {
+const STORAGE_FLAGS = section('Data and log', {
   dataPath: text(
     {
       fallback: './data',
       placeholder: 'folder',
       check: (value) => (value === '' ? 'expected a folder, got nothing' : undefined),
     },
-    { section: storage, help: 'Folder for the log, raft_meta and snapshots.' },
+    'Folder for the log, raft_meta and snapshots.',
   ),
   raftMaxSegmentSize: integer(
     { min: 4096, max: GIB, fallback: 8 * MIB },
-    { section: storage, help: 'Maximum size of a log segment file in bytes.' },
+    'Maximum size of a log segment file in bytes.',
   ),
-  raftSync: boolean(true, {
-    section: storage,
-    help:
-      'Sync to disk before acknowledging a write. With false, acknowledged writes can be lost ' +
+  raftSync: boolean(
+    true,
+    'Sync to disk before acknowledging a write. With false, acknowledged writes can be lost ' +
       'when machines crash.',
-  }),
-  inspectOnCorruption: boolean(false, {
-    section: storage,
-    help:
-      'If the data directory is corrupt or cannot be opened, keep running instead of exiting. ' +
+  ),
+  inspectOnCorruption: boolean(
+    false,
+    'If the data directory is corrupt or cannot be opened, keep running instead of exiting. ' +
       'The server is never ready and only reports what is on the disk (atomic admin ' +
       'get_replica).',
-  }),
-  acceptLostVote: boolean(false, {
-    section: storage,
-    help:
-      'Start even if raft_meta is missing or older than the log. A member that has lost its ' +
+  ),
+  acceptLostVote: boolean(
+    false,
+    'Start even if raft_meta is missing or older than the log. A member that has lost its ' +
       'vote can help elect two leaders in one term, so use this only once, and only if the ' +
       'member can be neither restored nor replaced.',
-  }),
+  ),
   snapshotInterval: integer(
     { min: 0, max: 1_000_000, fallback: 30 },
-    {
-      section: storage,
-      help: 'Seconds between snapshots, if the state has changed. 0 disables periodic snapshots.',
-    },
+    'Seconds between snapshots, if the state has changed. 0 disables periodic snapshots.',
   ),
   snapshotLogBytes: integer(
     { min: 0, max: 1024 * GIB, fallback: 64 * MIB },
-    {
-      section: storage,
-      help:
-        'Take a snapshot when the log has grown by this many bytes, or by the size of the ' +
-        'snapshot if that is larger. 0 disables this trigger.',
-    },
+    'Take a snapshot when the log has grown by this many bytes, or by the size of the ' +
+      'snapshot if that is larger. 0 disables this trigger.',
   ),
   scrubIntervalS: integer(
     { min: 0, max: 1_000_000, fallback: 60 },
-    {
-      section: storage,
-      help:
-        'Seconds between the passes that verify the data files at 8 MiB per second and repair ' +
-        'corrupt ones from memory. 0 disables periodic passes.',
-    },
+    'Seconds between the passes that verify the data files at 8 MiB per second and repair ' +
+      'corrupt ones from memory. 0 disables periodic passes.',
   ),
   snapshotFetchMibPerSecond: integer(
     { min: 0, max: 100_000, fallback: 32 },
-    {
-      section: storage,
-      help:
-        'Rate limit for fetching a snapshot from the leader, per group. Not applied while ' +
-        'writes wait for this member, or if the group needs another snapshot within a minute. ' +
-        '0 means no limit.',
-    },
+    'Rate limit for fetching a snapshot from the leader, per group. Not applied while ' +
+      'writes wait for this member, or if the group needs another snapshot within a minute. ' +
+      '0 means no limit.',
   ),
-};
+});
 
-const TIMING_FLAGS = {
+const TIMING_FLAGS = section('Timing', {
   electionTimeoutMs: integer(
     { min: ELECTION_TIMEOUT_MS_MIN, max: 3_600_000, fallback: 1000 },
-    {
-      section: timing,
-      help:
-        'Time without a leader after which a server starts an election. A random delay of up ' +
-        'to half this time is added.',
-    },
+    'Time without a leader after which a server starts an election. A random delay of up ' +
+      'to half this time is added.',
   ),
   catchUpTimeoutMs: integer(
     { min: 0, max: DAY_MS, fallback: 5000 },
-    {
-      section: timing,
-      help:
-        'Time without a response from a new member after which adding it fails. 0 means the ' +
-        'election timeout.',
-    },
+    'Time without a response from a new member after which adding it fails. 0 means the ' +
+      'election timeout.',
   ),
-  raftEnableLeaderLease: boolean(false, {
-    section: timing,
-    help: 'Allow reads under the leader lease. Needs clocks that drift less than --max_clock_drift_ms per lease; unsafe if machines are suspended.',
-  }),
+  raftEnableLeaderLease: boolean(
+    false,
+    'Allow reads under the leader lease. Needs clocks that drift less than --max_clock_drift_ms per lease; unsafe if machines are suspended.',
+  ),
   maxClockDriftMs: integer(
     { min: 0, max: DAY_MS, fallback: 1000 },
-    { section: timing, help: 'Maximum drift between two clocks during one lease.' },
+    'Maximum drift between two clocks during one lease.',
   ),
-};
+});
 
-const SERVICE_FLAGS = {
-  disableCli: boolean(false, {
-    section: service,
-    help: 'Reject administration calls, except the leader lookup.',
-  }),
-  checkTerm: boolean(true, {
-    section: service,
-    help: 'Attach the term of the leader to each proposal, so that it is rejected after a leader change.',
-  }),
-  logAppliedTask: boolean(false, { section: service, help: 'Log every applied operation.' }),
-  allowAbsentKey: boolean(false, {
-    section: service,
-    help: 'Has no effect, as in braft: a compare-exchange always treats an absent id as 0.',
-  }),
+const SERVICE_FLAGS = section('Counter service', {
+  disableCli: boolean(false, 'Reject administration calls, except the leader lookup.'),
+  checkTerm: boolean(
+    true,
+    'Attach the term of the leader to each proposal, so that it is rejected after a leader change.',
+  ),
+  logAppliedTask: boolean(false, 'Log every applied operation.'),
+  allowAbsentKey: boolean(
+    false,
+    'Has no effect, as in braft: a compare-exchange always treats an absent id as 0.',
+  ),
   mapCapacity: integer(
     { min: 1, max: 1 << 27, fallback: 1024 },
-    {
-      section: service,
-      help: 'Number of counters to preallocate memory for. The map grows as needed.',
-    },
+    'Number of counters to preallocate memory for. The map grows as needed.',
   ),
-};
+});
 
-const LIMIT_FLAGS = {
+const LIMIT_FLAGS = section('Limits', {
   memoryBudgetMib: integer(
     { min: 0, max: 1_000_000, fallback: 0 },
-    {
-      section: limits,
-      help:
-        'Memory for the keys of each group; new keys beyond it are rejected. 0 derives it from ' +
-        'the memory limit of the container. The group uses the smallest value among its members.',
-    },
+    'Memory for the keys of each group; new keys beyond it are rejected. 0 derives it from ' +
+      'the memory limit of the container. The group uses the smallest value among its members.',
   ),
   requestWindowS: integer(
     { min: 1, max: 86_400, fallback: 120 },
-    {
-      section: limits,
-      help:
-        'Seconds for which a request_id is remembered. The group uses the largest value among ' +
-        'its members.',
-    },
+    'Seconds for which a request_id is remembered. The group uses the largest value among ' +
+      'its members.',
   ),
   requestCapacityMib: integer(
     { min: 0, max: 1_000_000, fallback: 0 },
-    {
-      section: limits,
-      help:
-        'Memory for request IDs and their results; new IDs beyond it are rejected. 0 means a ' +
-        'quarter of the memory budget. The group uses the smallest value among its members.',
-    },
+    'Memory for request IDs and their results; new IDs beyond it are rejected. 0 means a ' +
+      'quarter of the memory budget. The group uses the smallest value among its members.',
   ),
   messageBytesMax: integer(
     { min: 65_536, max: 8 * MIB, fallback: 4 * MIB },
-    { section: limits, help: 'Maximum bytes of operations in one client message.' },
+    'Maximum bytes of operations in one client message.',
   ),
   entryOperationsMax: integer(
     { min: 1, max: 65_536, fallback: 8192 },
-    {
-      section: limits,
-      help: 'Maximum writes combined into one log entry. A larger batch gets an entry of its own.',
-    },
+    'Maximum writes combined into one log entry. A larger batch gets an entry of its own.',
   ),
   connectionsMax: integer(
     { min: 16, max: 1_000_000, fallback: 10_000 },
-    {
-      section: limits,
-      help:
-        'Maximum concurrent connections to --port. A tenth is reserved for peers and ' +
-        'administrators. The limits on memory and open files may lower it.',
-    },
+    'Maximum concurrent connections to --port. A tenth is reserved for peers and ' +
+      'administrators. The limits on memory and open files may lower it.',
   ),
   respConnectionsMax: integer(
     { min: 1, max: 1_000_000, fallback: 10_000 },
-    {
-      section: limits,
-      help: 'Maximum concurrent connections to --resp_port. The limits on memory and open files may lower it.',
-    },
+    'Maximum concurrent connections to --resp_port. The limits on memory and open files may lower it.',
   ),
   streamsMax: integer(
     { min: 1, max: 1_000_000, fallback: 1000 },
-    { section: limits, help: 'Maximum concurrent calls and streams on one connection.' },
+    'Maximum concurrent calls and streams on one connection.',
   ),
   pendingTasksMax: integer(
     { min: 1, max: 10_000_000, fallback: 100_000 },
-    {
-      section: limits,
-      help: 'Maximum proposals that are not yet applied. Further proposals are rejected as busy.',
-    },
+    'Maximum proposals that are not yet applied. Further proposals are rejected as busy.',
   ),
   pendingBytesMax: integer(
     { min: 65_536, max: 4 * GIB, fallback: 64 * MIB },
-    {
-      section: limits,
-      help: 'Maximum bytes of proposals that are not yet applied. Further proposals are rejected as busy.',
-    },
+    'Maximum bytes of proposals that are not yet applied. Further proposals are rejected as busy.',
   ),
   raftMaxBodySize: integer(
     { min: 4096, max: 8 * MIB, fallback: 512 * 1024 },
-    { section: limits, help: 'Maximum bytes of entries in one message to a peer.' },
+    'Maximum bytes of entries in one message to a peer.',
   ),
   inFlightEntriesMax: integer(
     { min: 1, max: 1_000_000, fallback: 4096 },
-    { section: limits, help: 'Maximum unacknowledged entries sent to one peer.' },
+    'Maximum unacknowledged entries sent to one peer.',
   ),
   inFlightBytesMax: integer(
     { min: 4096, max: 4 * GIB, fallback: 8 * MIB },
-    { section: limits, help: 'Maximum unacknowledged bytes sent to one peer.' },
+    'Maximum unacknowledged bytes sent to one peer.',
   ),
-};
+});
 
-const OBSERVING_FLAGS = {
+const OBSERVING_FLAGS = section('Logs and monitoring', {
   httpPort: text(
     {
       fallback: 'auto',
@@ -376,10 +260,7 @@ const OBSERVING_FLAGS = {
       shownDefault: '<port> + 100',
       check: checkHttpPort,
     },
-    {
-      section: observing,
-      help: 'Port of the status page, /healthz, /readyz, /metrics and /raft_stat. 0 disables it.',
-    },
+    'Port of the status page, /healthz, /readyz, /metrics and /raft_stat. 0 disables it.',
   ),
   httpAddress: text(
     {
@@ -388,61 +269,48 @@ const OBSERVING_FLAGS = {
       shownDefault: 'as --listen_address',
       check: checkListenAddress,
     },
-    {
-      section: observing,
-      help:
-        'IP address or host name on which the HTTP port listens. It exposes the status of the ' +
-        'group without authentication or encryption.',
-    },
+    'IP address or host name on which the HTTP port listens. It exposes the status of the ' +
+      'group without authentication or encryption.',
   ),
   healthPort: integer(
     { min: 0, max: 65_535, fallback: 0 },
-    {
-      section: observing,
-      help:
-        'Port of grpc.health.v1 for probes (services startup, liveness and readiness), opened ' +
-        'before any data is read. 0 disables it.',
-    },
+    'Port of grpc.health.v1 for probes (services startup, liveness and readiness), opened ' +
+      'before any data is read. 0 disables it.',
   ),
-  reflection: boolean(false, {
-    section: observing,
-    help: 'Extend gRPC reflection from the counter service to the administration services.',
-  }),
-  logLevel: choice(['info', 'error', 'warn', 'debug'], 'info', {
-    section: observing,
-    help: 'The least severe level that is logged.',
-  }),
-  logFormat: choice(['auto', 'human', 'json'], 'auto', {
-    section: observing,
-    help: 'auto selects human on a terminal and json otherwise.',
-  }),
-};
+  reflection: boolean(
+    false,
+    'Extend gRPC reflection from the counter service to the administration services.',
+  ),
+  logLevel: choice(
+    ['info', 'error', 'warn', 'debug'],
+    'info',
+    'The least severe level that is logged.',
+  ),
+  logFormat: choice(
+    ['auto', 'human', 'json'],
+    'auto',
+    'auto selects human on a terminal and json otherwise.',
+  ),
+});
 
 /** The highest process ID on Linux, which allows more than other systems. */
 const PROCESS_ID_MAX = 4_194_304;
 
-const PROCESS_FLAGS = {
+const PROCESS_FLAGS = section('Process', {
   pidFile: text(
     { fallback: '', placeholder: 'file' },
-    { section: processes, help: 'File to write the process id to. It is removed on exit.' },
+    'File to write the process id to. It is removed on exit.',
   ),
   stopWithParent: integer(
     { min: 0, max: PROCESS_ID_MAX, fallback: 0 },
-    {
-      section: processes,
-      help:
-        'Process id of the parent. When that process exits, the server stops as on SIGTERM. 0 ' +
-        'disables this.',
-    },
+    'Process id of the parent. When that process exits, the server stops as on SIGTERM. 0 ' +
+      'disables this.',
   ),
   shutdownTimeoutMs: integer(
     { min: 100, max: 600_000, fallback: 8000 },
-    {
-      section: processes,
-      help: 'Time to wait for in-flight calls after SIGTERM or SIGINT before cancelling them.',
-    },
+    'Time to wait for in-flight calls after SIGTERM or SIGINT before cancelling them.',
   ),
-};
+});
 
 /** All server flags. A camelCase key defines the flag of the same name in snake_case. */
 export const serverFlagsSchema = z.object({

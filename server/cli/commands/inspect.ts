@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises';
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import type { InspectedGroup } from '../../data-dir/inspect-disk.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
@@ -7,7 +7,6 @@ import { replicaText } from './replica-text.ts';
 
 type InspectFlags = {
   readonly json?: boolean;
-  readonly output: 'text' | 'json';
   readonly terminationLog?: string;
 };
 
@@ -24,18 +23,17 @@ export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): C
     )
     .argument('<data-path>', 'the --data_path of the server')
     .option('--json', 'print JSON: an array with the get_replica output of each group')
-    .addOption(new Option('--output <form>').choices(['text', 'json']).default('text').hideHelp())
     .option(
       '--termination-log <file>',
       `also write the JSON to this file, in at most ${TERMINATION_BYTES_MAX} bytes (the ` +
         'Kubernetes limit)',
     );
   return command.action(async (dataPath: string) => {
-    const { json = false, output, terminationLog } = command.opts<InspectFlags>();
+    const { json = false, terminationLog } = command.opts<InspectFlags>();
     try {
       const groups = await inspect(dataPath);
       if (terminationLog !== undefined) await writeFile(terminationLog, terminationMessage(groups));
-      terminal.print(json || output === 'json' ? jsonOf(groups) : groups.map(textOf).join('\n\n'));
+      terminal.print(json ? jsonOf(groups) : groups.map(textOf).join('\n\n'));
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       throw new CommandError(`Fail to inspect : ${error.message}`, EXIT.braftFailure);

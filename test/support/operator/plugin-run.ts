@@ -254,5 +254,6 @@ function hostOf(peer: string): string {
 function shown(status: ReplicaStatus): object {
   const { state, leaderId, term, joined, committedIndex, knownAppliedIndex, lastIndex } = status;
   const indexes = { committedIndex, appliedIndex: knownAppliedIndex, lastIndex };
-  return { state, leader: leaderId || null, term, joined, problems: status.problems, ...indexes };
+  const { problems, unavailableVoters } = status;
+  return { state, leader: leaderId || null, term, joined, problems, unavailableVoters, ...indexes };
 }

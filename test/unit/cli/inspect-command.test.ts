@@ -42,7 +42,7 @@ it('fits the report of the largest cluster into a termination message', async ()
     clusterId: 'i'.repeat(36),
     corruption: 'corrupt '.repeat(500),
   });
-  const { left, printed } = await inspect([{ group: 'Atomic', ...replica }], '--output=json');
+  const { left, printed } = await inspect([{ group: 'Atomic', ...replica }], '--json');
   expect(Buffer.byteLength(left)).toBeLessThanOrEqual(4_096);
   expect(JSON.parse(left)).toMatchObject([{ group: 'Atomic', peers, outgoingPeers: peers }]);
   expect(JSON.parse(printed)).toMatchObject([{ corruption: replica.corruption }]);

@@ -1,5 +1,6 @@
 // The JSON format of identity.json.
 import * as z from 'zod';
+import { DEVELOPMENT_DATA } from '../../../../proto/model/development-data.ts';
 import { RaftError, messageOf } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
@@ -55,10 +56,7 @@ export function decodeIdentity(path: string, bytes: Uint8Array): Identity {
   const { formatVersion } = parsed(path, z.object({ formatVersion: z.int() }), content);
   if (formatVersion !== FORMAT_VERSION) {
     const text = `${path} has format version ${formatVersion}, which this program cannot read`;
-    const remedy =
-      formatVersion > FORMAT_VERSION
-        ? 'upgrade it'
-        : 'a development build wrote it, so start with an empty data directory';
+    const remedy = formatVersion > FORMAT_VERSION ? 'upgrade it' : DEVELOPMENT_DATA;
     throw new RaftError('EINVAL', `${text}; ${remedy}`);
   }
   const { lineage, reset, supersededBy, prepared, ...required } = parsed(path, fileSchema, content);
