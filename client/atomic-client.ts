@@ -1,8 +1,8 @@
 import { performance } from 'node:perf_hooks';
 import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts';
-import { DONE, resultAt, type Result } from '../proto/counters/results.ts';
+import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
 import { typeName, type Draft } from '../proto/counters/validation.ts';
-import type { ListResponse } from '../proto/gen/atomic/v1/atomic.ts';
+import type { CounterPage as ServicePage } from '../proto/counters/service.ts';
 import { messageOf } from '../proto/model/error.ts';
 import { percentEncoded } from '../proto/model/lineage-path.ts';
 import { parsePeers } from '../proto/model/peer-id.ts';
@@ -13,7 +13,7 @@ import {
   checkLimit,
   checkType,
   consistencyOf,
-  listRequest,
+  listQuery,
   methodOperation,
   misplacedOption,
   objectOperation,
@@ -47,14 +47,14 @@ import type {
 } from './api/call-types.ts';
 import { ConnectionPool } from './connection/connection-pool.ts';
 import { dialingFrom, type ClientTls } from './connection/tls.ts';
-import { AtomicError, cancelledError } from './errors/atomic-error.ts';
-import { Call, type Request } from './pipeline/call.ts';
+import { AtomicError } from './errors/atomic-error.ts';
+import { clientFailure, errorOf } from './errors/failure.ts';
+import { errorOfResults, type Request } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
-import { UnaryReader } from './routing/unary-reader.ts';
 import { Sequence, type SequenceOptions } from './sequence.ts';
 
 export type ConnectOptions = {
@@ -154,7 +154,6 @@ export class AtomicClient implements AsyncDisposable {
   readonly #dispatcher: Dispatcher;
   /** Dispatches reads with `member` consistency. */
   readonly #members: Dispatcher;
-  readonly #pages: UnaryReader;
   readonly #guard: LineageGuard;
   readonly #positions = new SeenPositions();
   readonly #timeoutMs: number;
@@ -173,10 +172,10 @@ export class AtomicClient implements AsyncDisposable {
     const finder = new ServerFinder({
       ...shared,
       addresses,
-      onAllRuledOut: (error) => {
-        this.#dispatcher.failWaiting(error);
-        this.#members.failWaiting(error);
-        this.#pages.failAll(error);
+      onAllRuledOut: ({ code, message }) => {
+        for (const { sender } of [this.#dispatcher, this.#members]) {
+          sender.cancelWhere(clientFailure(code, message), ({ state }) => state !== 'sent');
+        }
       },
     });
     this.#pool = pool;
@@ -185,7 +184,6 @@ export class AtomicClient implements AsyncDisposable {
     this.#finder = finder;
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
     this.#members = new Dispatcher({ ...rest, ...shared, finder, preference: 'member' });
-    this.#pages = new UnaryReader(shared, finder);
   }
 
   /** The `host:port` that currently receives calls, or undefined if there is none. */
@@ -337,23 +335,16 @@ export class AtomicClient implements AsyncDisposable {
     given: readonly TransactionOperation[],
     options: WriteOptions = {},
   ): Promise<TransactionResult> {
-    return new Promise((resolve, reject) => {
+    const request = (): Request => {
       checkNames('options', options, OPTION_NAMES.write);
       const operations = transactionOperations(given);
-      const onlyReads = operations.every(isRead);
       const requestId = requestIdOf(options);
-      const request: Request = {
-        operations,
-        path: onlyReads ? 'linearizable' : 'write',
-        transaction: true,
-        requestId: onlyReads ? '' : requestId,
-        resolve: (results, at) => {
-          resolve(transactionResult(operations, (index) => resultAt(results, at + index)));
-        },
-        reject,
-      };
-      this.#submit(request, options);
-    });
+      const path = operations.every(isRead) ? 'linearizable' : 'write';
+      return { operations, path, transaction: true, requestId };
+    };
+    return this.#submit(request, options, (results, at, { operations }) =>
+      transactionResult(operations, (index) => resultAt(results, at + index)),
+    );
   }
 
   /**
@@ -372,22 +363,20 @@ export class AtomicClient implements AsyncDisposable {
   /** Returns one page of `list`. Its token is valid for any client of the group. */
   async listPage(options: ListOptions = {}): Promise<CounterPage> {
     checkNames('options', options, OPTION_NAMES.list);
-    checkCallOptions(options);
-    const request = listRequest(options);
-    const response = await this.#pages
-      .read<ListResponse>((service, ...rest) => service.list(request, ...rest), {
-        timeoutMs: options.timeoutMs ?? this.#timeoutMs,
-        signal: options.signal,
-      })
-      .catch((error: unknown) => {
-        // Only the servers can validate a token; the other arguments were checked above.
-        if (!(error instanceof AtomicError) || error.reason !== 'EINVAL') throw error;
-        throw invalidArgument(
-          'pageToken',
-          'is not valid; pass the previous nextPageToken or omit it',
-        );
-      });
-    return counterPage(response);
+    const query = listQuery(options);
+    const { signal } = options;
+    const deadline = this.#admit(this.#dispatcher, options);
+    const { promise, resolve, reject } = Promise.withResolvers<ServicePage>();
+    const call = this.#dispatcher.sender.list({
+      ...query,
+      deadline,
+      succeeded: resolve,
+      failed: (failure) => {
+        reject(errorOf(failure));
+      },
+    });
+    const unwatch = signal && this.#dispatcher.watch(call, signal);
+    return counterPage(await promise.finally(unwatch));
   }
 
   /**
@@ -415,7 +404,6 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    this.#pages[Symbol.dispose]();
     this.#finder[Symbol.dispose]();
     await Promise.all([this.#dispatcher.close(), this.#members.close()]);
     this.#pool[Symbol.dispose]();
@@ -428,41 +416,51 @@ export class AtomicClient implements AsyncDisposable {
     convert: (result: Result) => Value,
     build = methodOperation,
   ): Promise<Value> {
-    return new Promise((resolve, reject) => {
+    const request = (): Request => {
       const operation = build(draft, options);
-      const request: Request = {
-        operations: [operation],
-        path: isRead(operation) ? consistencyOf(options) : 'write',
-        transaction: false,
-        requestId: requestIdOf(options),
-        resolve: (results, at) => {
-          resolve(convert(resultAt(results, at)));
+      const path = isRead(operation) ? consistencyOf(options) : 'write';
+      return { operations: [operation], path, transaction: false, requestId: requestIdOf(options) };
+    };
+    return this.#submit(request, options, (results, at) => convert(resultAt(results, at)));
+  }
+
+  #submit<Value>(
+    build: () => Request,
+    options: CallOptions,
+    convert: (results: ResultColumns, at: number, request: Request) => Value,
+  ): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      const request = build();
+      const { path, operations, transaction, requestId } = request;
+      const dispatcher = path === 'member' ? this.#members : this.#dispatcher;
+      const call = dispatcher.sender.enqueue({
+        path,
+        operations,
+        transaction,
+        requestId,
+        deadline: this.#admit(dispatcher, options),
+        succeeded: (results, _position, at) => {
+          unwatch?.();
+          const error = errorOfResults(request, results, at);
+          if (error === undefined) resolve(convert(results, at, request));
+          else reject(error);
         },
-        reject,
-      };
-      this.#submit(request, options);
+        failed: (failure) => {
+          unwatch?.();
+          reject(errorOf(failure));
+        },
+      });
+      const unwatch = options.signal && dispatcher.watch(call, options.signal);
     });
   }
 
-  #submit(request: Request, options: CallOptions): void {
+  /** Returns the deadline of a new call. @throws AtomicError if the call must fail at once. */
+  #admit(dispatcher: Dispatcher, options: CallOptions): number {
     checkCallOptions(options);
-    const { timeoutMs = this.#timeoutMs, signal } = options;
-    const call = new Call(request, performance.now() + timeoutMs);
-    if (signal !== undefined) cancelOnAbort(call, signal);
-    if (call.settled) return;
-    (request.path === 'member' ? this.#members : this.#dispatcher).submit(call);
+    const rejection = dispatcher.check(options.signal);
+    if (rejection !== undefined) throw errorOf(rejection);
+    return performance.now() + (options.timeoutMs ?? this.#timeoutMs);
   }
-}
-
-function cancelOnAbort(call: Call, signal: AbortSignal): void {
-  const cancel = (): void => {
-    call.fail(cancelledError(call.outcome));
-  };
-  call.onSettled = (): void => {
-    signal.removeEventListener('abort', cancel);
-  };
-  if (signal.aborted) cancel();
-  else signal.addEventListener('abort', cancel);
 }
 
 /** Validates the options and fills in the defaults. */

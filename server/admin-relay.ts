@@ -14,7 +14,7 @@ import {
 import { connects } from '../proto/grpc/channel-pool.ts';
 import { isServiceError, RELAY_METADATA } from '../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../proto/security/secret-file.ts';
-import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
+import type { PeerAccess } from './ports/grpc/counters/leader-connection.ts';
 import { membersOf } from './raft/core/configuration.ts';
 import { RaftError, peerAddress, type NodeApi } from './raft/index.ts';
 import { RAFT_ERROR_TRAILERS, grpcErrorOf } from './raft/transport/grpc-status.ts';

@@ -1,14 +1,12 @@
 import type { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
-import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
 import { TICK_INTERVAL_MS } from './atomic/forwarding/availability.ts';
 import { grpcErrorOf } from '../proto/grpc/failure.ts';
 import { notProposed } from '../proto/counters/failure.ts';
-import { ForwardingService } from './ports/grpc/counters/forwarding/service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
@@ -101,7 +99,6 @@ export class AtomicServer {
   #http: MonitoringHttpServer | undefined;
   #healthPort: HealthPort | undefined;
   #resp: RespPort | undefined;
-  #forwarding: ForwardingService | undefined;
   #stopping = false;
 
   private constructor(options: ServerOptions, { logger, logOutput, version }: ServerDependencies) {
@@ -193,7 +190,6 @@ export class AtomicServer {
     await waitWhile(() => this.#isBusy('service'), Math.min(graceMs, DRAIN_MAX_MS));
     for (const { availability } of this.#groups) availability.stop();
     await this.#closeGroups();
-    this.#forwarding?.close();
     const isRouting = () => this.#isBusy('router') || this.#resp?.isExecuting === true;
     await waitWhile(isRouting, Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
     for (const { router } of this.#groups) router.close();
@@ -274,10 +270,6 @@ export class AtomicServer {
 
   #addServices(): void {
     this.#port.addService(RAFT_SERVICE, raftService(this.#transport), METHOD_RULES.raft);
-    const groups = new Map(this.#groups.map((group) => [group.group, group]));
-    this.#forwarding = new ForwardingService(groups);
-    const { handlers } = this.#forwarding;
-    this.#port.addService(ForwardingServiceService, handlers, METHOD_RULES.forwarding);
     const findNodes = (group: string) =>
       this.#groups.filter((one) => one.group === group).map(({ node }) => node);
     const admin = cliService({

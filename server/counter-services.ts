@@ -16,10 +16,12 @@ export function addCounterServices(
   groups: readonly GroupServer[],
   { relay, messageBytesMax }: { readonly relay: AdminRelay; readonly messageBytesMax: number },
 ): void {
-  const served = groups.map(
-    ({ group, service, router, origin }) =>
-      [group, { core: service, service: router, origin }] as const,
-  );
+  const served = groups.map(({ group, service, router, origin, leadershipTransfer }) => {
+    const heardMember = (): void => {
+      leadershipTransfer.heardFollower();
+    };
+    return [group, { core: service, service: router.sender, origin, heardMember }] as const;
+  });
   addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));
   const maintenance = relay.wrap(MaintenanceServiceService, createMaintenanceService(maintained));

@@ -6,11 +6,10 @@ import { FIRST_FORMAT } from '../proto/counters/format.ts';
 import { ActivityLog } from './observability/activity-log.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
-import { grpcForwardingTransport } from './ports/grpc/counters/forwarding/transport.ts';
 import { LeadershipTransfer } from './atomic/forwarding/leadership-transfer.ts';
 import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
-import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
+import { connectToLeader, type PeerAccess } from './ports/grpc/counters/leader-connection.ts';
 import type { Proposal } from './atomic/proposal.ts';
 import { NEWEST_FORMAT } from './atomic/service/format-check.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
@@ -52,7 +51,7 @@ export type GroupServer = {
   readonly stateMachine: AtomicStateMachine;
   /** Executes calls on this member, and redirects those that need the leader. */
   readonly service: AtomicServiceCore;
-  /** Serves any call, through `service` or the leader. Close it after the node has stopped. */
+  /** Its sender serves any call, through `service` or the leader. Close it after the node has stopped. */
   readonly router: ForwardingRouter;
   /** The lineage, cluster ID and incarnation that are sent with every gRPC response. */
   readonly origin: OriginMetadata;
@@ -232,14 +231,14 @@ function serve(
     logger,
   });
   const { credentials, access } = deps;
-  const transport = grpcForwardingTransport({ group, clock, credentials, access });
   const router = new ForwardingRouter({
     node,
     local: service,
-    transport,
+    connect: (leader, origin) =>
+      connectToLeader(leader, origin, { group, clock, credentials, access }),
     clock,
     availability,
-    limits: { bytesMax: deps.callBytesMax },
+    limits: { bytesMax: deps.callBytesMax, batchBytesMax: options.pendingBytesMax },
   });
   const selfCheck = new SelfCheck({
     node,

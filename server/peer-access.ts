@@ -1,4 +1,4 @@
-import type { PeerAccess } from './ports/grpc/counters/forwarding/wire.ts';
+import type { PeerAccess } from './ports/grpc/counters/leader-connection.ts';
 import {
   PEER_MESSAGE_BYTES_MAX,
   peerChannelOptions,

@@ -10,7 +10,6 @@ import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { RaftError, systemClock, type Logger } from './raft/index.ts';
 import { TrafficLog } from './raft/transport/peer/traffic-log.ts';
 import type { ServerFacts } from './ports/resp/commands/command.ts';
-import { Dispatcher } from './ports/resp/dispatcher.ts';
 import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
 import type { RespStats } from './ports/resp/stats.ts';
 
@@ -31,22 +30,16 @@ type RespDependencies = Pick<ServerFacts, 'version' | 'acceptsPassword'> & {
  * @throws RaftError EBUSY if the server cannot listen on it.
  */
 export async function openRespPort(
-  { respPort, respConnectionsMax, listenAddress, pendingBytesMax }: ServerOptions,
+  { respPort, respConnectionsMax, listenAddress }: ServerOptions,
   group: GroupServer,
   deps: RespDependencies,
 ): Promise<RespPort | undefined> {
   if (respPort === 0) return undefined;
-  const { router } = group;
   const clock = systemClock;
   const descriptors = new DescriptorBudget(clock);
   const port = new RespPort({
     clock,
-    dispatcher: new Dispatcher({
-      router,
-      clock,
-      callBytesMax: pendingBytesMax,
-      waitingBytesMax: deps.memory.bytesMax,
-    }),
+    sender: group.router.sender,
     server: serverFacts(group, deps),
     tls: deps.tls,
     stats: deps.stats,

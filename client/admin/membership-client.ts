@@ -21,7 +21,7 @@ import { SECRET_METADATA, SecretFile } from '../../proto/security/secret-file.ts
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError } from '../errors/membership-error.ts';
-import { backoffMs } from '../routing/retry.ts';
+import { backoffMs } from '../../proto/session/retry.ts';
 import { dialingFrom, type ClientTls } from '../connection/tls.ts';
 import { leaderAmong } from './leader-reports.ts';
 import { messageOf } from '../../proto/model/error.ts';

@@ -12,6 +12,7 @@ import {
   layoutOf,
   type OperationType,
 } from '../../proto/counters/operations/table.ts';
+import { positionOfPageToken, type ListQuery } from '../../proto/counters/service.ts';
 import {
   operationOf,
   typeName,
@@ -141,8 +142,8 @@ export function transactionOperations(operations: readonly TransactionOperation[
 }
 
 /** Returns the request ID, or an empty string if there is none. */
-export function requestIdOf({ requestId }: WriteOptions): string {
-  if (requestId === undefined) return '';
+export function requestIdOf({ requestId }: WriteOptions): string | undefined {
+  if (requestId === undefined) return undefined;
   if (requestId === '') throw invalidArgument('requestId', 'is empty; use a UUID or omit it');
   checkText('requestId', requestId, REQUEST_ID_BYTES_MAX);
   return requestId;
@@ -162,12 +163,14 @@ export function checkCallOptions({ timeoutMs, signal }: CallOptions): void {
   }
 }
 
-export function listRequest(options: ListOptions) {
+export function listQuery(options: ListOptions): ListQuery {
   const { prefix = '', pageToken = '', pageSize } = options;
   checkText('prefix', prefix, NAME_BYTES_MAX);
   checkType('pageToken', pageToken, 'string');
   if (pageSize !== undefined) checkLimit('pageSize', pageSize, PAGE_SIZE_MAX);
-  return { prefix, pageToken, pageSize: pageSize ?? 0 };
+  const position = positionOfPageToken(pageToken);
+  if (position !== undefined) return { prefix, position, pageSize: pageSize ?? 0 };
+  throw invalidArgument('pageToken', 'is not valid; pass the previous nextPageToken or omit it');
 }
 
 export function checkLimit(field: string, value: number, max = TIMEOUT_MAX_MS): void {

@@ -2,7 +2,7 @@
 import type { Operation } from '../../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS } from '../../proto/counters/operations/table.ts';
 import { NOT_APPLIED, type Result } from '../../proto/counters/results.ts';
-import type { ListResponse } from '../../proto/gen/atomic/v1/atomic.ts';
+import type { CounterPage as ServicePage } from '../../proto/counters/service.ts';
 import type { CounterPage, TransactionResult } from './call-types.ts';
 
 export function valueOf({ value }: Result): bigint {
@@ -23,13 +23,6 @@ export function transactionResult(
   };
 }
 
-export function counterPage({ counters, nextPageToken }: ListResponse): CounterPage {
-  return {
-    counters: counters.map(({ name, value = 0n, ttl }) => ({
-      name,
-      value,
-      ttlMs: ttl && Number(ttl.seconds) * 1_000 + Math.ceil(ttl.nanos / 1_000_000),
-    })),
-    nextPageToken: nextPageToken === '' ? undefined : nextPageToken,
-  };
+export function counterPage({ counters, nextPosition }: ServicePage): CounterPage {
+  return { counters: [...counters], nextPageToken: nextPosition?.toString() };
 }

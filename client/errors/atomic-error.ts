@@ -42,11 +42,3 @@ export class AtomicError extends Error {
     this.reason = details.reason;
   }
 }
-
-export function closedError(outcome: Outcome = 'notProposed'): AtomicError {
-  return new AtomicError('closed', 'the client was closed', { outcome });
-}
-
-export function cancelledError(outcome: Outcome = 'notProposed'): AtomicError {
-  return new AtomicError('cancelled', 'the caller cancelled the call', { outcome });
-}

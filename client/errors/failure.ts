@@ -1,60 +1,32 @@
-import { status, type Metadata, type ServiceError } from '@grpc/grpc-js';
-import { OutcomeDetail, OutcomeDetail_Outcome } from '../../proto/gen/atomic/v1/atomic.ts';
-import type { Failure } from '../routing/retry.ts';
+import { status, type ServiceError } from '@grpc/grpc-js';
+import type { Failure } from '../../proto/counters/failure.ts';
+import { AtomicError, type AtomicErrorCode } from './atomic-error.ts';
 
-/** The binary trailer that says whether a failed call was proposed. */
-export const OUTCOME_TRAILER = 'atomic-outcome-bin';
+/** A failure that may have arisen in the client itself, which then knows its error code. */
+type ClientFailure = Failure & { readonly errorCode?: AtomicErrorCode };
 
-/** Final status of a gRPC call: a ServiceError or a StatusObject. */
-export type CallEnd = {
-  readonly code: number;
-  readonly details: string;
-  readonly metadata: Metadata;
+const CODES_BY_REASON: Partial<Record<Failure['reason'], AtomicErrorCode>> = {
+  SESSION_EXPIRED: 'sessionExpired',
+  UPGRADE_PENDING: 'upgradePending',
+  HISTORY_LOST: 'historyLost',
+  REQUEST_ID_REUSED: 'requestIdReused',
+  ENOSPC: 'busy',
+  EHOSTUNREACH: 'connectionLost',
 };
 
-/** Statuses with which a server rejects a call before it processes the request. */
-const NEVER_STARTED: ReadonlySet<number> = new Set([
-  status.PERMISSION_DENIED,
-  status.UNIMPLEMENTED,
-  status.UNAUTHENTICATED,
-]);
-
-/** Converts the server's outcome detail for a failed call or batch. */
-export function failureOfDetail(detail: OutcomeDetail): Failure {
-  const notProposed = detail.outcome === OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED;
-  return {
-    outcome: notProposed ? 'notProposed' : 'unknown',
-    status: detail.status,
-    message: detail.message,
-    reason: detail.reason,
-    leader: detail.leader,
-  };
+/** Returns a failure with which the client ends calls. The sender sets their outcomes. */
+export function clientFailure(errorCode: AtomicErrorCode, message: string): ClientFailure {
+  return { outcome: 'notProposed', code: 'unavailable', reason: 'ECANCELED', message, errorCode };
 }
 
-/**
- * Converts the final status of a call. Without the server's outcome trailer, the outcome is usually
- * unknown, because the status may come from a proxy, a deadline or a connection that broke after
- * the request was sent. `isBegun` means that the server has already accepted the call.
- */
-export function failureOfCall(end: CallEnd, { isBegun = false } = {}): Failure {
-  const detail = outcomeDetail(end.metadata);
-  if (detail !== undefined) return { ...failureOfDetail(detail), message: end.details };
-  const isRejected = !isBegun && NEVER_STARTED.has(end.code);
-  return {
-    outcome: isRejected ? 'notProposed' : 'unknown',
-    status: end.code,
-    message: end.details,
-    reason: '',
-    connectionLost: !isRejected,
-  };
-}
-
-/**
- * Returns the failure for a response that the lineage guard rejected. Only for calls that do not
- * change counters.
- */
-export function failureOfMismatch(message: string): Failure {
-  return { outcome: 'notProposed', status: status.FAILED_PRECONDITION, message, reason: '' };
+/** Converts the final failure of a call. */
+export function errorOf(failure: ClientFailure): AtomicError {
+  const { outcome, code, message, errorCode } = failure;
+  const reason =
+    errorCode !== undefined && failure.reason === 'ECANCELED' ? undefined : failure.reason;
+  const otherwise = code === 'unknown' ? 'lostLeadership' : 'rejected';
+  const known = errorCode ?? CODES_BY_REASON[failure.reason];
+  return new AtomicError(known ?? otherwise, message, { outcome, reason });
 }
 
 /**
@@ -73,9 +45,4 @@ export function noConnectionText({
   return wasClosed
     ? ' closed the connection: it may require a client certificate'
     : ' cannot be reached';
-}
-
-function outcomeDetail(metadata: Metadata): OutcomeDetail | undefined {
-  const [bytes] = metadata.get(OUTCOME_TRAILER);
-  return bytes instanceof Buffer ? OutcomeDetail.decode(bytes) : undefined;
 }

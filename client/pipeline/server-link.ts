@@ -1,42 +1,39 @@
 import { performance } from 'node:perf_hooks';
-import { callMetadata, hasOrigin } from '../connection/call-metadata.ts';
-import type { GroupAccess } from '../connection/unary-call.ts';
+import type { CounterService } from '../../proto/counters/service.ts';
+import { callMetadata, hasOrigin } from '../../proto/grpc/call-metadata.ts';
+import type { Sender } from '../../proto/session/sender.ts';
+import { SenderStream } from '../../proto/session/stream.ts';
 import { addressOf } from '../routing/address-book.ts';
-import type { Failure } from '../routing/retry.ts';
+import type { SeenPositions } from '../routing/seen-positions.ts';
 import type { Preference, ServerFinder } from '../routing/server-finder.ts';
-import type { Server } from '../routing/server-query.ts';
-import type { Batch } from './batch.ts';
-import { Session } from './session.ts';
-
-/** The owner of a `ServerLink`. Failed batches are reported with the session they were sent on. */
-export type LinkListener = {
-  /** `acquire` may now return a session with capacity. */
-  writable: () => void;
-  completed: (batch: Batch) => void;
-  failed: (batch: Batch, failure: Failure, session: Session) => void;
-  /** Returns whether calls are waiting to be sent. */
-  hasWork: () => boolean;
-  /** No call is in progress, and the link has ended its streams. */
-  idle: () => void;
-};
+import type { GroupAccess, Server } from '../routing/server-query.ts';
+import type { TurnClock } from './turn-clock.ts';
 
 export type LinkOptions = GroupAccess & {
   readonly finder: ServerFinder;
   readonly preference: Preference;
-  readonly operationsInFlightMax: number;
+  readonly positions: SeenPositions;
   /** Milliseconds without a response after which the other members are probed for a new leader. */
   readonly stallMs: number;
-  readonly listener: LinkListener;
+  readonly clock: TurnClock;
+  readonly sender: Pick<Sender, 'wake' | 'isIdle'>;
 };
 
+type OpenStream = { readonly stream: SenderStream; readonly address: string };
+
+/**
+ * A stream is retired after this many bytes, because nginx cuts it after 1 MiB by default
+ * (`client_max_body_size`). The difference leaves room for the largest possible batch.
+ */
+const STREAM_BYTES = 720 * 1_024;
 const WATCH_INTERVAL_MAX_MS = 150;
 /** An unused stream is ended, so that it neither keeps the process alive nor times out at a proxy. */
 const IDLE_MS = 1_000;
-/** How long a stalled session waits for another member to report itself as leader. */
+/** How long a stalled stream waits for another member to report itself as leader. */
 const PROBE_TIMEOUT_MS = 1_000;
 /**
  * A stream that is silent for this long is replaced, if that puts no write in doubt. The limit
- * doubles until a batch completes, so that a slow server can still respond.
+ * doubles until a response arrives, so that a slow server can still respond.
  */
 const SILENCE_MS = { first: 3_000, last: 24_000 };
 /** How often a busy link checks whether its server is the leader. */
@@ -53,9 +50,9 @@ export class ServerLink implements Disposable {
   /** The server for the next stream. */
   #server: Server | undefined;
   /** If it is retired, it is not replaced until its batches complete, to keep calls in order. */
-  #session: Session | undefined;
-  /** The current session, and earlier ones that may still receive responses. */
-  readonly #sessions = new Set<Session>();
+  #current: OpenStream | undefined;
+  /** The current stream, and earlier ones that may still receive responses. */
+  readonly #streams = new Set<OpenStream>();
   #search: AbortController | undefined;
   #probe: AbortController | undefined;
   #watch: NodeJS.Timeout | undefined;
@@ -72,25 +69,21 @@ export class ServerLink implements Disposable {
     return this.#server;
   }
 
-  /** Returns the session to send on. If there is none yet, `writable` is called when there is. */
-  acquire(now: number): Session | undefined {
-    this.#usedAt = now;
-    const session = this.#session;
-    if (session?.isOpen === true) return session;
-    if (session?.isAwaited === true || this.#search !== undefined) return undefined;
-    this.#session = undefined;
-    const server = this.#server;
-    // After a reconnection, the address may lead to another server.
-    if (server !== undefined && this.#options.pool.isConnected(server.address)) {
-      return this.#open(server);
-    }
-    void this.#find(undefined);
-    return undefined;
+  /** Whether `acquire` needs no search. After a reconnection, an address may lead elsewhere. */
+  get isConnected(): boolean {
+    return this.#server !== undefined && this.#options.pool.isConnected(this.#server.address);
   }
 
-  /** Returns the batches that await a response, also on earlier sessions. */
-  *pending(): Iterable<Batch> {
-    for (const session of this.#sessions) yield* session.pending();
+  /** Returns the stream to send on. If there is none yet, the sender is woken when there is. */
+  acquire(): SenderStream | undefined {
+    this.#usedAt = performance.now();
+    const stream = this.#current?.stream;
+    if (stream?.isOpen === true) return stream;
+    if (stream?.isAwaited === true || this.#search !== undefined) return undefined;
+    this.#current = undefined;
+    if (this.#server !== undefined && this.isConnected) return this.#open(this.#server);
+    void this.#find(undefined);
+    return undefined;
   }
 
   /** Cancels server discovery. Called when no call is waiting. */
@@ -99,26 +92,25 @@ export class ServerLink implements Disposable {
     this.#search = undefined;
   }
 
-  /** Follows a redirect to `leader`. Does nothing if `session` is no longer current. */
-  follow(leader: string, session: Session): void {
-    if (!this.leave(session)) return;
-    if (this.#options.preference === 'leader') void this.#find(leader);
-  }
-
-  /** Stops using the server of `session`. Returns false if the session is no longer current. */
-  leave(session: Session): boolean {
-    if (this.#session !== session) return false;
-    this.#session = undefined;
-    if (this.#server?.address === session.address) this.#server = undefined;
-    this.#options.finder.suspect(session.address);
-    session.retire();
+  /**
+   * Stops using the server of `stream`, and follows a redirect to `leader`. Returns false if the
+   * stream is no longer current.
+   */
+  leave(stream: CounterService, leader?: string): boolean {
+    const current = this.#current;
+    if (current?.stream !== stream) return false;
+    this.#current = undefined;
+    if (this.#server?.address === current.address) this.#server = undefined;
+    this.#options.finder.suspect(current.address);
+    current.stream.retire();
+    if (leader !== undefined && this.#options.preference === 'leader') void this.#find(leader);
     return true;
   }
 
-  /** Aborts every session and reports its in-flight batches as failed. */
+  /** Aborts every stream, which fails its calls. */
   abandon(reason: string): void {
     this.#server = undefined;
-    for (const session of [...this.#sessions]) session.abandon(reason);
+    for (const { stream } of [...this.#streams]) stream.abandon(reason);
   }
 
   [Symbol.dispose](): void {
@@ -129,7 +121,7 @@ export class ServerLink implements Disposable {
   }
 
   async #find(redirect: string | undefined): Promise<void> {
-    const { finder, preference, listener } = this.#options;
+    const { finder, preference, sender } = this.#options;
     const search = new AbortController();
     this.#search = search;
     this.#server = undefined;
@@ -139,57 +131,56 @@ export class ServerLink implements Disposable {
     this.#search = undefined;
     this.#server = server;
     this.#leaderCheckAt = server?.isLeader === true ? performance.now() + LEADER_CHECK_MS : 0;
-    listener.writable();
+    sender.wake();
   }
 
-  #open({ address }: Server): Session {
-    const { pool, group, guard, listener, operationsInFlightMax, stallMs } = this.#options;
+  #open({ address }: Server): SenderStream {
+    const { pool, group, guard, positions, clock, sender, stallMs } = this.#options;
     const checkOrigin = guard.beginCall(address);
-    const stream = pool.to(address).atomic.session(callMetadata(group, guard.seen));
-    const session: Session = new Session(stream, {
-      address,
-      operationsMax: operationsInFlightMax,
-      listener: {
-        writable: listener.writable,
-        reached: (position) => {
-          this.#options.positions.record(position);
-        },
-        completed: (batch) => {
-          this.#silenceMs = SILENCE_MS.first;
-          listener.completed(batch);
-        },
-        failed: (batch, failure) => {
-          listener.failed(batch, failure, session);
-        },
-        ended: (batches, failure) => {
-          this.#sessions.delete(session);
-          if (batches.length > 0 || !session.wasRetired) this.leave(session);
-          for (const batch of batches) listener.failed(batch, failure, session);
-          listener.writable();
-        },
+    const call = pool.to(address).atomic.session(callMetadata(group, guard.seen));
+    let mismatch: string | undefined;
+    const stream: SenderStream = new SenderStream(call, {
+      clock,
+      awaitsHeaders: false,
+      bytesMax: STREAM_BYTES,
+      positionOf: () => positions.textFor(guard.seen.lineage),
+      onResponse: (position) => {
+        if (mismatch === undefined) positions.record(position);
+        else stream.abandon(mismatch);
+        this.#silenceMs = SILENCE_MS.first;
+        clock.endTurnAfterCallers();
+      },
+      onDrain: () => {
+        sender.wake();
+      },
+      onEnd: (failure) => {
+        this.#streams.delete(open);
+        if (stream.operations > 0 || !stream.isRetired) this.leave(stream);
+        sender.wake();
+        return failure;
       },
     });
-    stream.on('metadata', (headers) => {
-      const mismatch = checkOrigin(headers);
-      if (mismatch === undefined) return;
-      session.distrust(mismatch.message);
-      this.leave(session);
-      listener.writable();
+    // The stream stays open until a response arrives, so that a server of another lineage can
+    // reject it and report that nothing was proposed.
+    call.on('metadata', (headers) => {
+      mismatch = checkOrigin(headers)?.message;
+      if (mismatch !== undefined) this.leave(stream);
     });
-    // The session has already handled the error, so a new lineage does not put its writes in doubt.
-    stream.on('status', ({ metadata: trailers }) => {
+    // The stream has already handled the error, so a new lineage does not put its writes in doubt.
+    call.on('status', ({ metadata: trailers }) => {
       if (hasOrigin(trailers)) checkOrigin(trailers);
     });
-    this.#sessions.add(session);
-    this.#session = session;
+    const open = { stream, address };
+    this.#streams.add(open);
+    this.#current = open;
     // Pending calls keep the process alive; this timer must not.
     this.#watch ??= setInterval(this.#check, Math.min(stallMs / 2, WATCH_INTERVAL_MAX_MS)).unref();
-    return session;
+    return stream;
   }
 
   readonly #check = (): void => {
     const now = performance.now();
-    for (const session of [...this.#sessions]) this.#checkSilence(session, now);
+    for (const open of [...this.#streams]) this.#checkSilence(open);
     if (this.#isIdle(now)) this.#rest();
     else if (this.#options.preference === 'leader' && now >= this.#leaderCheckAt) {
       void this.#moveToLeader();
@@ -197,28 +188,28 @@ export class ServerLink implements Disposable {
   };
 
   #isIdle(now: number): boolean {
-    if (now - this.#usedAt < IDLE_MS || this.#options.listener.hasWork()) return false;
-    return [...this.#sessions].every((session) => !session.hasPending);
+    if (now - this.#usedAt < IDLE_MS || !this.#options.sender.isIdle) return false;
+    return [...this.#streams].every(({ stream }) => stream.operations === 0);
   }
 
   #rest(): void {
     clearInterval(this.#watch);
     this.#watch = undefined;
     this.cancelSearch();
-    this.#session = undefined;
-    for (const session of this.#sessions) session.retire();
-    this.#options.listener.idle();
+    this.#current = undefined;
+    for (const { stream } of this.#streams) stream.retire();
   }
 
-  #checkSilence(session: Session, now: number): void {
-    const silentMs = session.silentMs(now);
+  #checkSilence(open: OpenStream): void {
+    const { stream, address } = open;
+    const silentMs = stream.silentMs();
     if (silentMs <= this.#options.stallMs) return;
-    const isCurrent = session === this.#session;
-    if (session.isResendable && (!isCurrent || silentMs > this.#silenceMs)) {
-      if (isCurrent) this.#dropConnection(session.address);
-      session.abandon(`${session.address} does not respond`);
+    const isCurrent = open === this.#current;
+    if (stream.isResendable && (!isCurrent || silentMs > this.#silenceMs)) {
+      if (isCurrent) this.#dropConnection(address);
+      stream.abandon(`${address} does not respond`);
     } else if (isCurrent && this.#server?.isLeader === true) {
-      void this.#probeOthers(session);
+      void this.#probeOthers(open);
     }
   }
 
@@ -229,19 +220,19 @@ export class ServerLink implements Disposable {
   }
 
   /** Checks whether an unresponsive leader has been replaced, and if so switches to the new one. */
-  async #probeOthers(session: Session): Promise<void> {
-    if (this.#probe !== undefined || this.#server?.address !== session.address) return;
+  async #probeOthers({ stream, address }: OpenStream): Promise<void> {
+    if (this.#probe !== undefined || this.#server?.address !== address) return;
     const probe = new AbortController();
     this.#probe = probe;
     const timer = setTimeout(() => {
       probe.abort();
     }, PROBE_TIMEOUT_MS);
-    const leader = await this.#options.finder.findSuccessor(session.address, probe.signal);
+    const leader = await this.#options.finder.findSuccessor(address, probe.signal);
     clearTimeout(timer);
     this.#probe = undefined;
-    if (leader === undefined || !this.leave(session)) return;
+    if (leader === undefined || !this.leave(stream)) return;
     this.#server = leader;
-    session.abandon(`${session.address} stopped responding; switching to ${leader.address}`);
+    stream.abandon(`${address} stopped responding; switching to ${leader.address}`);
   }
 
   /** Asks the current server for the leader, which also refreshes the list of members. */
@@ -254,7 +245,7 @@ export class ServerLink implements Disposable {
     this.#leaderCheckAt = performance.now() + LEADER_CHECK_MS;
     if (this.#server !== server) return;
     this.#server = leader ?? current ?? server;
-    if (leader !== undefined) this.#session?.retire();
+    if (leader !== undefined) this.#current?.stream.retire();
   }
 
   /** Returns the leader if its own address leads to it. */

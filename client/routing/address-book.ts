@@ -2,7 +2,7 @@ import type { GetLeaderResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { percentEncoded } from '../../proto/model/lineage-path.ts';
 import { parsePeerId, peerAddress } from '../../proto/model/peer-id.ts';
-import type { ReportedOrigin } from '../connection/call-metadata.ts';
+import type { ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
 
 /**
  * The addresses that a client may use: those that it was given, and those that the members

@@ -1,6 +1,6 @@
 import type { ClientUnaryCall, Metadata } from '@grpc/grpc-js';
 import { continues, resetsOf, rootOf, type Origin } from '../../proto/model/lineage-path.ts';
-import { hasOrigin, reportedOrigin, type ReportedOrigin } from '../connection/call-metadata.ts';
+import { hasOrigin, reportedOrigin, type ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
 
 /** Reason for rejecting a server's responses. */
 export type LineageMismatch = {

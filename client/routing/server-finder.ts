@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { GroupAccess } from '../connection/unary-call.ts';
+import type { GroupAccess } from './server-query.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import { ServerQueries, type QueryResult, type Server } from './server-query.ts';

@@ -2,12 +2,19 @@ import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import type { GetLeaderResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { hasOrigin, reportedOrigin } from '../connection/call-metadata.ts';
+import { hasOrigin, reportedOrigin } from '../../proto/grpc/call-metadata.ts';
 import { acceptsConnections } from '../connection/tcp-probe.ts';
-import type { GroupAccess } from '../connection/unary-call.ts';
+import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
-import type { LineageMismatch } from './lineage-guard.ts';
+import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
+
+/** What a client needs to call the servers of its group. */
+export type GroupAccess = {
+  readonly group: string;
+  readonly pool: ConnectionPool;
+  readonly guard: LineageGuard;
+};
 
 /** A server of the group that knows a leader. */
 export type Server = {

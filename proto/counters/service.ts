@@ -15,6 +15,8 @@ export type Call<Value> = {
   readonly seen?: CommitPosition | undefined;
   /** The caller cannot retry at another member, so a removed member forwards the call if it can. */
   readonly isPinned?: boolean;
+  /** Returns false once the caller no longer waits for the result. */
+  readonly isAwaited?: () => boolean;
   /** `position` is at or after every entry that `value` reflects. */
   readonly succeeded: (value: Value, position?: CommitPosition) => void;
   readonly failed: (failure: Failure) => void;
@@ -24,7 +26,7 @@ export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
 
 export type RegisterCall = Call<number> & {
   /** Selects the members' quota and window. A port may set it only for an authenticated peer. */
-  readonly isMember?: boolean;
+  readonly isMember?: boolean | undefined;
 };
 
 /** `rows` holds only gets and counts. */
@@ -35,7 +37,11 @@ export type ReadCall = Call<ResultColumns> & {
   readonly leaderOnly?: boolean;
 };
 
-export type ListCall = Call<CounterPage> & {
+export type CloseCall = Call<void> & { readonly sessionId: number };
+
+export type ListCall = Call<CounterPage> & ListQuery;
+
+export type ListQuery = {
   readonly prefix: string;
   /** The hash position at which the page starts, from 0 to 2^32 - 1. */
   readonly position: number;
@@ -44,6 +50,12 @@ export type ListCall = Call<CounterPage> & {
   /** Aborts when the caller no longer waits. Pages are served in turn, so others would wait for it. */
   readonly signal?: AbortSignal | undefined;
 };
+
+/** Returns the position that a page token holds in decimal form, or undefined if it is invalid. */
+export function positionOfPageToken(token: string): number | undefined {
+  const isValid = /^(?:0|[1-9]\d{0,9})?$/.test(token) && Number(token) < 2 ** 32;
+  return isValid ? Number(token) : undefined;
+}
 
 export type CounterPage = {
   /** An ID appears in its decimal form. */
@@ -67,5 +79,5 @@ export type CounterService = {
   list(call: ListCall): void;
   /** Opens a session for exactly-once writes and returns its ID. */
   registerSession(call: RegisterCall): void;
-  closeSession(call: Call<void> & { readonly sessionId: number }): void;
+  closeSession(call: CloseCall): void;
 };

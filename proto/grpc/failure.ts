@@ -32,13 +32,14 @@ const CODES = new Map<number, FailureCode>([
 ]);
 
 /** Converts a failure to the message used in batch results and in the outcome trailer. */
-export function detailOf({ outcome, code, message, reason, leader }: Failure): OutcomeDetail {
+export function detailOf(failure: Failure): OutcomeDetail {
+  const { outcome, message, reason, leader } = failure;
   return {
     outcome:
       outcome === 'unknown'
         ? OutcomeDetail_Outcome.OUTCOME_UNKNOWN
         : OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED,
-    status: STATUSES[code],
+    status: statusOf(failure),
     message: shortened(message, MESSAGE_LENGTH_MAX),
     reason,
     leader,
@@ -64,9 +65,33 @@ export function grpcErrorOf(failure: Failure): StatusObject {
   metadata.set(OUTCOME_TRAILER, Buffer.from(detail));
   // A negative delay stops a retry policy (gRFC A6). Space does not free up within its attempts.
   if (failure.reason === 'ENOSPC') metadata.set('grpc-retry-pushback-ms', '-1');
-  return { code: STATUSES[failure.code], details: failure.message, metadata };
+  return { code: statusOf(failure), details: failure.message, metadata };
+}
+
+/** Callers may take any other status to mean that nothing has changed. */
+function statusOf({ outcome, code }: Failure): status {
+  return outcome === 'unknown' ? status.UNKNOWN : STATUSES[code];
 }
 
 function isReason(text: string): text is Failure['reason'] {
   return Object.hasOwn(RAFT_ERROR_NUMBERS, text) || SERVICE_REASONS.some((each) => each === text);
+}
+
+/** Final status of a gRPC call: a ServiceError or a StatusObject. */
+export type CallEnd = Pick<StatusObject, 'details' | 'metadata'> & { readonly code: number };
+
+/**
+ * Converts the final status of a call. Without the server's outcome trailer, the outcome is usually
+ * unknown, because the status may come from a proxy, a deadline or a connection that broke after
+ * the request was sent. `isBegun` means that the server has already accepted the call.
+ */
+export function failureOfCall({ code, details, metadata }: CallEnd, isBegun: boolean): Failure {
+  const [detail] = metadata.get(OUTCOME_TRAILER);
+  const message = details;
+  if (detail instanceof Buffer)
+    return { ...failureOfDetail(OutcomeDetail.decode(detail)), message };
+  if (!isBegun && CODES.get(code) === 'denied') {
+    return { outcome: 'notProposed', code: 'denied', reason: 'EACCES', message };
+  }
+  return { outcome: 'unknown', code: 'unavailable', reason: 'EHOSTUNREACH', message };
 }

@@ -222,7 +222,7 @@ describe('Session', () => {
     while (rig.node.proposed.length === 0) await new Promise(setImmediate);
     stream.write({ batches: Array.from({ length: 16_385 }, (_, number) => batchOf(number, [])) });
     const { code, detail } = await failure;
-    expect(code).toBe(status.INVALID_ARGUMENT);
+    expect(code).toBe(status.UNKNOWN);
     expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_UNKNOWN);
     rig.node.release();
   });

@@ -1,7 +1,6 @@
 import type { DescMethod } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/ports/grpc/counters/definition.ts';
-import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import type { Attack } from './attacker.ts';
 import { awkwardCalls } from './awkward-calls.ts';
@@ -9,7 +8,7 @@ import { awkwardCommands, awkwardHttpRequests } from './awkward-requests.ts';
 import { pathOf } from './described-methods.ts';
 import { METHODS } from './methods.ts';
 import { respInputs } from './resp-samples.ts';
-import { forwardRequests, framesTo, sessionRequests, unaryRequests } from './sample-messages.ts';
+import { otherRequests, framesTo, sessionRequests, unaryRequests } from './sample-messages.ts';
 import type { Ports, Recordings } from './target-server.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 import type { ValidFields } from './valid-fields.ts';
@@ -22,7 +21,13 @@ const HTTP_REQUESTS = [
   'POST /metrics HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n',
 ].map((text) => Buffer.from(text));
 const HEALTH = ['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'];
-const METADATA = ['atomic-group', 'atomic-lineage', 'grpc-encoding', 'grpc-timeout'];
+const METADATA = [
+  'atomic-group',
+  'atomic-member',
+  'atomic-lineage',
+  'grpc-encoding',
+  'grpc-timeout',
+];
 const METADATA_VALUES = ['Atomic', 'gzip', 'deflate', '1n', '0S', '99999999H'];
 /** Admin methods that do not change the group. Only these may be sent with the real group name. */
 const HARMLESS =
@@ -68,7 +73,7 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     call(grpc, ATOMIC_SERVICE.add.path, mutated([unary.add])),
     call(grpc, ATOMIC_SERVICE.transaction.path, mutated([unary.transaction])),
     call(grpc, ATOMIC_SERVICE.list.path, mutated([unary.list])),
-    call(grpc, ForwardingServiceService.forward.path, mutated(forwardRequests())),
+    call(grpc, ATOMIC_SERVICE.session.path, mutated(otherRequests())),
     call(grpc, RAFT_SERVICE.streamFrames.path, mutated(framesTo(peer))),
     fc.constantFrom(...HEALTH).chain((path) => call(health, path, randomMessage(['']))),
   );

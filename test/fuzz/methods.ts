@@ -1,6 +1,5 @@
 import type { MethodDefinition, ServiceDefinition } from '@grpc/grpc-js';
 import { MaintenanceServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
-import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { AtomicServiceService as BraftServiceService } from '../../proto/gen/example/atomic.ts';
 import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
@@ -10,7 +9,6 @@ import { ATOMIC_SERVICE } from '../../server/ports/grpc/counters/definition.ts';
 const SERVICES: readonly ServiceDefinition[] = [
   ATOMIC_SERVICE,
   BraftServiceService,
-  ForwardingServiceService,
   MaintenanceServiceService,
   CliServiceService,
   MonitoringServiceService,

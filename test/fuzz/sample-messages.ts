@@ -1,9 +1,9 @@
 import fc from 'fast-check';
-import { ForwardRequest, ForwardedCall_Kind } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { BATCHES } from './sample-operations.ts';
 import {
   AddRequest,
   ListRequest,
+  OperationBatch_Kind,
   SessionRequest,
   TransactionRequest,
 } from '../../proto/gen/atomic/v1/atomic.ts';
@@ -73,13 +73,13 @@ export function unaryRequests(): Record<'add' | 'transaction' | 'list', Uint8Arr
   };
 }
 
-/** Returns requests of a forwarding member, one with each kind of call. */
-export function forwardRequests(): readonly Uint8Array[] {
-  const kinds = Object.values(ForwardedCall_Kind).filter((kind) => typeof kind === 'number');
-  return kinds.map((kind) => {
-    const calls = BATCHES.map(({ rows, writeId }) => {
-      return { kind, operations: rows.bytes, writeId };
-    });
-    return ForwardRequest.encode(ForwardRequest.fromPartial({ group: GROUP, calls })).finish();
+/** Returns a `Session` message for each kind of batch. */
+export function otherRequests(): readonly Uint8Array[] {
+  return Object.values(OperationBatch_Kind).map((kind) => {
+    const batches = [
+      { kind, sessionId: 1 },
+      { kind, list: { prefix: 'a' } },
+    ];
+    return SessionRequest.encode(SessionRequest.fromPartial({ batches })).finish();
   });
 }

@@ -83,8 +83,8 @@ export type Settings = {
   readonly upgradeAfter: number | undefined;
   /** The share of the calls in `namedShare` that use the rows that only members may send. */
   readonly modifierShare: number;
-  /** Whether servers give some writes a short timeout, and commit a fence after an unknown outcome. */
-  readonly fences: boolean;
+  /** Whether servers give some writes a short timeout, and commit a barrier after an unknown outcome. */
+  readonly barriers: boolean;
   readonly memoryBudgetBytes: number;
   readonly requestWindowMs: number;
   readonly requestBytesMax: number;
@@ -188,7 +188,7 @@ export function drawSteadySettings(seed: number): Settings {
 function drawRedisSettings(random: SimulationRandom) {
   return {
     modifierShare: random.pick([0, 0.3, 0.6]) ?? 0,
-    fences: random.chance(0.5),
+    barriers: random.chance(0.5),
   };
 }
 

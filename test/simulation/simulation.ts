@@ -1,4 +1,4 @@
-import { decide } from '../../client/routing/retry.ts';
+import { decide } from '../../proto/session/retry.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { resetPeer } from '../../server/raft/admin/effective-commands.ts';
@@ -93,7 +93,7 @@ const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
 const BLACK_BOX_EVERY = 5;
 /** The search knows only the operations of the gRPC API, and each unknown outcome slows it down. */
-const BLACK_BOX_LIMITS: Partial<Settings> = { modifierShare: 0, fences: false };
+const BLACK_BOX_LIMITS: Partial<Settings> = { modifierShare: 0, barriers: false };
 const RETRIES = ['none', 'session', 'requestId'] as const;
 /** The workload of the client that checks whether writes succeed. It works during an upgrade. */
 const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;

@@ -9,7 +9,7 @@ import {
   type ServerUnaryCall,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { ReportedOrigin } from '../../client/connection/call-metadata.ts';
+import type { ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
 import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
 import {
   AtomicServiceService,
@@ -18,7 +18,7 @@ import {
   OutcomeDetail_Outcome,
   type BackupResponse,
   BatchResult,
-  type CloseSessionRequest,
+  OperationBatch_Kind,
   type ListRequest,
   ListResponse,
   type OperationBatch,
@@ -31,7 +31,6 @@ import {
   type GetStatusResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
 import { grpcErrorOf } from '../../proto/grpc/failure.ts';
-import { invalid } from '../../proto/counters/failure.ts';
 import { OriginMetadata } from '../../server/ports/grpc/counters/origin.ts';
 import { FakeState } from './fake-state.ts';
 
@@ -66,7 +65,7 @@ export type FakeServerOptions = {
 export class FakeAtomicServer implements AsyncDisposable {
   readonly port: number;
   readonly state: FakeState;
-  /** Every Session message, as received. */
+  /** Every Session message that has operations, without its other batches. */
   readonly messages: SessionRequest[] = [];
   /** Every admin call: method and request. */
   readonly adminCalls: { readonly method: string; readonly request: unknown }[] = [];
@@ -150,18 +149,9 @@ export class FakeAtomicServer implements AsyncDisposable {
   }
 
   #addServices(): void {
-    const unary = { get: unimplemented, exchange: unimplemented, compareExchange: unimplemented };
     this.#server.addService(AtomicServiceService, {
-      ...unary,
-      ...this.#counterMethods(),
       session: (stream: ServerDuplexStream<SessionRequest, SessionResponse>) => {
         this.#serve(stream);
-      },
-      registerSession: (call: CallWithMetadata, done: sendUnaryData<{ sessionId: number }>) => {
-        this.#sendOrigin(call);
-        const sessionId = this.state.nextSession++;
-        this.state.sessions.add(sessionId);
-        done(null, { sessionId });
       },
     });
     this.#server.addService(MaintenanceServiceService, {
@@ -188,24 +178,16 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.#server.addService(CliServiceService, services);
   }
 
-  #counterMethods(): UntypedServiceImplementation {
-    return {
-      closeSession: (
-        call: ServerUnaryCall<CloseSessionRequest, object>,
-        done: sendUnaryData<object>,
-      ) => {
-        this.state.sessions.delete(call.request.sessionId);
-        done(null, {});
-      },
-      list: (
-        call: ServerUnaryCall<ListRequest, ListResponse>,
-        done: sendUnaryData<ListResponse>,
-      ) => {
-        this.#sendOrigin(call);
-        if (/^\d*$/.test(call.request.pageToken)) done(null, this.#page(call.request));
-        else done(grpcErrorOf(invalid('page_token: is not valid')));
-      },
-    };
+  /** The script does not apply to these kinds. */
+  #otherResult({ number, kind, sessionId, list }: OperationBatch): BatchResult {
+    const { state } = this;
+    if (list !== undefined) return BatchResult.create({ number, page: this.#page(list) });
+    if (kind === OperationBatch_Kind.KIND_CLOSE_SESSION) {
+      state.sessions.delete(sessionId);
+      return BatchResult.create({ number });
+    }
+    state.sessions.add(state.nextSession);
+    return BatchResult.create({ number, sessionId: state.nextSession++ });
   }
 
   #page({ prefix, pageToken, pageSize }: ListRequest): ListResponse {
@@ -274,9 +256,11 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.sessionsOpened += 1;
     this.#streams.add(stream);
     stream.on('data', (message: SessionRequest) => {
-      this.messages.push(message);
-      const results: BatchResult[] = [];
-      for (const batch of message.batches) {
+      const batches = message.batches.filter(hasOperations);
+      if (batches.length > 0) this.messages.push({ ...message, batches });
+      const others = message.batches.filter((batch) => !hasOperations(batch));
+      const results = others.map((batch) => this.#otherResult(batch));
+      for (const batch of batches) {
         const reply = this.script(batch);
         if (reply.type === 'break' || reply.type === 'applyThenBreak') {
           if (reply.type === 'applyThenBreak') this.state.apply(batch);
@@ -373,6 +357,10 @@ const ADMIN_METHODS = [
 export function notProposed(failure: Partial<OutcomeDetail>): Reply {
   const outcome = OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED;
   return { type: 'fail', failure: { outcome, status: status.FAILED_PRECONDITION, ...failure } };
+}
+
+function hasOperations({ kind }: OperationBatch): boolean {
+  return kind === OperationBatch_Kind.KIND_UNSPECIFIED;
 }
 
 function durationOf(milliseconds: number) {

@@ -14,13 +14,16 @@ import {
 } from '@grpc/grpc-js';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { dialingFrom } from '../../client/connection/tls.ts';
-import { AddRequest, AtomicServiceClient, GetRequest } from '../../proto/gen/atomic/v1/atomic.ts';
 import {
-  ForwardRequest,
-  ForwardedCall_Kind,
-  ForwardingServiceClient,
-  type ForwardResponse,
-} from '../../proto/gen/atomic/v1/forwarding.ts';
+  AddRequest,
+  AtomicServiceClient,
+  GetRequest,
+  OperationBatch_Kind,
+  SessionRequest,
+  type SessionResponse,
+} from '../../proto/gen/atomic/v1/atomic.ts';
+import { MEMBER_METADATA, ORIGIN_METADATA } from '../../proto/grpc/call-metadata.ts';
+import { failureOfCall } from '../../proto/grpc/failure.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
 import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
@@ -280,20 +283,18 @@ describe('forwarding with TLS and a shared secret', () => {
     return metadata;
   }
 
-  /** Forwards a registration under a false lineage. Returns its failure or the stream's status. */
-  async function forward(role: string, secret: string): Promise<string | undefined> {
-    const client = new ForwardingServiceClient(addressOf(await cluster.leader()), as(role));
-    const stream = client.forward(withSecret(secret));
-    const calls = [
-      { kind: ForwardedCall_Kind.KIND_REGISTER_SESSION, isMember: true, timeoutMs: 60_000 },
-    ];
-    stream.end(ForwardRequest.fromPartial({ group: 'Atomic', lineage: 'another', calls }));
+  /** Registers a member's session. Returns the reason of its failure, or of the stream's. */
+  async function forward(role: string, metadata: Metadata): Promise<string | undefined> {
+    const client = new AtomicServiceClient(addressOf(await cluster.leader()), as(role));
+    const stream = client.session(metadata);
+    const batches = [{ kind: OperationBatch_Kind.KIND_REGISTER_MEMBER }];
+    stream.end(SessionRequest.fromPartial({ batches }));
     const result = await new Promise<string | undefined>((resolve) => {
-      stream.on('data', ({ results }: ForwardResponse) => {
+      stream.on('data', ({ results }: SessionResponse) => {
         resolve(results[0]?.failure?.reason);
       });
-      stream.on('error', ({ code }: StatusObject) => {
-        resolve(status[code]);
+      stream.on('error', (end: StatusObject) => {
+        resolve(failureOfCall(end, false).reason);
       });
     });
     client.close();
@@ -326,10 +327,20 @@ describe('forwarding with TLS and a shared secret', () => {
   });
 
   it('accepts forwarded calls only from a peer with the secret and the same lineage', async () => {
-    expect(await forward('client', SECRET)).toBe('PERMISSION_DENIED');
-    expect(await forward('admin', SECRET)).toBe('PERMISSION_DENIED');
-    expect(await forward('peer', 'wrong')).toBe('PERMISSION_DENIED');
-    expect(await forward('peer', SECRET)).toBe('ESTALE');
+    const asMember = (secret: string): Metadata => {
+      const metadata = withSecret(secret);
+      metadata.set(MEMBER_METADATA, 'true');
+      metadata.set(ORIGIN_METADATA.lineage, 'another');
+      return metadata;
+    };
+    expect(await forward('client', asMember(SECRET))).toBe('EACCES');
+    expect(await forward('admin', asMember(SECRET))).toBe('EACCES');
+    expect(await forward('peer', asMember('wrong'))).toBe('EACCES');
+    expect(await forward('peer', asMember(SECRET))).toBe('ESTALE');
+  });
+
+  it("does not let a client register a session within the members' quota", async () => {
+    expect(await forward('client', new Metadata())).toBe('EINVAL');
   });
 
   it.each([

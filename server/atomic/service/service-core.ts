@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import {
   silentLogger,
   type Clock,
+  type CommitPosition,
   type Logger,
   type PeerId,
   type Problems,
@@ -150,6 +151,10 @@ export class AtomicServiceCore implements CounterService {
 
   get operationsInFlight(): number {
     return this.#admission.operationsInFlight;
+  }
+
+  commitPosition(): CommitPosition | undefined {
+    return this.#options.node.commitPosition();
   }
 
   /** Returns the leader's peer ID, if it is known and is not this node. */

@@ -6,7 +6,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { MembershipError } from '../../../client/errors/membership-error.ts';
-import { backoffMs } from '../../../client/routing/retry.ts';
+import { backoffMs } from '../../../proto/session/retry.ts';
 import { BackupError, checkNotInterrupted } from './backup-error.ts';
 
 export type DownloadOptions = {

@@ -1,6 +1,7 @@
 import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
-import type { Failure } from '../../../proto/counters/failure.ts';
+import { exhausted, type Failure } from '../../../proto/counters/failure.ts';
+import type { Sender } from '../../../proto/session/sender.ts';
 import {
   STALLED_AFTER_MS,
   type MemoryBudget,
@@ -10,9 +11,7 @@ import type { TurnQueues } from '../resources/turn-queue.ts';
 import type { Clock } from '../../raft/index.ts';
 import { Batch, failureReply } from './batch.ts';
 import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
-import type { Dispatcher } from './dispatcher.ts';
 import { Interpreter } from './interpreter.ts';
-import { DEADLINE_SPREAD_MS_MAX } from './lane.ts';
 import type { PasswordThrottle } from './password-throttle.ts';
 import { CHUNK_OVERHEAD_BYTES, PlanReader } from './plan-reader.ts';
 import type { Reply } from './protocol/reply.ts';
@@ -21,7 +20,7 @@ import type { OperationOutcome, RespStats } from './stats.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
-  readonly dispatcher: Dispatcher;
+  readonly sender: Pick<Sender, 'enqueue' | 'list' | 'operations' | 'batchOperationsMax'>;
   readonly clock: Clock;
   readonly server: ServerFacts;
   readonly memory: MemoryBudget;
@@ -41,6 +40,13 @@ type ConnectionOwner = {
 
 /** go-redis up to 9.21 resends a command after 3 s, and later versions and redis-py after 5 s. */
 const COMMAND_TIMEOUT_MS = 2_800;
+/** A batch has the deadline of its first command, so much later commands do not join it. */
+const DEADLINE_SPREAD_MS_MAX = 250;
+/** With more operations waiting at the sender, connections submit small batches. */
+const OVERLOAD_OPERATIONS = 8_192;
+/** The memory of a waiting operation. Beyond the budget, only large batches are rejected. */
+const WAITING_OPERATION_BYTES = 256;
+const LARGE_BATCH_OPERATIONS = 32;
 /** The size of a batch while other connections wait, which bounds their delay and the memory. */
 const CONTENDED_BATCH_SIZE = 16;
 /** The socket is not read while more input than this waits. */
@@ -57,6 +63,8 @@ const FLUSH_TIMEOUT_MS = 30_000;
 /** How long it then waits for the client to read them. */
 const LINGER_MS = 2_000;
 
+const BUSY = exhausted('EBUSY', 'too many operations are waiting; try again later');
+
 /**
  * Serves one client. At most one batch is in flight, so commands take effect and get their replies
  * in the order in which they arrived, also across a failover. See docs/design/resp.md.
@@ -70,7 +78,7 @@ export class Connection implements MemoryHolder {
   #hasAuthenticated = false;
   #isBusy = false;
   /** A write has failed with an unknown outcome, and could still apply after a later command. */
-  #needsFence = false;
+  #needsBarrier = false;
   /** The pipeline is longer than the server reads ahead, so its commands have no true arrival time. */
   #isStreaming = false;
   /** Timeouts start again when a blocked client has read, and when a streaming one gets a result. */
@@ -216,9 +224,9 @@ export class Connection implements MemoryHolder {
 
   /** A batch ends once it has this many commands or operations. */
   #batchSize(): number {
-    const { dispatcher, turns } = this.#context;
-    const isContended = dispatcher.isOverloaded || turns.isOverloaded;
-    return isContended ? CONTENDED_BATCH_SIZE : dispatcher.batchSizeMax;
+    const { sender, turns } = this.#context;
+    const isContended = sender.operations.forming > OVERLOAD_OPERATIONS || turns.isOverloaded;
+    return isContended ? CONTENDED_BATCH_SIZE : Math.floor(sender.batchOperationsMax / 2);
   }
 
   #startNext(): void {
@@ -251,6 +259,13 @@ export class Connection implements MemoryHolder {
     this.#continue();
   }
 
+  /** The sender can reject a call synchronously, and a long pipeline must not become a recursion. */
+  #completeLater(replies: () => Reply): void {
+    this.#context.clock.afterPendingInput(() => {
+      this.#complete(replies);
+    });
+  }
+
   #write(replies: Reply): void {
     const wasDrained = this.#replies.unsentBytes === 0;
     const unsentBytes = this.#replies.write(replies);
@@ -281,22 +296,29 @@ export class Connection implements MemoryHolder {
   }
 
   #execute(first: OperationsPlan): void {
-    const { dispatcher } = this.#context;
+    const { sender, memory } = this.#context;
     const deadline = this.#deadline();
     const batch = new Batch();
     batch.add(first);
     this.#plans.advance();
     this.#fill(batch, deadline);
     const failed = (failure: Failure): void => {
-      this.#needsFence ||= failure.outcome === 'unknown';
+      this.#needsBarrier ||= failure.outcome === 'unknown';
       this.#count(batch, failure.outcome === 'unknown' ? 'unknown' : 'not_applied');
-      this.#complete(() => batch.failureReplies(failure));
+      this.#completeLater(() => batch.failureReplies(failure));
     };
-    this.#afterFence(deadline, failed, () => {
-      dispatcher.submit(batch.hasWrites ? 'write' : 'read', {
+    this.#afterBarrier(deadline, failed, () => {
+      const isFull = sender.operations.forming * WAITING_OPERATION_BYTES > memory.bytesMax;
+      if (isFull && batch.operations.length > LARGE_BATCH_OPERATIONS) {
+        failed(BUSY);
+        return;
+      }
+      sender.enqueue({
+        path: batch.hasWrites ? 'write' : 'linearizable',
         operations: batch.operations,
         deadline,
-        succeeded: (results, at) => {
+        isPinned: true,
+        succeeded: (results, _position, at) => {
           this.#count(batch, 'succeeded');
           if (this.#isStreaming) this.#restartedAt = this.#context.clock.now();
           this.#complete(() => batch.replies(results, at));
@@ -322,12 +344,13 @@ export class Connection implements MemoryHolder {
     const deadline = this.#deadline();
     this.#plans.advance();
     const failed = (failure: Failure): void => {
-      this.#complete(() => failureReply(failure));
+      this.#completeLater(() => failureReply(failure));
     };
-    this.#afterFence(deadline, failed, () => {
-      this.#context.dispatcher.list({
+    this.#afterBarrier(deadline, failed, () => {
+      this.#context.sender.list({
         ...query,
         deadline,
+        isPinned: true,
         succeeded: (page) => {
           this.#complete(() => reply(page));
         },
@@ -337,16 +360,18 @@ export class Connection implements MemoryHolder {
   }
 
   /** Calls `proceed` once no earlier write of this connection can still be applied. */
-  #afterFence(deadline: number, failed: (failure: Failure) => void, proceed: () => void): void {
-    if (!this.#needsFence) {
+  #afterBarrier(deadline: number, failed: (failure: Failure) => void, proceed: () => void): void {
+    if (!this.#needsBarrier) {
       proceed();
       return;
     }
-    this.#context.dispatcher.submit('fence', {
+    this.#context.sender.enqueue({
+      path: 'barrier',
       operations: [],
       deadline,
+      isPinned: true,
       succeeded: () => {
-        this.#needsFence = false;
+        this.#needsBarrier = false;
         proceed();
       },
       failed: ({ code, reason }) => {

@@ -28,10 +28,7 @@ export type RespPortLimits = ConnectionLimit & {
   readonly authenticationTimeoutMs: number;
 };
 
-export type RespPortOptions = Pick<
-  ConnectionContext,
-  'clock' | 'dispatcher' | 'server' | 'memory'
-> & {
+export type RespPortOptions = Pick<ConnectionContext, 'clock' | 'sender' | 'server' | 'memory'> & {
   readonly tls: ServerTls | undefined;
   readonly limits: RespPortLimits;
   readonly stats: RespStats;
@@ -56,7 +53,7 @@ export class RespPort {
   #closed: Promise<unknown> | undefined;
 
   constructor(options: RespPortOptions) {
-    const { clock, dispatcher, server, memory, tls, limits, stats } = options;
+    const { clock, sender, server, memory, tls, limits, stats } = options;
     this.#options = options;
     this.#clock = clock;
     this.#rejections = new Rejections(clock);
@@ -75,7 +72,7 @@ export class RespPort {
     const owner = { operations: stats.operations, crashed, evicted, wrongPassword };
     const turns = new TurnQueues(clock);
     const passwords = new PasswordThrottle(clock);
-    this.#context = { clock, dispatcher, server, memory, passwords, turns, owner };
+    this.#context = { clock, sender, server, memory, passwords, turns, owner };
     const accept = createAcceptor({
       tls,
       clock,

@@ -2,11 +2,17 @@ import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/cou
 import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
 import { DONE, type Result } from '../../../proto/counters/results.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
-import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
+import {
+  SEPARATOR,
+  describe,
+  identityOf,
+  isUnique,
+  type Write,
+} from '../clients/write-identity.ts';
 import { ServiceModel, type Execution } from '../model/service-model.ts';
 import { AtMostOnce } from './at-most-once.ts';
 import { CANARY } from './canary.ts';
-import { FencedWrites } from './fenced-writes.ts';
+import { BarredWrites } from './barred-writes.ts';
 import { GroupTime, type RealTime } from './group-time.ts';
 import { check } from './violation.ts';
 
@@ -34,7 +40,7 @@ const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
 export class CounterHistory {
   readonly #model = new ServiceModel();
   readonly #atMostOnce = new AtMostOnce();
-  readonly #fenced = new FencedWrites();
+  readonly #barred = new BarredWrites();
   /** The number of keys from each log index on at which it changed. */
   readonly #sizes = [{ from: 0, size: 0 }];
   readonly #time: GroupTime;
@@ -63,7 +69,7 @@ export class CounterHistory {
     const { stampMs, isTick, executions } = this.#model.apply(index, data);
     if (isTick) this.#ticks.add(index);
     if (stampMs !== undefined) this.#time.stamped(index, stampMs);
-    for (const execution of executions) this.#executed(execution);
+    for (const execution of executions.flatMap(splitMerged)) this.#executed(execution);
     const { timeMs, size } = this.#model.keys;
     if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
     for (const [key, state] of this.#model.keys.takeChanges()) {
@@ -87,9 +93,9 @@ export class CounterHistory {
     this.#attempts.rejected.add(identity);
   }
 
-  /** Records that a fence has succeeded after a write had failed with an unknown outcome. */
-  writeFenced(write: Write): void {
-    this.#fenced.fenced(identityOf(write));
+  /** Records that a barrier has succeeded after a write had failed with an unknown outcome. */
+  writeBarred(write: Write): void {
+    this.#barred.barred(identityOf(write));
   }
 
   writeCompleted(write: Write, results: readonly Result[], span: Span): void {
@@ -190,7 +196,7 @@ export class CounterHistory {
       () => `${describe(write)} was rejected as not proposed, but is committed at ${index}`,
     );
     executed.add(identity);
-    this.#fenced.executed(identity, execution);
+    this.#barred.executed(identity, execution);
     this.#atMostOnce.executed(identity, execution);
     this.#time.wasCalledAt(calledAtMs.get(identity) ?? 0);
   }
@@ -206,6 +212,20 @@ export class CounterHistory {
     }
     return found;
   }
+}
+
+/** Returns one execution for each call that a sender has merged into the batch. */
+function splitMerged(execution: Execution): Execution[] {
+  const { write, results } = execution;
+  const parts: Execution[] = [];
+  let from = 0;
+  for (const [at, { key }] of write.operations.entries()) {
+    if (key !== SEPARATOR.key) continue;
+    const operations = write.operations.slice(from, at);
+    parts.push({ ...execution, write: { ...write, operations }, results: results.slice(from, at) });
+    from = at + 1;
+  }
+  return parts.length === 0 ? [execution] : parts;
 }
 
 function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value): void {

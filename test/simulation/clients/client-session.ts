@@ -1,16 +1,16 @@
-import type { WriteNumbers } from '../../../client/pipeline/batch.ts';
-import { WriteNumbering } from '../../../client/pipeline/write-numbering.ts';
+import { Numbering, type Numbers } from '../../../proto/session/numbering.ts';
+import { CLIENT_WINDOW } from '../../../proto/session/window.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 /** The exactly-once session of a client that has at most one write in flight. */
 export class ClientSession {
-  #numbering: WriteNumbering | undefined;
-  #numbers: WriteNumbers | undefined;
+  #numbering: Numbering | undefined;
+  #numbers: Numbers | undefined;
   #operations = 0;
 
   open(sessionId: number): void {
     this.close();
-    this.#numbering = new WriteNumbering(sessionId);
+    this.#numbering = new Numbering(sessionId, CLIENT_WINDOW);
   }
 
   close(): void {
@@ -31,12 +31,11 @@ export class ClientSession {
     const numbering = this.#numbering;
     if (numbering === undefined) return undefined;
     if (this.#numbers === undefined || !reuses || operations !== this.#operations) {
-      if (this.#numbers !== undefined) numbering.release(this.#numbers);
+      if (this.#numbers !== undefined) this.#numbers.isReleased = true;
       this.#numbers = numbering.take(operations);
       this.#operations = operations;
     }
-    const { sessionId, firstSequence: sequence } = this.#numbers;
-    return { sessionId, sequence, lowestPending: numbering.lowestPending };
+    return numbering.writeIdOf(this.#numbers);
   }
 
   /** Returns whether this ID belongs to the open session, so that its write may be retried. */

@@ -1,8 +1,14 @@
 import { Metadata, status } from '@grpc/grpc-js';
-import { callMetadata, reportedOrigin } from '../../../client/connection/call-metadata.ts';
-import { failureOfCall, failureOfDetail } from '../../../client/errors/failure.ts';
+import { callMetadata, reportedOrigin } from '../../../proto/grpc/call-metadata.ts';
+import { failureOfCall, failureOfDetail } from '../../../proto/grpc/failure.ts';
 import { LineageGuard } from '../../../client/routing/lineage-guard.ts';
-import type { Attempt, decide, Decision, Failure } from '../../../client/routing/retry.ts';
+import {
+  backoffMs,
+  type decide,
+  type Decision,
+  type FailedAttempt,
+} from '../../../proto/session/retry.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 import { RouteTable } from '../../../client/routing/route-table.ts';
 import { SeenPositions } from '../../../client/routing/seen-positions.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
@@ -36,8 +42,6 @@ export type ClientDependencies = RecorderDependencies & {
 /** A failed attempt and the retry decision for it. */
 type Failed = { readonly type: 'failed'; readonly failure: Failure; readonly decision: Decision };
 
-type Retry = Extract<Decision, { readonly type: 'retry' }>;
-
 type Ended = Exclude<CounterResponse, { readonly type: 'failed' }> | Failed;
 
 type Response = { readonly ended: Ended; readonly observer: GroupObserver };
@@ -53,11 +57,14 @@ const CLOSE_SESSION_CHANCE = 0.01;
 const REUSE_ID_CHANCE = 0.03;
 
 /** The failure of a call whose connection was lost. */
-const CONNECTION_LOST = failureOfCall({
-  code: status.UNAVAILABLE,
-  details: 'no response',
-  metadata: new Metadata(),
-});
+const CONNECTION_LOST = failureOfCall(
+  {
+    code: status.UNAVAILABLE,
+    details: 'no response',
+    metadata: new Metadata(),
+  },
+  false,
+);
 
 /**
  * A client that runs one operation at a time. It uses the real client library for routing, lineage
@@ -204,15 +211,17 @@ export class SimulatedClient {
     const deadline = scheduler.now() + OPERATION_TIMEOUT_MS;
     let pending = this.#begin(makeRequest());
     let attempt = firstAttempt(pending.request);
-    for (;;) {
+    for (let failures = 1; ; failures++) {
       const { ended, observer } = await this.#attempt(pending.request, attempt);
       const isOpen = ended.type === 'failed' && mayHaveHappened(pending.request, ended);
-      const maybeDone = attempt.maybeDone || isOpen;
-      const retry = this.#retryOf(pending.request, ended, deadline);
-      if (retry === undefined || !maybeDone) this.#end(pending, seen(ended, maybeDone), observer);
-      if (retry === undefined) return { ended, observer };
-      await scheduler.sleep(retry.afterMs);
-      attempt = { ...attempt, failures: attempt.failures + 1, maybeDone };
+      const maybeDone = attempt.mayBeApplied || isOpen;
+      const afterMs = backoffMs(failures, this.#random.fraction());
+      const mayRetry =
+        this.#mayRetry(pending.request, ended) && scheduler.now() + afterMs < deadline;
+      if (!mayRetry || !maybeDone) this.#end(pending, seen(ended, maybeDone), observer);
+      if (!mayRetry) return { ended, observer };
+      await scheduler.sleep(afterMs);
+      attempt = { ...attempt, mayBeApplied: maybeDone };
       // Retry a possibly applied write unchanged. Otherwise use a new value, so that checkers can
       // distinguish the attempts.
       if (!maybeDone) pending = this.#begin(makeRequest());
@@ -240,7 +249,7 @@ export class SimulatedClient {
     }
   }
 
-  async #attempt(request: CounterRequest, attempt: Attempt): Promise<Response> {
+  async #attempt(request: CounterRequest, attempt: FailedAttempt): Promise<Response> {
     const { call, lineages } = this.#deps;
     const target = this.#targetOf(request);
     const { seen: origin } = this.#guard;
@@ -259,16 +268,12 @@ export class SimulatedClient {
     return { ended, observer: reply.observer ?? lineages.first };
   }
 
-  /** Returns the retry decision, or undefined if the operation has ended. */
-  #retryOf(request: CounterRequest, ended: Ended, deadline: number): Retry | undefined {
-    if (ended.type !== 'failed' || ended.decision.type === 'giveUp' || this.#stopped)
-      return undefined;
-    const { decision } = ended;
-    if (decision.newSession) this.#session.close();
+  #mayRetry(request: CounterRequest, ended: Ended): boolean {
+    if (ended.type !== 'failed' || ended.decision === 'fail' || this.#stopped) return false;
+    if (ended.decision === 'renumber') this.#session.close();
     const writeId = request.type === 'write' ? request.writeId : undefined;
     // The numbers of a closed session are not sent again.
-    if (writeId !== undefined && !this.#session.holds(writeId)) return undefined;
-    return this.#deps.scheduler.now() + decision.afterMs < deadline ? decision : undefined;
+    return writeId === undefined || this.#session.holds(writeId);
   }
 
   #end(pending: PendingRequest, outcome: Seen, observer: GroupObserver): void {
@@ -298,31 +303,25 @@ export class SimulatedClient {
     return guess;
   }
 
-  #classify(body: CallOutcome, attempt: Attempt): Ended {
+  #classify(body: CallOutcome, attempt: FailedAttempt): Ended {
     if (body.type !== 'failed' && body.type !== 'noResponse') return body;
     const failure = body.type === 'failed' ? failureOfDetail(body.detail) : CONNECTION_LOST;
     const { decide } = this.#deps;
-    const decision = decide(attempt, failure, this.#random.fraction());
+    const decision = decide(attempt, failure);
     return { type: 'failed', failure, decision };
   }
 
-  #updateRoute({ failure, decision }: Failed): void {
-    const isLost = failure.connectionLost === true;
-    if (decision.type === 'retry' && decision.at === 'namedLeader') {
-      this.#routes.updateLeader(GROUP, failure.leader ?? '');
-    } else if (isLost || (decision.type === 'retry' && decision.at === 'anyLeader')) {
-      this.#routes.updateLeader(GROUP, '');
-    }
+  #updateRoute({ failure }: Failed): void {
+    if (failure.code !== 'exhausted') this.#routes.updateLeader(GROUP, failure.leader ?? '');
   }
 }
 
-function firstAttempt(request: CounterRequest): Attempt {
-  const attempt = { failures: 1, maybeDone: false };
-  if (request.type === 'read' || request.type === 'list') return { ...attempt, operation: 'read' };
-  if (request.type !== 'write') return { ...attempt, operation: 'numberedWrite' };
-  const hasRequestId = request.requestId !== undefined;
-  const isNumbered = hasRequestId || request.writeId !== undefined;
-  return { ...attempt, operation: isNumbered ? 'numberedWrite' : 'write', hasRequestId };
+function firstAttempt(request: CounterRequest): FailedAttempt {
+  const isWrite = request.type === 'write';
+  const hasRequestId = isWrite && request.requestId !== undefined;
+  const isNumbered = isWrite && request.writeId !== undefined;
+  const isRepeatable = !isWrite || hasRequestId || isNumbered;
+  return { isRepeatable, isNumbered, hasRequestId, mayBeApplied: false, isPatient: true };
 }
 
 function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean {
@@ -332,11 +331,7 @@ function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean
 /** Returns the outcome that the caller of an operation observes. */
 function seen(ended: Ended, maybeDone: boolean): Seen {
   if (ended.type === 'results') return ended;
-  const isUnknown =
-    ended.type === 'failed' && ended.decision.type === 'giveUp'
-      ? ended.decision.outcome === 'unknown'
-      : maybeDone;
-  return { type: isUnknown ? 'unknown' : 'rejected' };
+  return { type: maybeDone ? 'unknown' : 'rejected' };
 }
 
 /** Discards the result and leader hint of a server from another lineage. */

@@ -27,6 +27,9 @@ export function isMarker({ type, key }: RowOperation): boolean {
   return type === 'get' && typeof key === 'bigint' && key >= UNIQUE_MIN;
 }
 
+/** A server appends this to each write that may share a batch, so that the log shows its end. */
+export const SEPARATOR = { type: 'get', key: -UNIQUE_MIN } as const;
+
 /** Returns whether no other write has the same identity. */
 export function isUnique({ operations }: Write): boolean {
   return operations.some((operation) => {

@@ -1,9 +1,8 @@
-import type { decide } from '../../../client/routing/retry.ts';
+import type { decide } from '../../../proto/session/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { Formats } from '../../../server/atomic/service/format-check.ts';
-import type { LeaderService } from '../../../server/atomic/forwarding/transport.ts';
-import type { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
-import type { CounterService } from '../../../proto/counters/service.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import type { Call, CounterService } from '../../../proto/counters/service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/clock/clock.ts';
 import type { Lineage } from '../../../proto/model/ids.ts';
@@ -29,12 +28,12 @@ export type Bug = {
   readonly machine?: (machine: AtomicStateMachine, clock: Clock) => StateMachine<Proposal>;
   /** Replaces the function that corrupts a disk. */
   readonly corrupt?: typeof flipSomeBit;
-  /** Wraps the router, which receives the clients' calls. */
+  /** Wraps the sender, which receives the clients' calls. */
   readonly service?: (service: CounterService) => CounterService;
-  /** Replaces the router's fence. */
-  readonly fence?: (router: ForwardingRouter) => ForwardingRouter['fence'];
-  /** Wraps the local service, which receives the routers' calls. */
-  readonly local?: (local: LeaderService) => LeaderService;
+  /** Replaces the sender's barrier. */
+  readonly barrier?: (sender: CounterService) => (call: Call<ResultColumns>) => void;
+  /** Wraps the local service, which receives the senders' calls. */
+  readonly local?: (local: CounterService) => CounterService;
   /** Replaces the fault tolerance that a leader reports. */
   readonly faultTolerance?: ReportedTolerance;
   /** Replaces the handler of the `reset_peer` command. */

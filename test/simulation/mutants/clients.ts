@@ -1,4 +1,5 @@
-import { decide } from '../../../client/routing/retry.ts';
+import { decide } from '../../../proto/session/retry.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
@@ -8,23 +9,21 @@ export const CLIENTS: readonly Mutant[] = [
   {
     name: 'retries a write whose outcome is unknown',
     bug: {
-      decide: (attempt, failure, chance) => {
-        const isWrite = attempt.operation === 'write';
-        return decide(
-          isWrite ? { ...attempt, operation: 'numberedWrite' } : attempt,
-          failure,
-          chance,
-        );
-      },
+      decide: (attempt, failure) => decide({ ...attempt, isRepeatable: true }, failure),
     },
   },
   {
     name: 'reports a write with an unknown outcome as rejected',
     bug: {
-      decide: (attempt, failure, chance) => {
-        const decision = decide(attempt, failure, chance);
-        return decision.type === 'giveUp' ? { ...decision, outcome: 'notProposed' } : decision;
-      },
+      service: (service) =>
+        replaced(service, {
+          write: (call) => {
+            const failed = (failure: Failure): void => {
+              call.failed({ ...failure, outcome: 'notProposed' });
+            };
+            service.write({ ...call, failed });
+          },
+        }),
     },
   },
   {

@@ -22,12 +22,12 @@ const UPGRADE: Partial<Settings> = { ...NAMED, upgradeAfter: 0.3 };
 const LATE_WRITES: Partial<Settings> = {
   servers: 3,
   clients: 20,
-  fences: true,
+  barriers: true,
   faultKinds: new Set(['latency', 'reordering', 'loss']),
 };
 const ONE_GET = encodeRows([{ type: 'get', key: 0n }]);
 
-/** Bugs in forwarding, fences, expiry, transactions, request IDs and upgrades. */
+/** Bugs in forwarding, barriers, expiry, transactions, request IDs and upgrades. */
 export const COUNTERS: readonly Mutant[] = [
   {
     name: 'applies a forwarded write twice',
@@ -105,19 +105,19 @@ export const COUNTERS: readonly Mutant[] = [
     settings: UPGRADE,
   },
   {
-    name: 'fences with a read',
+    name: 'commits a read as a barrier',
     bug: {
-      fence: (router) => (call) => {
-        router.read({ ...call, rows: ONE_GET, consistency: 'linearizable' });
+      barrier: (sender) => (call) => {
+        sender.read({ ...call, rows: ONE_GET, consistency: 'linearizable' });
       },
     },
     settings: LATE_WRITES,
   },
   {
-    name: 'fences without waiting for earlier writes',
+    name: 'commits a barrier without waiting for earlier writes',
     bug: {
-      fence: (router) => (call) => {
-        router.write({ ...call, batch: { rows: ONE_GET } });
+      barrier: (sender) => (call) => {
+        sender.write({ ...call, batch: { rows: ONE_GET } });
       },
     },
     settings: LATE_WRITES,

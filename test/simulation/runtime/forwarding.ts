@@ -1,12 +1,14 @@
-import type { PeerId } from '../../../proto/model/ids.ts';
-import {
-  checkForwarder,
-  type ForwardingTransport,
-  type LeaderLink,
-  type LeaderService,
-} from '../../../server/atomic/forwarding/transport.ts';
 import { STOPPING, type Failure } from '../../../proto/counters/failure.ts';
-import type { Call } from '../../../proto/counters/service.ts';
+import type { Call, CounterService } from '../../../proto/counters/service.ts';
+import { callMetadata } from '../../../proto/grpc/call-metadata.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
+import { percentEncoded } from '../../../proto/model/lineage-path.ts';
+import type {
+  LeaderConnection,
+  LeaderStream,
+  RouterOptions,
+} from '../../../server/atomic/forwarding/router.ts';
+import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
 import type { Clock, NodeApi, Origin } from '../../../server/raft/index.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { SimulatedNetwork } from './network.ts';
@@ -14,12 +16,12 @@ import type { ProcessGate } from './process-gate.ts';
 
 /** The part of a running server that other members forward calls to. */
 export type ForwardingTarget = {
-  readonly local: LeaderService;
+  readonly local: CounterService;
   readonly clock: Clock;
   readonly node: Pick<NodeApi<unknown>, 'origin' | 'commitPosition'>;
 };
 
-type Sender = {
+type Member = {
   readonly peer: PeerId;
   readonly gate: ProcessGate;
   readonly clock: Clock;
@@ -28,7 +30,9 @@ type Sender = {
   readonly targetAt: (peer: PeerId) => ForwardingTarget | undefined;
 };
 
-type Route = { readonly leader: PeerId; readonly origin: Origin };
+type Invoke<Value> = (target: ForwardingTarget, reply: Call<Value>) => void;
+
+type OpenCall = Pick<Call<never>, 'failed'> & { readonly sentAt: number };
 
 const CONNECTION_LOST: Failure = {
   outcome: 'unknown',
@@ -38,71 +42,90 @@ const CONNECTION_LOST: Failure = {
 };
 
 /** Forwards calls over the simulated network, which loses, delays, reorders and duplicates them. */
-export function simulatedForwarding(sender: Sender): ForwardingTransport {
-  return {
-    connect: (leader, origin): LeaderLink => {
-      const route = { leader, origin };
-      const send = <Value>(call: Call<Value>, invoke: Invoke<Value>): void => {
-        forward(sender, route, { call, invoke });
-      };
-      return {
-        write: (call) => send(call, (local, reply) => local.write({ ...call, ...reply })),
-        read: (call) => send(call, (local, reply) => local.read({ ...call, ...reply })),
-        list: (call) => send(call, (local, reply) => local.list({ ...call, ...reply })),
-        ping: (call) =>
-          send(call, (_local, reply) => {
-            reply.succeeded(undefined, sender.targetAt(leader)?.node.commitPosition());
-          }),
-        registerSession: (call) =>
-          send(call, (local, reply) => local.registerSession({ ...call, ...reply })),
-        closeSession: (call) =>
-          send(call, (local, reply) => local.closeSession({ ...call, ...reply })),
-        // Calls in flight may still arrive, as bytes in a socket's buffer do.
-        close: () => undefined,
-      };
-    },
-  };
+export function simulatedForwarding(member: Member): RouterOptions['connect'] {
+  return (leader, origin) => new SimulatedConnection(member, leader, origin);
 }
 
-type Invoke<Value> = (local: LeaderService, reply: Call<Value>) => void;
+class SimulatedConnection implements LeaderConnection {
+  readonly #member: Member;
+  readonly #leader: PeerId;
+  readonly #metadata: ReturnType<typeof callMetadata>;
+  /** Oldest first. */
+  readonly #open = new Set<OpenCall>();
+  #receivedAt = 0;
+  readonly #stream: LeaderStream = {
+    write: (call) => this.#send(call, ({ local }, reply) => local.write({ ...call, ...reply })),
+    read: (call) => this.#send(call, ({ local }, reply) => local.read({ ...call, ...reply })),
+    list: (call) => this.#send(call, ({ local }, reply) => local.list({ ...call, ...reply })),
+    registerSession: (call) =>
+      this.#send(call, ({ local }, reply) => local.registerSession({ ...call, ...reply })),
+    closeSession: (call) =>
+      this.#send(call, ({ local }, reply) => local.closeSession({ ...call, ...reply })),
+    ping: (call) =>
+      this.#send(call, ({ node }, reply) => reply.succeeded(undefined, node.commitPosition())),
+    silentMs: () => {
+      const [oldest] = this.#open;
+      const now = this.#member.clock.now();
+      return now - Math.max(oldest?.sentAt ?? now, this.#receivedAt);
+    },
+  };
 
-function forward<Value>(
-  { peer, gate, clock, network, random, targetAt }: Sender,
-  { leader, origin }: Route,
-  { call, invoke }: { readonly call: Call<Value>; readonly invoke: Invoke<Value> },
-): void {
-  const timeoutMs = call.deadline - clock.now();
-  const copies = random.chance(network.quality.duplicateChance) ? 2 : 1;
-  let isOpen = true;
-  const complete = (report: () => void): void => {
-    if (!isOpen || !gate.isAlive()) return;
-    isOpen = false;
-    report();
-  };
-  const respond = (report: () => void): void => {
-    network.carry(leader, peer, () => complete(report));
-  };
-  const failed = (failure: Failure): void => {
-    // The rejection of one copy does not show that the other had no effect.
-    respond(() => call.failed(copies > 1 ? CONNECTION_LOST : failure));
-  };
-  const deliver = (): void => {
-    const target = targetAt(leader);
-    const rejection = target && checkForwarder(target.node.origin(), origin);
-    if (target === undefined || rejection !== undefined) {
-      failed(rejection ?? STOPPING);
-      return;
+  constructor(member: Member, leader: PeerId, { lineage, clusterId }: Origin) {
+    this.#member = member;
+    this.#leader = leader;
+    const origin = { lineage: percentEncoded(lineage), clusterId: percentEncoded(clusterId) };
+    this.#metadata = callMetadata('simulated', origin);
+  }
+
+  stream(): LeaderStream {
+    return this.#stream;
+  }
+
+  /** Calls in flight may still arrive, as bytes in a socket's buffer do. */
+  close(): void {
+    const open = [...this.#open];
+    this.#open.clear();
+    for (const { failed } of open) failed(CONNECTION_LOST);
+  }
+
+  #send<Value>(call: Call<Value>, invoke: Invoke<Value>): void {
+    const { peer, gate, clock, network, random, targetAt } = this.#member;
+    const leader = this.#leader;
+    const timeoutMs = call.deadline - clock.now();
+    const copies = random.chance(network.quality.duplicateChance) ? 2 : 1;
+    const open = { failed: call.failed, sentAt: clock.now() };
+    this.#open.add(open);
+    const complete = (report: () => void): void => {
+      if (!gate.isAlive() || !this.#open.delete(open)) return;
+      this.#receivedAt = clock.now();
+      report();
+    };
+    const respond = (report: () => void): void => {
+      network.carry(leader, peer, () => complete(report));
+    };
+    const failed = (failure: Failure): void => {
+      // The rejection of one copy does not show that the other had no effect.
+      respond(() => call.failed(copies > 1 ? CONNECTION_LOST : failure));
+    };
+    const deliver = (): void => {
+      const target = targetAt(leader);
+      const origin = target && new OriginMetadata(() => target.node.origin());
+      const rejection = origin?.checkMember(this.#metadata);
+      if (target === undefined || rejection !== undefined) {
+        failed(rejection ?? STOPPING);
+        return;
+      }
+      invoke(target, {
+        deadline: target.clock.now() + timeoutMs,
+        seen: call.seen,
+        succeeded: (value, position) => respond(() => call.succeeded(value, position)),
+        failed,
+      });
+    };
+    for (let copy = 0; copy < copies; copy++) {
+      // The sender notices a loss only some of the time.
+      if (network.carry(peer, leader, deliver) || random.chance(0.5)) continue;
+      clock.afterPendingInput(() => complete(() => call.failed(CONNECTION_LOST)));
     }
-    invoke(target.local, {
-      deadline: target.clock.now() + timeoutMs,
-      seen: call.seen,
-      succeeded: (value, position) => respond(() => call.succeeded(value, position)),
-      failed,
-    });
-  };
-  for (let copy = 0; copy < copies; copy++) {
-    // The sender notices a loss only some of the time.
-    if (network.carry(peer, leader, deliver) || random.chance(0.5)) continue;
-    clock.afterPendingInput(() => complete(() => call.failed(CONNECTION_LOST)));
   }
 }

@@ -1,10 +1,11 @@
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import type { Sender } from '../../../proto/session/sender.ts';
+import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
 import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwarding/availability.ts';
-import type { LeaderService } from '../../../server/atomic/forwarding/transport.ts';
-import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
-import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
+import { ForwardingRouter, type RouterOptions } from '../../../server/atomic/forwarding/router.ts';
 import { detailOf } from '../../../proto/grpc/failure.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
@@ -22,10 +23,10 @@ import type {
   CounterResponse,
   RequestEnvelope,
 } from '../clients/counter-service.ts';
-import { isUnique, type Write } from '../clients/write-identity.ts';
-import type { Bug } from '../mutants/bug.ts';
+import { SEPARATOR, isUnique, type Write } from '../clients/write-identity.ts';
+import { replaced, type Bug } from '../mutants/bug.ts';
 import type { Settings } from '../settings.ts';
-import { Fencer } from './fencer.ts';
+import { Barriers } from './barriers.ts';
 import { NEXT_RELEASE } from './rolling-upgrade.ts';
 
 /** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
@@ -39,13 +40,13 @@ export type FrontParts = {
   readonly node: Node<Proposal>;
   readonly machine: AtomicStateMachine;
   readonly clock: Clock;
-  readonly forwarding: ForwardingTransport;
+  readonly forwarding: RouterOptions['connect'];
   readonly fetchHash: SelfCheckOptions['fetchHash'];
   readonly problems: Problems;
   readonly settings: Settings;
   readonly hashSeed: Uint8Array;
   readonly drawSessionId: () => number;
-  readonly onFenced: (write: Write) => void;
+  readonly onBarred: (write: Write) => void;
   readonly verifier: Verifier;
   readonly bug: Bug;
 };
@@ -55,13 +56,13 @@ export class CounterFront {
   readonly core: AtomicServiceCore;
   readonly origin: OriginMetadata;
   /** The local service as the routers see it. */
-  readonly local: LeaderService;
+  readonly local: CounterService;
   readonly #availability: Availability;
   readonly #router: ForwardingRouter;
   readonly #service: CounterService;
   readonly #calls: OpenCalls;
   readonly #selfCheck: SelfCheck;
-  readonly #fencer: Fencer | undefined;
+  readonly #barriers: Barriers | undefined;
   #cancelWatch: (() => void) | undefined;
 
   constructor({
@@ -74,7 +75,7 @@ export class CounterFront {
     settings,
     hashSeed,
     drawSessionId,
-    onFenced,
+    onBarred,
     verifier,
     bug,
   }: FrontParts) {
@@ -104,14 +105,18 @@ export class CounterFront {
       node,
       clock,
       local: this.local,
-      transport: forwarding,
+      connect: forwarding,
       availability: this.#availability,
-      limits: { windowMax: settings.forwardWindowMax },
+      limits: { window: settings.forwardWindowMax },
     });
-    this.#service = bug.service?.(this.#router) ?? this.#router;
+    // A merged call carries no position, which only a run with stale copies of disks needs.
+    const mayLoseHistory = settings.staleMajority || settings.faultKinds.has('staleCopy');
+    const { sender } = this.#router;
+    const service = mayLoseHistory ? sender : withMerging(sender);
+    this.#service = bug.service?.(service) ?? service;
     this.#calls = new OpenCalls(node.peer, verifier);
-    const fence = this.#fenceOf(bug);
-    this.#fencer = settings.fences ? new Fencer({ clock, fence, onFenced }) : undefined;
+    const barrier = this.#barrierOf(bug);
+    this.#barriers = settings.barriers ? new Barriers({ clock, barrier, onBarred }) : undefined;
     this.#selfCheck = new SelfCheck({
       node,
       stateMachine: machine,
@@ -170,10 +175,15 @@ export class CounterFront {
     this.#submit(request, this.#calls.track({ deadline, seen, succeeded: respond, failed }));
   }
 
-  #fenceOf(bug: Bug): ForwardingRouter['fence'] {
-    const fence = bug.fence?.(this.#router) ?? this.#router.fence.bind(this.#router);
+  #barrierOf(bug: Bug): (call: Call<ResultColumns>) => void {
+    const { sender } = this.#router;
+    const barrier =
+      bug.barrier?.(sender) ??
+      ((call): void => {
+        sender.enqueue({ ...call, path: 'barrier', operations: [] });
+      });
     return (call) => {
-      fence(this.#calls.track(call));
+      barrier(this.#calls.track(call));
     };
   }
 
@@ -190,7 +200,7 @@ export class CounterFront {
         const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
         const call = callOf(resultsOf);
         const isSentOnce = writeId === undefined && requestId === undefined && isUnique(request);
-        const watched = isSentOnce ? this.#fencer?.watch(request, call) : undefined;
+        const watched = isSentOnce ? this.#barriers?.watch(request, call) : undefined;
         this.#service.write({ ...(watched ?? call), batch });
         return;
       }
@@ -231,6 +241,36 @@ export class CounterFront {
       this.#watch();
     });
   }
+}
+
+/** Submits most writes that can share a batch as the Redis port and the client do. */
+function withMerging(sender: Sender): CounterService {
+  let writes = 0;
+  return replaced<CounterService>(sender, {
+    write: (call) => {
+      const { rows, transaction, writeId, requestId } = call.batch;
+      if (writeId !== undefined || writes++ % 4 === 0) {
+        sender.write(call);
+        return;
+      }
+      const isAlone = transaction === true || requestId !== undefined;
+      sender.enqueue({
+        deadline: call.deadline,
+        failed: call.failed,
+        path: 'write',
+        operations: isAlone ? decodeRows(rows) : [...decodeRows(rows), SEPARATOR],
+        transaction,
+        requestId,
+        succeeded: (all, position, at) => {
+          const end = at + rows.count;
+          const statuses = all.statuses.subarray(at, end);
+          const values = all.values.subarray(at * FIELD_BYTES, end * FIELD_BYTES);
+          const ttls = all.ttls.subarray(at * FIELD_BYTES, end * FIELD_BYTES);
+          call.succeeded({ statuses, values, ttls }, position);
+        },
+      });
+    },
+  });
 }
 
 function resultsOf(columns: ResultColumns): CounterResponse {

@@ -2,7 +2,7 @@ import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
 import { resultAt, type Result } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Key } from '../../../proto/counters/operation.ts';
-import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
+import type { RouterOptions } from '../../../server/atomic/forwarding/router.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { ForwardingTarget } from '../runtime/forwarding.ts';
 import { CounterFront, type FrontParts } from './counter-front.ts';
@@ -61,7 +61,7 @@ export type CounterNodeParts = {
   };
   readonly clock: SimulatedClock;
   readonly transport: Transport;
-  readonly forwarding: ForwardingTransport;
+  readonly forwarding: RouterOptions['connect'];
   readonly fetchHash: FrontParts['fetchHash'];
   readonly formatVersionMax: number;
   readonly verifier: Verifier;
@@ -193,8 +193,8 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     machine,
     problems,
     clock: clock.withTurnsOf(settings.turnMs),
-    onFenced: (write) => {
-      tracker.observer.counters.writeFenced(write);
+    onBarred: (write) => {
+      tracker.observer.counters.writeBarred(write);
     },
     hashSeed: Uint8Array.from({ length: HASH_SEED_BYTES }, parts.drawSeed),
     drawSessionId: () => (parts.drawSeed() >>> 11) * 2 ** 32 + (parts.drawSeed() >>> 0),

@@ -363,6 +363,37 @@ export interface OperationBatch {
   transaction: boolean;
   /** Identifies the whole batch, which then has at most 128 operations. */
   requestId: string;
+  kind: OperationBatch_Kind;
+  /** For KIND_CLOSE_SESSION. */
+  sessionId: number;
+  /** For KIND_LIST. */
+  list?: ListRequest | undefined;
+}
+
+/** In place of operations, a batch can hold one of the other calls of the service. */
+export const OperationBatch_Kind = {
+  /** KIND_UNSPECIFIED - Operations. */
+  KIND_UNSPECIFIED: 0,
+  KIND_REGISTER_SESSION: 1,
+  KIND_CLOSE_SESSION: 2,
+  KIND_LIST: 3,
+  /** KIND_PING - Succeeds at once, with the server's commit position. */
+  KIND_PING: 4,
+  /** KIND_REGISTER_MEMBER - Registers the session of a member. Only members may send it. */
+  KIND_REGISTER_MEMBER: 5,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type OperationBatch_Kind = typeof OperationBatch_Kind[keyof typeof OperationBatch_Kind];
+
+export namespace OperationBatch_Kind {
+  export type KIND_UNSPECIFIED = typeof OperationBatch_Kind.KIND_UNSPECIFIED;
+  export type KIND_REGISTER_SESSION = typeof OperationBatch_Kind.KIND_REGISTER_SESSION;
+  export type KIND_CLOSE_SESSION = typeof OperationBatch_Kind.KIND_CLOSE_SESSION;
+  export type KIND_LIST = typeof OperationBatch_Kind.KIND_LIST;
+  export type KIND_PING = typeof OperationBatch_Kind.KIND_PING;
+  export type KIND_REGISTER_MEMBER = typeof OperationBatch_Kind.KIND_REGISTER_MEMBER;
+  export type UNRECOGNIZED = typeof OperationBatch_Kind.UNRECOGNIZED;
 }
 
 export interface SessionResponse {
@@ -391,6 +422,10 @@ export interface BatchResult {
    * has no TTL, and -2 if it does not exist.
    */
   ttls: Uint8Array;
+  /** The session that was registered. */
+  sessionId: number;
+  /** The result of KIND_LIST. */
+  page?: ListResponse | undefined;
 }
 
 /**
@@ -2729,6 +2764,9 @@ function createBaseOperationBatch(): OperationBatch {
     operations: new Uint8Array(0),
     transaction: false,
     requestId: "",
+    kind: 0,
+    sessionId: 0,
+    list: undefined,
   };
 }
 
@@ -2754,6 +2792,18 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.requestId !== "") {
       writer.uint32(90).string(message.requestId);
+    }
+    if (message.kind !== 0) {
+      writer.uint32(96).int32(message.kind);
+    }
+    if (message.sessionId !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.sessionId)) !== BigInt(message.sessionId)) {
+        throw new globalThis.Error("value provided for field BigInt(message.sessionId) of type uint64 too large");
+      }
+      writer.uint32(104).uint64(BigInt(message.sessionId));
+    }
+    if (message.list !== undefined) {
+      ListRequest.encode(message.list, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -2827,6 +2877,30 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.requestId = reader.string();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.kind = reader.int32() as any;
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.sessionId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.list = ListRequest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2853,6 +2927,11 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     message.operations = object.operations ?? new Uint8Array(0);
     message.transaction = object.transaction ?? false;
     message.requestId = object.requestId ?? "";
+    message.kind = object.kind ?? 0;
+    message.sessionId = object.sessionId ?? 0;
+    message.list = (object.list !== undefined && object.list !== null)
+      ? ListRequest.fromPartial(object.list)
+      : undefined;
     return message;
   },
 };
@@ -2931,6 +3010,8 @@ function createBaseBatchResult(): BatchResult {
     values: new Uint8Array(0),
     failure: undefined,
     ttls: new Uint8Array(0),
+    sessionId: 0,
+    page: undefined,
   };
 }
 
@@ -2950,6 +3031,15 @@ export const BatchResult: MessageFns<BatchResult> = {
     }
     if (message.ttls.length !== 0) {
       writer.uint32(42).bytes(message.ttls);
+    }
+    if (message.sessionId !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.sessionId)) !== BigInt(message.sessionId)) {
+        throw new globalThis.Error("value provided for field BigInt(message.sessionId) of type uint64 too large");
+      }
+      writer.uint32(48).uint64(BigInt(message.sessionId));
+    }
+    if (message.page !== undefined) {
+      ListResponse.encode(message.page, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -3007,6 +3097,22 @@ export const BatchResult: MessageFns<BatchResult> = {
             message.ttls = reader.bytes();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sessionId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.page = ListResponse.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3031,6 +3137,10 @@ export const BatchResult: MessageFns<BatchResult> = {
       ? OutcomeDetail.fromPartial(object.failure)
       : undefined;
     message.ttls = object.ttls ?? new Uint8Array(0);
+    message.sessionId = object.sessionId ?? 0;
+    message.page = (object.page !== undefined && object.page !== null)
+      ? ListResponse.fromPartial(object.page)
+      : undefined;
     return message;
   },
 };
@@ -3795,7 +3905,10 @@ export const AtomicServiceService = {
     responseSerialize: (value: ListResponse): Buffer => Buffer.from(ListResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListResponse => ListResponse.decode(value),
   },
-  /** Streams batches of operations. Results are returned as batches complete, in any order. */
+  /**
+   * Streams batches of operations. Results are returned as batches complete, in any order.
+   * Members forward calls to the leader on this stream, as peers with the metadata `atomic-member`.
+   */
   session: {
     path: "/atomic.v1.AtomicService/Session" as const,
     requestStream: true as const,
@@ -3853,7 +3966,10 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
    * is returned at least once.
    */
   list: handleUnaryCall<ListRequest, ListResponse>;
-  /** Streams batches of operations. Results are returned as batches complete, in any order. */
+  /**
+   * Streams batches of operations. Results are returned as batches complete, in any order.
+   * Members forward calls to the leader on this stream, as peers with the metadata `atomic-member`.
+   */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
   /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
   registerSession: handleUnaryCall<RegisterSessionRequest, RegisterSessionResponse>;
@@ -3987,7 +4103,10 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListResponse) => void,
   ): ClientUnaryCall;
-  /** Streams batches of operations. Results are returned as batches complete, in any order. */
+  /**
+   * Streams batches of operations. Results are returned as batches complete, in any order.
+   * Members forward calls to the leader on this stream, as peers with the metadata `atomic-member`.
+   */
   session(): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(options: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;

@@ -6,13 +6,11 @@ import {
 } from '../../../../proto/counters/operation.ts';
 import { Consistency, type ListRequest } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { ReadConsistency } from '../../../raft/index.ts';
-import type { ListCall } from '../../../../proto/counters/service.ts';
+import { positionOfPageToken, type ListQuery } from '../../../../proto/counters/service.ts';
 import type { WriteId } from '../../../../proto/counters/write-id.ts';
-import { POSITIONS } from '../../../atomic/state/key-table.ts';
 
 const PAGE_SIZE_DEFAULT = 100;
 const PAGE_SIZE_MAX = 1_000;
-const PAGE_TOKEN = /^(?:0|[1-9]\d{0,9})$/;
 
 /** A request is invalid. The message starts with the path of the field and ends with the remedy. */
 export class ArgumentError extends Error {
@@ -60,14 +58,12 @@ export function checkTransactionSize(count: number): void {
   );
 }
 
-/** Converts a list request. A page token is a position in decimal form. @throws ArgumentError */
-export function listQueryOf(
-  request: ListRequest,
-): Pick<ListCall, 'prefix' | 'position' | 'pageSize'> {
+/** Converts a list request. @throws ArgumentError */
+export function listQueryOf(request: ListRequest): ListQuery {
   const { prefix, pageToken, pageSize } = request;
   checkText('prefix', prefix, NAME_BYTES_MAX);
-  const position = Number(pageToken);
-  if (pageToken !== '' && (!PAGE_TOKEN.test(pageToken) || position >= POSITIONS)) {
+  const position = positionOfPageToken(pageToken);
+  if (position === undefined) {
     throw new ArgumentError(
       'page_token: is not valid; pass the next_page_token of the previous page, or omit it',
     );

@@ -1,26 +1,22 @@
 import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
-import { RowError, parseRows } from '../../../../proto/counters/row-reader.ts';
-import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { parseRows } from '../../../../proto/counters/row-reader.ts';
 import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
+import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { ArgumentError, checkTransactionSize, requestIdOf, writeIdOf } from './arguments.ts';
-import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 
 /** A valid batch. If `isRead` is true, it does not need a log entry. */
 export type ParsedBatch = WriteBatch & { readonly isRead: boolean };
 
-/** Validates a batch, or returns why it is invalid. */
-export function parseBatch(batch: OperationBatch): ParsedBatch | Failure {
-  try {
-    return checkedBatch(batch);
-  } catch (error) {
-    if (error instanceof ArgumentError || error instanceof RowError) return invalid(error.message);
-    throw error;
-  }
-}
-
-function checkedBatch(batch: OperationBatch): ParsedBatch {
+/**
+ * Validates the operations of a batch. A member has done so before it forwards them, but an invalid
+ * log entry would stop every member, so the leader does not rely on that.
+ *
+ * @throws ArgumentError or RowError
+ */
+export function parseBatch(batch: OperationBatch, source: 'client' | 'member'): ParsedBatch {
   const { transaction } = batch;
-  const rows = parseRows(batch.operations, 'client');
+  const rows = parseRows(batch.operations, source);
+  if (rows.count === 0) throw new ArgumentError('operations: the batch is empty');
   if (transaction) checkTransactionSize(rows.count);
   const requestId = requestIdOf(batch.requestId);
   if (requestId !== undefined && rows.count > TRANSACTION_OPERATIONS_MAX) {

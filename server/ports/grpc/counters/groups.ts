@@ -10,16 +10,20 @@ import type { Call, CounterService } from '../../../../proto/counters/service.ts
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { notProposed, type Failure } from '../../../../proto/counters/failure.ts';
-import { INVALID_POSITION, type CallMetadata, type OriginMetadata } from './origin.ts';
-
-/** Metadata key that selects the group of a call. */
-export const GROUP_METADATA = 'atomic-group';
+import { INVALID_POSITION, type OriginMetadata } from './origin.ts';
+import {
+  GROUP_METADATA,
+  MEMBER_METADATA,
+  type CallMetadata,
+} from '../../../../proto/grpc/call-metadata.ts';
 
 /** One group. `service` serves calls at any member, and `core` only those that this member can. */
 export type ServedGroup = {
   readonly core: AtomicServiceCore;
   readonly service: CounterService;
   readonly origin: OriginMetadata;
+  /** Called for each message that another member has forwarded. */
+  readonly heardMember?: () => void;
 };
 
 /** Ends a unary call. `failed` or the result of `succeededWith` must be called, exactly once. */
@@ -99,21 +103,30 @@ export class ServedGroups {
     else failed(rejection);
   }
 
-  /** Passes a stream to `handler` with the stream's group, or rejects the stream. */
-  open(call: ServedStream, handler: (group: ServedGroup) => void): void {
+  /**
+   * Passes a stream to `handler` with the stream's group, or rejects the stream. The listener has
+   * checked that a caller that claims to be a member is a peer.
+   */
+  open(
+    call: ServedStream,
+    handler: (group: ServedGroup, source: 'client' | 'member') => void,
+  ): void {
     const group = this.#find(call.metadata);
     if (group === undefined) {
       call.emit('error', this.#unknownGroup(call.metadata));
       return;
     }
     const { origin } = group;
-    const rejection = origin.checkCaller(call.metadata, true);
+    const isMember = call.metadata.get(MEMBER_METADATA).length > 0;
+    const rejection = isMember
+      ? origin.checkMember(call.metadata)
+      : origin.checkCaller(call.metadata, true);
     if (rejection !== undefined) {
       call.emit('error', trailersOnlyError(rejection, group));
       return;
     }
     call.sendMetadata(origin.current());
-    handler(group);
+    handler(group, isMember ? 'member' : 'client');
   }
 
   /** The calls of one log entry have the same position, so they share their metadata. */

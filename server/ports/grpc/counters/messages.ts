@@ -13,6 +13,7 @@ import {
   type OperationType,
 } from '../../../../proto/counters/operations/table.ts';
 import type { Result } from '../../../../proto/counters/results.ts';
+import type { CounterPage } from '../../../../proto/counters/service.ts';
 import { operationOf, type Dialect, type Draft } from '../../../../proto/counters/validation.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
@@ -51,7 +52,14 @@ export function responseOf(type: OperationType, result: Result): object {
 }
 
 /** Converts a remaining TTL in milliseconds. */
-export function durationOf(ttlMs: number | undefined): Duration | undefined {
+export function listResponseOf({ counters, nextPosition }: CounterPage): api.ListResponse {
+  return {
+    counters: counters.map(({ name, value, ttlMs }) => ({ name, value, ttl: durationOf(ttlMs) })),
+    nextPageToken: nextPosition?.toString() ?? '',
+  };
+}
+
+function durationOf(ttlMs: number | undefined): Duration | undefined {
   if (ttlMs === undefined) return undefined;
   return { seconds: BigInt(Math.floor(ttlMs / 1_000)), nanos: (ttlMs % 1_000) * NANOS_PER_MS };
 }

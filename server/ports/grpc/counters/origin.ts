@@ -1,22 +1,12 @@
 import { Metadata } from '@grpc/grpc-js';
 import { continues, type NodeApi, type Origin } from '../../../raft/index.ts';
 import { invalid, notProposed, type Failure } from '../../../../proto/counters/failure.ts';
+import {
+  ORIGIN_METADATA,
+  reportedOrigin,
+  type CallMetadata,
+} from '../../../../proto/grpc/call-metadata.ts';
 import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
-
-/**
- * Metadata keys for the origin of a response, sent in its headers or, for an error, its trailers.
- * Clients send the lineage and cluster ID that they last saw under the same keys.
- * All values are percent-encoded.
- */
-const KEYS = {
-  lineage: 'atomic-lineage',
-  clusterId: 'atomic-cluster-id',
-  incarnation: 'atomic-incarnation',
-  superseded: 'atomic-superseded',
-} as const;
-
-/** Read access to a call's metadata. */
-export type CallMetadata = Pick<Metadata, 'get'>;
 
 type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
 
@@ -67,7 +57,7 @@ export class OriginMetadata {
     this.#metadata = new Metadata();
     for (const name of ['lineage', 'clusterId', 'incarnation', 'superseded'] as const) {
       const value = origin[name] ?? '';
-      if (value !== '') this.#metadata.set(KEYS[name], percentEncoded(value));
+      if (value !== '') this.#metadata.set(ORIGIN_METADATA[name], percentEncoded(value));
     }
     return this.#metadata;
   }
@@ -78,9 +68,9 @@ export class OriginMetadata {
    * returns a failure if the client has not yet seen the current lineage.
    */
   checkCaller(caller: CallMetadata, mayUseSession: boolean): Failure | undefined {
-    const seen = originOf(caller);
+    const seen = reportedOrigin(caller);
     if (seen.lineage === '' && seen.clusterId === '') return undefined;
-    const own = originOf(this.current());
+    const own = reportedOrigin(this.current());
     if (continues(own, seen)) {
       return mayUseSession && seen.lineage !== '' && seen.lineage !== own.lineage
         ? SESSIONS_INVALIDATED
@@ -90,12 +80,18 @@ export class OriginMetadata {
     const message = `${text}, and the caller has seen ${originText(seen)}`;
     return notProposed({ code: 'precondition', reason: 'ESTALE', message });
   }
-}
 
-function originOf(metadata: CallMetadata): Origin {
-  const [lineage = ''] = metadata.get(KEYS.lineage);
-  const [clusterId = ''] = metadata.get(KEYS.clusterId);
-  return { lineage: String(lineage), clusterId: String(clusterId) };
+  /**
+   * Returns a failure unless a forwarding member is in the same lineage. It has checked its callers
+   * against its own lineage, and reports the results under it.
+   */
+  checkMember(member: CallMetadata): Failure | undefined {
+    const seen = reportedOrigin(member);
+    const own = reportedOrigin(this.current());
+    if (own.lineage === seen.lineage && continues(own, seen)) return undefined;
+    const message = `the leader belongs to ${originText(own)}, and this member to ${originText(seen)}`;
+    return notProposed({ code: 'unavailable', reason: 'ESTALE', message });
+  }
 }
 
 function originText({ lineage, clusterId }: Origin): string {

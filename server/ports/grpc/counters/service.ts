@@ -7,14 +7,19 @@ import {
 import { resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { CounterPage, CounterService } from '../../../../proto/counters/service.ts';
+import type { CounterService } from '../../../../proto/counters/service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
-import { durationOf, requestedOperation, responseOf, type OperationRequest } from './messages.ts';
+import {
+  listResponseOf,
+  requestedOperation,
+  responseOf,
+  type OperationRequest,
+} from './messages.ts';
 import { failureOfResult } from './operation-failure.ts';
-import { SessionStream, type SessionCall } from './session.ts';
+import { ReceiverStream, type SessionCall } from './receiver-stream.ts';
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
 
 type Call<Response> = Reply<Response> & {
@@ -33,7 +38,7 @@ type Method<Request, Response> = (
 export function createAtomicStreams(groups: ServedGroups) {
   return {
     session: (call: SessionCall & ServedStream) => {
-      groups.open(call, (group) => new SessionStream(call, group));
+      groups.open(call, (group, source) => new ReceiverStream(call, group, source));
     },
   };
 }
@@ -138,10 +143,7 @@ function list(
     ...call,
     ...listQueryOf(request),
     signal: call.ended(),
-    succeeded: call.succeededWith(({ counters, nextPosition }: CounterPage) => ({
-      counters: counters.map(({ name, value, ttlMs }) => ({ name, value, ttl: durationOf(ttlMs) })),
-      nextPageToken: nextPosition?.toString() ?? '',
-    })),
+    succeeded: call.succeededWith(listResponseOf),
   });
 }
 

@@ -6,6 +6,7 @@ import {
   type StatusObject,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
+import { MEMBER_METADATA } from '../../../../proto/grpc/call-metadata.ts';
 import { RaftError, messageOf } from '../../../../proto/model/error.ts';
 import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
@@ -53,6 +54,8 @@ type CallServerDependencies = {
 type ServedMethod = {
   readonly rule: MethodRule;
   readonly serve: (call: ServedCall, caller: Caller) => void;
+  /** See `MethodRule.forMembers`. */
+  readonly forMembers?: ServedMethod | undefined;
 };
 
 /** Admits the calls of a port from their headers, before it reads a message, and dispatches them. */
@@ -97,14 +100,16 @@ export class CallServer {
     for (const [name, method] of Object.entries(definition)) {
       const handler = handlers[name] ?? handlers[method.originalName ?? name];
       if (handler === undefined) continue;
-      const rule = rules(name);
-      const limits = { ...rule, requestStream: method.requestStream };
       this.#grpc.addMethod(method, handler);
-      const serve = (call: ServedCall, caller: Caller): void => {
-        if (rule.role === 'peer' && method.requestStream) caller.widenWindow();
-        this.#grpc.serve(call, limits);
+      const servedBy = (rule: MethodRule): ServedMethod => {
+        const limits = { ...rule, requestStream: method.requestStream };
+        const serve = (call: ServedCall, caller: Caller): void => {
+          if (rule.role === 'peer' && method.requestStream) caller.widenWindow();
+          this.#grpc.serve(call, limits);
+        };
+        return { rule, serve, forMembers: rule.forMembers && servedBy(rule.forMembers) };
       };
-      this.#methods.set(method.path, { rule, serve });
+      this.#methods.set(method.path, servedBy(rules(name)));
     }
   }
 
@@ -160,7 +165,7 @@ export class CallServer {
 
   #start(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, caller: Caller): void {
     const path = headers[':path'] ?? '';
-    const method = this.#methods.get(path);
+    const method = this.#find(path, headers);
     const denial = method && this.#authorize(caller, method.rule, headers);
     const rule = denial === undefined ? method?.rule : undefined;
     const account = caller.account(
@@ -187,12 +192,19 @@ export class CallServer {
     });
   }
 
+  #find(path: string, headers: IncomingHttpHeaders): ServedMethod | undefined {
+    const method = this.#methods.get(path);
+    return headers[MEMBER_METADATA] === undefined ? method : (method?.forMembers ?? method);
+  }
+
   #dispatch(call: ServedCall, caller: Caller, method: ServedMethod, rejection?: CallStatus): void {
-    const overLimit = rejection === undefined ? caller.connection.checkLimit(call.path) : undefined;
+    const { role } = method.rule;
+    const overLimit =
+      rejection === undefined ? caller.connection.checkLimit(call.path, role) : undefined;
     const ending =
       rejection ?? overLimit ?? (call.admit() ? undefined : this.#deps.limitStatus(BUSY));
     if (ending === undefined) {
-      caller.hasUsedCounters ||= call.path.startsWith(COUNTER_SERVICE_PATH);
+      caller.hasUsedCounters ||= role === 'client' && call.path.startsWith(COUNTER_SERVICE_PATH);
       if (call.isOpen) method.serve(call, caller);
       return;
     }

@@ -2,6 +2,7 @@ import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { joinHostPort } from '../../../../proto/model/host-port.ts';
 import { PEER_WINDOW_BYTES } from '../../../raft/transport/peer-channel-options.ts';
+import type { MethodRule } from './method-rules.ts';
 import type { CallStatus } from './call-status.ts';
 import type { CallerIdentity } from '../../tls/caller-role.ts';
 import { Account, type MemoryBudget } from '../../resources/memory-budget.ts';
@@ -12,7 +13,7 @@ export type CallerConnection = CallerIdentity & {
   readonly socket: Socket;
   readonly isAuthenticated: boolean;
   /** Called for each authorized call. Returns a status to reject it and close the connection. */
-  readonly checkLimit: (path: string) => CallStatus | undefined;
+  readonly checkLimit: (path: string, role: MethodRule['role']) => CallStatus | undefined;
 };
 
 /** Peers and administrators have their own budget, so that clients cannot get them disconnected. */

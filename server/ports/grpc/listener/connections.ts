@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ConnectionLimit } from '../../resources/connection-memory.ts';
+import type { MethodRule } from './method-rules.ts';
 
 /** The share of connections that clients may use. The rest is reserved for other callers. */
 const CLIENTS_SHARE = 0.9;
@@ -13,14 +14,10 @@ export type ConnectionKind = 'unidentified' | 'admin' | 'peer' | 'client';
 
 /** Every kind of caller makes these calls. */
 const COMMON_PATHS = /^\/(grpc\.|raft\.v1\.CliService\/(GetLeader|ListPeers)$)/;
-const PEER_PATHS = /^\/(raft\.v1\.Raft|atomic\.v1\.Forwarding)Service\//;
-const ADMIN_PATHS = /^\/(raft\.v1\.Cli|atomic\.v1\.(Monitoring|Maintenance))Service\//;
 
 /** Returns the kind of connection that an authorized call indicates. */
-export function kindOfCall(path: string): ConnectionKind {
-  if (COMMON_PATHS.test(path)) return 'unidentified';
-  if (PEER_PATHS.test(path)) return 'peer';
-  return ADMIN_PATHS.test(path) ? 'admin' : 'client';
+export function kindOfCall(path: string, role: MethodRule['role']): ConnectionKind {
+  return COMMON_PATHS.test(path) ? 'unidentified' : role;
 }
 
 type ConnectionsDependencies = ConnectionLimit & {

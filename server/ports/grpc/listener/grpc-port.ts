@@ -17,7 +17,7 @@ import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from '../../resources/descriptors.ts';
 import { TLS_HANDSHAKE, peekFirstByte } from '../../tls/first-byte.ts';
 import { MemoryBudget } from '../../resources/memory-budget.ts';
-import { METHOD_RULES, type MethodRules } from './method-rules.ts';
+import { METHOD_RULES, type MethodRule, type MethodRules } from './method-rules.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
 import { TlsAcceptor, type ServerTls } from '../../tls/tls-acceptor.ts';
 
@@ -211,9 +211,9 @@ export class GrpcPort {
   /** Starts to serve calls. With TLS, `stream` is a layer above `socket`. */
   #admit(stream: Socket, caller: CallerIdentity, socket: Socket): void {
     let isClient = false;
-    const checkLimit = (path: string): StatusObject | undefined => {
+    const checkLimit = (path: string, role: MethodRule['role']): StatusObject | undefined => {
       if (isClient) return undefined;
-      const kind = kindOfCall(path);
+      const kind = kindOfCall(path, role);
       const rejection = this.#connections.identify(socket, kind);
       if (rejection !== undefined) return this.#limitStatus(rejection);
       isClient = kind === 'client';

@@ -9,6 +9,8 @@ export type MethodRule = {
   readonly requestBytesMax: number;
   /** An administrative method that only reports a status. The audit log combines repeated calls. */
   readonly isQuery?: boolean;
+  /** Replaces this rule for a call with the metadata of a forwarding member. */
+  readonly forMembers?: MethodRule;
 };
 
 /** Returns the rule of a method by its name in the service definition. */
@@ -40,12 +42,15 @@ export const METHOD_RULES = {
   counters: (messageBytesMax: number) =>
     rules(CLIENT, {
       transaction: { role: 'client', requestBytesMax: TRANSACTION_BYTES },
-      session: { role: 'client', requestBytesMax: messageBytesMax + SESSION_HEADROOM_BYTES },
+      session: {
+        role: 'client',
+        requestBytesMax: messageBytesMax + SESSION_HEADROOM_BYTES,
+        forMembers: PEER_STREAM,
+      },
     }),
   // Clients need GetLeader and ListPeers to find the leader.
   cli: rules(ADMIN, { getLeader: CLIENT, listPeers: CLIENT, getStatus: ADMIN_QUERY }),
   monitoring: rules(ADMIN_QUERY),
   maintenance: rules(ADMIN_QUERY, { backup: ADMIN }),
   raft: rules(PEER, { streamFrames: PEER_STREAM }),
-  forwarding: rules(PEER_STREAM),
 } as const;

@@ -1,10 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
+import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
-import type { LeaderService } from '../../../../server/atomic/forwarding/transport.ts';
+import { CALL_BYTES } from '../../../../proto/session/sender.ts';
 import {
-  CALL_BYTES,
   ForwardingRouter,
+  type LeaderConnection,
+  type LeaderStream,
   type RouterLimits,
 } from '../../../../server/atomic/forwarding/router.ts';
 import {
@@ -61,18 +63,7 @@ class Member {
         origin: () => ({ clusterId: '', lineage: this.lineage, incarnation: '' }),
       },
       local: this.#serviceAt(SELF),
-      transport: {
-        connect: (leader) => ({
-          ...this.#serviceAt(leader),
-          ping: ({ succeeded, failed }) => {
-            const succeed = (): void => {
-              succeeded();
-            };
-            this.received.push({ at: leader, method: 'ping', batch: undefined, succeed, failed });
-          },
-          close: () => this.closedLinks.push(leader),
-        }),
-      },
+      connect: (leader) => this.#connect(leader),
       availability: {
         rejection: () => this.rejection,
         leaderCandidates: () => this.candidates,
@@ -93,6 +84,7 @@ class Member {
   }
 
   async register(sessionId: number): Promise<void> {
+    await settled();
     this.next('registerMember').succeed(sessionId);
     await settled();
   }
@@ -101,14 +93,14 @@ class Member {
     const add = { type: 'add', key: 'k', delta: 1n } as const;
     const rows = encodeRows(Array.from({ length: batch.count ?? 1 }, () => add));
     return this.call((call) => {
-      this.router.write({ ...call, batch: { rows, ...batch } });
+      this.router.sender.write({ ...call, batch: { rows, ...batch } });
     }, timeoutMs);
   }
 
   read(): Outcome {
     const rows = encodeRows([{ type: 'get', key: 'k' }]);
     return this.call((call) => {
-      this.router.read({ ...call, rows, consistency: 'linearizable' });
+      this.router.sender.read({ ...call, rows, consistency: 'linearizable' });
     });
   }
 
@@ -135,16 +127,46 @@ class Member {
     return call;
   }
 
-  #serviceAt(at: PeerId): LeaderService {
+  #connect(leader: PeerId): LeaderConnection {
+    const open = new Map<Received['failed'], number>();
+    const stream = {
+      ...this.#serviceAt(leader, open),
+      silentMs: () => this.clock.now() - Math.min(this.clock.now(), ...open.values()),
+    };
+    return {
+      stream: () => stream,
+      close: (message) => {
+        this.closedLinks.push(leader);
+        const failures = [...open.keys()];
+        open.clear();
+        for (const failed of failures) failed({ ...STEPPED_DOWN, message });
+      },
+    };
+  }
+
+  /** @param open - receives the calls without a result, and when they were sent. */
+  #serviceAt(
+    at: PeerId,
+    open = new Map<Received['failed'], number>(),
+  ): Omit<LeaderStream, 'silentMs'> {
     const record =
       <Value>(method: string, valueOf: (sessionId: number) => Value) =>
       ({ succeeded, failed, batch }: Call<Value> & { batch?: WriteBatch }) => {
-        const succeed = (sessionId = 0): void => {
-          succeeded(valueOf(sessionId));
-        };
-        this.received.push({ at, method, batch, succeed, failed });
+        open.set(failed, this.clock.now());
+        this.received.push({
+          at,
+          method,
+          batch,
+          succeed: (sessionId = 0) => {
+            if (open.delete(failed)) succeeded(valueOf(sessionId));
+          },
+          failed: (failure) => {
+            if (open.delete(failed)) failed(failure);
+          },
+        });
       };
     return {
+      ping: record('ping', () => undefined),
       write: record('write', () => RESULTS),
       read: record('read', () => RESULTS),
       list: record('list', () => ({ counters: [], nextPosition: undefined })),
@@ -194,7 +216,7 @@ describe('numbering', () => {
   });
 
   it('holds writes beyond the window until the oldest write completes', async () => {
-    const member = await Member.registered({ windowMax: 4 });
+    const member = await Member.registered({ window: 4 });
     member.write();
     member.write({ count: 2 });
     member.write({ count: 2 });
@@ -221,7 +243,7 @@ describe('numbering', () => {
     member.next('write').failed(SESSION_EXPIRED);
     await member.clock.advance(RETRY_MS);
     await member.register(9);
-    expect(uncertain.result).toMatchObject({ outcome: 'unknown', code: 'unknown' });
+    expect(uncertain.result).toMatchObject({ outcome: 'unknown' });
     const renumbered = member.next('write');
     expect(renumbered.batch?.writeId).toMatchObject({ sessionId: 9, sequence: 1 });
     renumbered.succeed();
@@ -241,18 +263,20 @@ describe('numbering', () => {
     expect(sent.result).toMatchObject({ outcome: 'unknown', reason: 'ESTALE' });
     expect(unsent.result).toMatchObject({ outcome: 'notProposed', reason: 'ESTALE' });
     member.write();
+    await member.clock.advance(RETRY_MS);
     member.next('registerMember');
   });
 
-  it('fails waiting writes if the group rejects the registration for good', () => {
+  it('fails waiting writes if the group rejects the registration for good', async () => {
     const member = new Member();
     const write = member.write();
+    await settled();
     member.next('registerMember').failed(READONLY);
     expect(write.result).toEqual(READONLY);
   });
 });
 
-describe('fence', () => {
+describe('a barrier', () => {
   it('waits for older writes, so that its lowest pending number is above an abandoned one', async () => {
     const member = await Member.registered();
     member.write();
@@ -262,7 +286,7 @@ describe('fence', () => {
     await member.clock.advance(RETRY_MS);
     expect(abandoned.result).toMatchObject({ outcome: 'unknown' });
     member.call((call) => {
-      member.router.fence(call);
+      member.router.sender.enqueue({ ...call, path: 'barrier', operations: [] });
     });
     await member.clock.advance(RETRY_MS);
     expect(member.received).toEqual([]);
@@ -270,6 +294,53 @@ describe('fence', () => {
     await member.clock.advance(RETRY_MS);
     const { batch } = member.next('write');
     expect(batch?.writeId).toEqual({ sessionId: 7, sequence: 4, lowestPending: 4 });
+  });
+});
+
+describe('merged calls', () => {
+  function add(member: Member, key: string, timeoutMs?: number): Outcome {
+    const operations = [{ type: 'add', key, delta: 1n }] as const;
+    return member.call((call) => {
+      member.router.sender.enqueue({ ...call, path: 'write', operations });
+    }, timeoutMs);
+  }
+  const keysOf = ({ batch }: Received) => batch && decodeRows(batch.rows).map(({ key }) => key);
+
+  it('leave a batch when they expire before it may have been applied', async () => {
+    const member = await Member.registered();
+    const short = add(member, 'short', 1_000);
+    const long = add(member, 'long');
+    await settled();
+    member.leader = undefined;
+    member.next('write').failed(notLeader(undefined));
+    await member.clock.advance(1_000);
+    expect(short.result).toMatchObject({ outcome: 'notProposed' });
+    member.leader = B;
+    await member.clock.advance(RETRY_MS);
+    const resent = member.next('write');
+    expect([keysOf(resent), resent.batch?.writeId?.sequence]).toEqual([['long'], 4]);
+    resent.succeed();
+    expect(long.result).toBe('succeeded');
+  });
+
+  it('stay in a batch that may have been applied, and delay a barrier until it ends', async () => {
+    const member = await Member.registered();
+    const short = add(member, 'short', 1_000);
+    add(member, 'long');
+    await settled();
+    const first = member.next('write');
+    await member.clock.advance(1_000);
+    expect(short.result).toMatchObject({ outcome: 'unknown' });
+    member.call((call) =>
+      member.router.sender.enqueue({ ...call, path: 'barrier', operations: [] }),
+    );
+    first.failed(STEPPED_DOWN);
+    await member.clock.advance(RETRY_MS);
+    const second = member.next('write');
+    expect([second.batch, member.received]).toEqual([first.batch, []]);
+    second.succeed();
+    await settled();
+    expect(member.next('write').batch?.writeId).toMatchObject({ sequence: 4, lowestPending: 4 });
   });
 });
 
@@ -331,16 +402,16 @@ describe('resending', () => {
     member.next('write').failed(STEPPED_DOWN);
     await member.clock.advance(RETRY_MS);
     member.next('write').failed(failure);
-    expect(twice.result).toMatchObject({ outcome: 'unknown', code: 'unknown' });
+    expect(twice.result).toMatchObject({ outcome: 'unknown' });
   });
 
   it('forwards the opening and the closing of a session', () => {
     const member = new Member();
     member.call((call) => {
-      member.router.registerSession(call);
+      member.router.sender.registerSession(call);
     });
     member.call((call) => {
-      member.router.closeSession({ ...call, sessionId: 3 });
+      member.router.sender.closeSession({ ...call, sessionId: 3 });
     });
     expect([member.next('registerSession').at, member.next('closeSession').at]).toEqual([A, A]);
   });
@@ -365,15 +436,15 @@ describe('holding', () => {
 
   it.each([{ operationsMax: 2 }, { bytesMax: 2 * CALL_BYTES + 30 }])(
     'rejects calls beyond %o',
-    (limits) => {
-      const member = new Member(limits);
+    async (limits) => {
+      const member = await Member.registered(limits);
       member.leader = undefined;
       expect([member.write().result, member.write().result]).toEqual([undefined, undefined]);
       expect(member.write().result).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
     },
   );
 
-  it('holds writes until there is a leader, also before the first lineage', async () => {
+  it('holds the writes of a new member until it has a lineage and a leader', async () => {
     const member = new Member();
     member.lineage = '';
     member.leader = undefined;
@@ -460,7 +531,7 @@ describe('reads', () => {
   it('of a page go to the leader if the local attempt fails', () => {
     const member = new Member();
     member.call((call) => {
-      member.router.list({ ...call, prefix: '', position: 0, pageSize: 1 });
+      member.router.sender.list({ ...call, prefix: '', position: 0, pageSize: 1 });
     });
     member.next('list').failed(notLeader(undefined));
     expect(member.next('list').at).toBe(A);
@@ -490,7 +561,7 @@ describe('a ping', () => {
     expect(member.closedLinks).toEqual([A]);
   });
 
-  it('succeeds at once while nothing is forwarded', () => {
+  it('succeeds at once at the leader', () => {
     const member = new Member();
     member.leader = SELF;
     expect(ping(member).result).toBe('succeeded');

@@ -7,8 +7,8 @@ import { AtomicServiceCore } from '../../../../server/atomic/service/service-cor
 import { DeadlineSweep } from '../../../../server/atomic/service/deadlines.ts';
 import {
   REJECTIONS_BEFORE_PAUSE,
-  SessionStream,
-} from '../../../../server/ports/grpc/counters/session.ts';
+  ReceiverStream,
+} from '../../../../server/ports/grpc/counters/receiver-stream.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { FakeAtomicNode } from '../../../support/atomic-node.ts';
 import { writes } from '../../../support/atomic-writes.ts';
@@ -47,7 +47,7 @@ function stream() {
   const core = new AtomicServiceCore({ node, stateMachine, clock, limits });
   const call = new Call();
   const origin = new OriginMetadata(() => ({ clusterId: '', lineage: '', incarnation: '' }));
-  new SessionStream(call, { core, service: core, origin });
+  new ReceiverStream(call, { core, service: core, origin }, 'client');
   return { node, clock, core, call };
 }
 

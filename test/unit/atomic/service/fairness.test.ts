@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { isTransient } from '../../../../server/atomic/forwarding/routed-call.ts';
 import type { CounterPage } from '../../../../proto/counters/service.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
 
@@ -14,7 +13,6 @@ describe('a batch that exceeds the limit of bytes in flight by itself', () => {
       code: 'invalid',
       message: expect.stringContaining('pending_bytes_max'),
     });
-    expect('reason' in failure && isTransient(failure)).toBe(false);
   });
 
   it('includes every batch whose entry the node would reject as too large', async () => {

@@ -1,14 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { Metadata, status } from '@grpc/grpc-js';
-import { failureOfCall, noConnectionText } from '../../../../client/errors/failure.ts';
+import { failureOfCall } from '../../../../proto/grpc/failure.ts';
+import { noConnectionText } from '../../../../client/errors/failure.ts';
 
 const lastError = (text: string): string =>
   `No connection established. Last error: ${text}. Resolution note: `;
 
 it('treats a rejection without an outcome trailer as notProposed only if the call had not begun', () => {
   const end = { code: status.PERMISSION_DENIED, details: 'a proxy', metadata: new Metadata() };
-  expect(failureOfCall(end)).toMatchObject({ outcome: 'notProposed' });
-  expect(failureOfCall(end, { isBegun: true })).toMatchObject({ outcome: 'unknown' });
+  expect(failureOfCall(end, false)).toMatchObject({ outcome: 'notProposed' });
+  expect(failureOfCall(end, true)).toMatchObject({ outcome: 'unknown' });
 });
 
 describe('noConnectionText', () => {

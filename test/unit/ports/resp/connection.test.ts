@@ -2,50 +2,45 @@ import { describe, expect, it } from '@jest/globals';
 import { Duplex } from 'node:stream';
 import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { Rows } from '../../../../proto/counters/rows.ts';
-import { DEADLINE_PASSED } from '../../../../proto/counters/failure.ts';
-import { WRITE_TIMED_OUT } from '../../../../server/atomic/service/failures.ts';
-import type { Call } from '../../../../proto/counters/service.ts';
+import { exhausted, type Failure } from '../../../../proto/counters/failure.ts';
+import type { Call, CounterService } from '../../../../proto/counters/service.ts';
 import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';
-import { Dispatcher } from '../../../../server/ports/resp/dispatcher.ts';
+import { leaderSender } from '../../../support/leader-sender.ts';
 import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
 import { PasswordThrottle } from '../../../../server/ports/resp/password-throttle.ts';
 import { TurnQueue, TurnQueues } from '../../../../server/ports/resources/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
 
+const BARRIER = 'write get';
 const SETTINGS = { memoryBudgetBytes: 1 << 30, requestWindowMs: 1, requestBytesMax: 1 };
 
-type RouterCall = Call<ResultColumns> & { readonly kind: string; readonly rows: Rows };
+type ServiceCall = Call<ResultColumns> & { readonly kind: string; readonly rows: Rows };
 
-/** Connections to a router whose calls complete only when the test says so. */
+/** Connections to a leader whose calls complete only when the test says so. */
 class Server {
   readonly clock = new ManualClock();
-  readonly calls: RouterCall[] = [];
+  readonly calls: ServiceCall[] = [];
   readonly context: ConnectionContext;
   readonly #state = new AtomicState();
 
-  constructor(callBytesMax = Infinity) {
+  constructor(batchBytesMax = Infinity) {
     const { clock } = this;
     this.#state.configureNow({ low: 1, high: 2 }, SETTINGS);
-    const dispatcher = new Dispatcher({
-      clock,
-      callBytesMax,
-      router: {
-        write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
-        read: (call) => this.calls.push({ ...call, kind: 'read' }),
-        fence: (call) => this.calls.push({ ...call, kind: 'fence', rows: encodeRows([]) }),
-        list: (call) => {
-          call.succeeded(this.#state.list(call));
-        },
+    const service: Partial<CounterService> = {
+      write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
+      read: (call) => this.calls.push({ ...call, kind: 'read' }),
+      list: (call) => {
+        call.succeeded(this.#state.list(call));
       },
-    });
+    };
+    const sender = leaderSender(clock, service, { batchBytesMax });
     const turns = new TurnQueues(clock);
     const limits = { memory: new MemoryBudget(), passwords: new PasswordThrottle(clock) };
-    this.context = { dispatcher, clock, server: serverFacts(), turns, ...limits };
+    this.context = { sender, clock, server: serverFacts(), turns, ...limits };
   }
 
   /** Describes the calls in flight, such as `write add get`. */
@@ -68,12 +63,18 @@ class Server {
     while (this.calls.length > 0) await this.commit();
   }
 
-  async fail(failure: typeof WRITE_TIMED_OUT): Promise<void> {
+  async fail(failure: Failure): Promise<void> {
     this.#oldest().failed(failure);
     await settled();
   }
 
-  #oldest(): RouterCall {
+  /** Lets the deadlines of the calls in flight pass. */
+  async timeOut(): Promise<void> {
+    this.calls.length = 0;
+    await this.clock.advance(2_900, 100);
+  }
+
+  #oldest(): ServiceCall {
     const call = this.calls.shift();
     if (call === undefined) throw new Error('no call is in flight');
     return call;
@@ -187,13 +188,13 @@ describe('order', () => {
 
 describe('timeouts', () => {
   it.each(['SET k 5', 'GET k', 'SCAN 0'])(
-    'commits a fence between an unknown outcome and %s',
+    'commits a barrier between an unknown outcome and %s',
     async (command) => {
       const { server, client } = connected();
       await client.send('INCR k');
-      await server.fail(WRITE_TIMED_OUT);
+      await server.timeOut();
       await client.send(command);
-      expect([server.inFlight(), client.lines()]).toEqual([['fence'], [UNKNOWN]]);
+      expect([server.inFlight(), client.lines()]).toEqual([[BARRIER], [UNKNOWN]]);
       await server.commitAll();
       expect(client.lines()).not.toEqual([]);
       await client.send('INCR k');
@@ -201,20 +202,20 @@ describe('timeouts', () => {
     },
   );
 
-  it('reports commands as not applied until a fence succeeds', async () => {
+  it('reports commands as not applied until a barrier succeeds', async () => {
     const { server, client } = connected();
     await client.send('INCR k');
-    await server.fail(WRITE_TIMED_OUT);
+    await server.timeOut();
     await client.send('INCR k');
-    await server.fail(WRITE_TIMED_OUT);
+    await server.timeOut();
     await client.send('INCR k');
-    expect([server.inFlight(), client.lines()]).toEqual([['fence'], [UNKNOWN, NOT_APPLIED]]);
+    expect([server.inFlight(), client.lines()]).toEqual([[BARRIER], [UNKNOWN, NOT_APPLIED]]);
   });
 
-  it('needs no fence after a write that was not proposed', async () => {
+  it('needs no barrier after a write that was not proposed', async () => {
     const { server, client } = connected();
     await client.send('INCR k');
-    await server.fail(DEADLINE_PASSED);
+    await server.fail(exhausted('ENOSPC', 'the disk is full'));
     await client.send('INCR k');
     expect([server.inFlight(), client.lines()]).toEqual([['write add'], [NOT_APPLIED]]);
   });
@@ -224,12 +225,12 @@ describe('timeouts', () => {
     await client.send('INCR k');
     await server.clock.advance(1_000, 1_000);
     await client.send('INCR k');
-    await server.clock.advance(2_000, 2_000);
+    await server.clock.advance(1_000, 1_000);
     await client.send('INCR k');
     await server.commit();
     expect(server.calls.map(({ deadline }) => deadline)).toEqual([3_800]);
     await server.commit();
-    expect(server.calls.map(({ deadline }) => deadline)).toEqual([5_800]);
+    expect(server.calls.map(({ deadline }) => deadline)).toEqual([4_800]);
   });
 
   it('does not send a write whose deadline is about to pass', async () => {
@@ -275,7 +276,8 @@ describe('merging', () => {
 
   it('fails a call that cannot be encoded, and continues', async () => {
     const { server, client } = connected();
-    server.context.dispatcher.submit('write', {
+    server.context.sender.enqueue({
+      path: 'write',
       operations: [{ type: 'expire', key: 'k', ttlMs: NaN }],
       deadline: 2_800,
       succeeded: () => undefined,

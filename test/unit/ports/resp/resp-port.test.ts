@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
-import { Dispatcher } from '../../../../server/ports/resp/dispatcher.ts';
+import { leaderSender } from '../../../support/leader-sender.ts';
 import { RespPort, type RespPortLimits } from '../../../../server/ports/resp/resp-port.ts';
 import { newRespStats } from '../../../../server/ports/resp/stats.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -49,15 +49,13 @@ async function open(
   const clock = new ManualClock();
   const stats = newRespStats();
   const log: string[] = [];
-  const ignore = (): void => undefined;
-  const router = { write: ignore, read: ignore, list: ignore, fence: ignore };
   const port = new RespPort({
     clock,
     stats,
     tls: undefined,
     memory: new MemoryBudget(budgetBytes),
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),
-    dispatcher: new Dispatcher({ clock, router, callBytesMax: Infinity }),
+    sender: leaderSender(clock, {}),
     server: serverFacts({
       quorumSize: () => {
         throw new Error('a bug');
@@ -72,7 +70,7 @@ async function open(
       ...limits,
     },
     onRejected: (reason, _address, detail) => log.push(`${reason}: ${detail}`),
-    onUnencrypted: ignore,
+    onUnencrypted: () => undefined,
   });
   const number = await port.listen('127.0.0.1', 0);
   cleanups.push(() => Promise.all([port.close(10), clock.advance(10)]));

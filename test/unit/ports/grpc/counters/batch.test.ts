@@ -9,13 +9,13 @@ const GET = { type: 'get', key: 'a' } as const;
 
 function parse(operations: readonly RowOperation[]): ReturnType<typeof parseBatch> {
   const empty = OperationBatch.decode(new Uint8Array(0));
-  return parseBatch({ ...empty, operations: encodeRows(operations).bytes });
+  return parseBatch({ ...empty, operations: encodeRows(operations).bytes }, 'client');
 }
 
 it.each(Object.entries(MEMBER_ONLY_ROWS))(
-  'rejects a row that only members may send: %s',
+  "rejects a client's row that is only for members: %s",
   (_, row) => {
     expect(parse([GET])).toMatchObject({ isRead: true });
-    expect(parse([GET, row])).toMatchObject({ reason: 'EINVAL', outcome: 'notProposed' });
+    expect(() => parse([GET, row])).toThrow('operations[1]');
   },
 );

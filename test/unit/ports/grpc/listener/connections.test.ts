@@ -59,12 +59,11 @@ it('closes the newest clients, but no peer, when storage needs their descriptors
 });
 
 it.each([
-  ['/raft.v1.RaftService/StreamFrames', 'peer'],
-  ['/atomic.v1.ForwardingService/Forward', 'peer'],
-  ['/raft.v1.CliService/GetLeader', 'unidentified'],
-  ['/grpc.health.v1.Health/Check', 'unidentified'],
-  ['/example.AtomicService/get', 'client'],
-  ['/atomic.v1.MaintenanceService/Backup', 'admin'],
-] as const)('classifies a connection that calls %s as %s', (path, kind) => {
-  expect(kindOfCall(path)).toBe(kind);
+  ['/atomic.v1.AtomicService/Session', 'peer', 'peer'],
+  ['/atomic.v1.AtomicService/Session', 'client', 'client'],
+  ['/raft.v1.CliService/GetLeader', 'client', 'unidentified'],
+  ['/grpc.health.v1.Health/Check', 'client', 'unidentified'],
+  ['/atomic.v1.MaintenanceService/Backup', 'admin', 'admin'],
+] as const)('classifies a connection that calls %s in the role %s as %s', (path, role, kind) => {
+  expect(kindOfCall(path, role)).toBe(kind);
 });

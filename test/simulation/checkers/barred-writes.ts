@@ -4,21 +4,21 @@ import { check } from './violation.ts';
 
 /**
  * Checks that a write which a router has failed with an unknown outcome does not take effect after
- * a later fence of that router has succeeded.
+ * a later barrier of that router has succeeded.
  */
-export class FencedWrites {
-  readonly #fenced = new Set<string>();
+export class BarredWrites {
+  readonly #barred = new Set<string>();
 
-  fenced(identity: string): void {
-    this.#fenced.add(identity);
+  barred(identity: string): void {
+    this.#barred.add(identity);
   }
 
   /** Records the execution of a unique write. */
   executed(identity: string, { index, write }: Execution): void {
     check(
-      !this.#fenced.has(identity),
-      'fence',
-      () => `${describe(write)} takes effect at ${index}, after its fence has succeeded`,
+      !this.#barred.has(identity),
+      'barrier',
+      () => `${describe(write)} takes effect at ${index}, after its barrier has succeeded`,
     );
   }
 }

@@ -1,11 +1,14 @@
 import process from 'node:process';
 import type { StatusObject } from '@grpc/grpc-js';
-import type {
-  BatchResult,
-  OperationBatch,
-  SessionRequest,
-  SessionResponse,
+import {
+  OperationBatch_Kind as Kind,
+  ListRequest,
+  type BatchResult,
+  type OperationBatch,
+  type SessionRequest,
+  type SessionResponse,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { RowError } from '../../../../proto/counters/row-reader.ts';
 import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import {
   laterPosition,
@@ -13,10 +16,11 @@ import {
   positionText,
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
-import type { CounterService } from '../../../../proto/counters/service.ts';
+import type { Call, CounterPage, CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
-import { consistencyOf } from './arguments.ts';
+import { ArgumentError, consistencyOf, listQueryOf } from './arguments.ts';
 import { parseBatch } from './batch.ts';
+import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
 import { INVALID_POSITION } from './origin.ts';
 import { STOPPING, invalid, type Failure } from '../../../../proto/counters/failure.ts';
@@ -24,7 +28,7 @@ import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
 
-/** The part of a grpc-js duplex call that a session uses. */
+/** The part of a grpc-js duplex call that a stream uses. */
 export type SessionCall = {
   on(event: 'data', listener: (request: SessionRequest) => void): unknown;
   on(event: 'end' | 'drain' | 'cancelled' | 'error' | 'close', listener: () => void): unknown;
@@ -38,6 +42,7 @@ export type SessionCall = {
 };
 
 const NO_BYTES = new Uint8Array(0);
+const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
 /**
  * Number of operations rejected as busy after which a stream is paused. It equals our client's
  * default in-flight limit, so none of its requests stays unread for more than one pause, and
@@ -46,14 +51,16 @@ const NO_BYTES = new Uint8Array(0);
 export const REJECTIONS_BEFORE_PAUSE = 8_192;
 
 /**
- * Serves one client's stream of batches. Results that complete together are sent in one message, in
+ * Serves one `Session` stream of a client or of a member. Results that complete together are sent in one message, in
  * any order. Admission control bounds the pending batches. Reading pauses while the client does not
  * consume its responses, and briefly after many operations were rejected as busy.
  */
-export class SessionStream {
+export class ReceiverStream {
   readonly #call: SessionCall;
   readonly #core: AtomicServiceCore;
   readonly #service: CounterService;
+  readonly #source: 'client' | 'member';
+  readonly #cancelled = new AbortController();
   #results: BatchResult[] = [];
   /** The highest position of `#results`. */
   #position: CommitPosition | undefined;
@@ -68,13 +75,17 @@ export class SessionStream {
   #closeReason: Failure | undefined;
   #closed = false;
 
-  constructor(call: SessionCall, { core, service, origin }: ServedGroup) {
+  constructor(call: SessionCall, group: ServedGroup, source: 'client' | 'member') {
+    const { core, origin } = group;
     this.#call = call;
     this.#core = core;
-    this.#service = service;
+    // A forwarded call takes at most one hop.
+    this.#service = source === 'member' ? core : group.service;
+    this.#source = source;
     const opened = origin.current();
     call.on('data', ({ batches, position = '' }: SessionRequest) => {
       if (this.#closed) return;
+      if (source === 'member') group.heardMember?.();
       if (batches.length > MESSAGE_BATCHES_MAX) {
         this.#rejectOversized();
         return;
@@ -82,10 +93,9 @@ export class SessionStream {
       // Batches accepted earlier still get their results, because the new lineage contains their
       // entries.
       if (origin.current() !== opened) this.#closeReason ??= LINEAGE_CHANGED;
-      const bytes = batches.reduce((sum, batch) => sum + batch.operations.length, 0);
       const seen = parsePosition(position);
       const malformed = position !== '' && seen === undefined ? INVALID_POSITION : undefined;
-      const rejection = this.#closeReason ?? core.checkMessage(bytes) ?? malformed;
+      const rejection = this.#closeReason ?? this.#checkSize(batches) ?? malformed;
       for (const batch of batches) this.#handleBatch(batch, seen, rejection);
     });
     call.on('end', () => {
@@ -102,6 +112,7 @@ export class SessionStream {
     for (const event of ['cancelled', 'error', 'close'] as const) {
       call.on(event, () => {
         this.#closed = true;
+        this.#cancelled.abort();
         unsubscribe();
       });
     }
@@ -118,25 +129,39 @@ export class SessionStream {
     this.#call.emit('error', grpcErrorOf({ ...invalid(text), outcome }));
   }
 
+  /** The limit is that of the member at which a client's message arrives. */
+  #checkSize(batches: readonly OperationBatch[]): Failure | undefined {
+    if (this.#source === 'member') return undefined;
+    return this.#core.checkMessage(batches.reduce((sum, each) => sum + each.operations.length, 0));
+  }
+
   #handleBatch(
     batch: OperationBatch,
     seen: CommitPosition | undefined,
     rejection: Failure | undefined,
   ): void {
     this.#waiting++;
-    // The callbacks must not keep `batch`, whose operations are a view of the whole message.
-    const { number } = batch;
-    const parsed = rejection ?? parseBatch(batch);
-    if ('outcome' in parsed) {
-      this.#fail(number, parsed);
+    if (rejection !== undefined) {
+      this.#fail(batch.number, rejection);
       return;
     }
+    try {
+      if (batch.kind === Kind.KIND_UNSPECIFIED) this.#runOperations(batch, seen);
+      else this.#runOther(batch, seen);
+    } catch (error) {
+      if (!(error instanceof ArgumentError || error instanceof RowError)) throw error;
+      this.#fail(batch.number, invalid(error.message));
+    }
+  }
+
+  #runOperations(batch: OperationBatch, seen: CommitPosition | undefined): void {
+    const { number } = batch;
+    const parsed = parseBatch(batch, this.#source);
     const { rows } = parsed;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
-      this.#position = laterPosition(this.#position, position);
       const { statuses, values, ttls } = results;
-      this.#finish({ number, statuses, values, ttls });
+      this.#finish({ number, statuses, values, ttls, sessionId: 0 }, position);
     };
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);
@@ -147,6 +172,43 @@ export class SessionStream {
       this.#service.read({ rows, consistency, deadline, seen, succeeded, failed });
     } else {
       this.#service.write({ batch: parsed, deadline, seen, succeeded, failed });
+    }
+  }
+
+  #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
+    const { number, kind, sessionId, list = ListRequest.create() } = batch;
+    const callOf = <Value>(fieldsOf: (value: Value) => Partial<BatchResult>): Call<Value> => ({
+      deadline: this.#core.deadlineAfter(batch.timeoutMs),
+      seen,
+      succeeded: (value, position) => {
+        this.#finish({ ...NO_COLUMNS, number, sessionId: 0, ...fieldsOf(value) }, position);
+      },
+      failed: (failure) => {
+        this.#fail(number, failure);
+      },
+    });
+    if (batch.operations.length > 0)
+      throw new ArgumentError('operations: must be empty for this kind');
+    const isMember = kind === Kind.KIND_REGISTER_MEMBER;
+    if (isMember && this.#source !== 'member') throw new ArgumentError('kind: is only for members');
+    switch (kind) {
+      case Kind.KIND_REGISTER_SESSION:
+      case Kind.KIND_REGISTER_MEMBER:
+        this.#service.registerSession({ ...callOf((id: number) => ({ sessionId: id })), isMember });
+        return;
+      case Kind.KIND_CLOSE_SESSION:
+        this.#service.closeSession({ ...callOf(() => ({})), sessionId });
+        return;
+      case Kind.KIND_LIST: {
+        const call = callOf((page: CounterPage) => ({ page: listResponseOf(page) }));
+        this.#service.list({ ...call, ...listQueryOf(list), signal: this.#cancelled.signal });
+        return;
+      }
+      case Kind.KIND_PING:
+        callOf(() => ({})).succeeded(undefined, this.#core.commitPosition());
+        return;
+      default:
+        throw new ArgumentError(`kind: ${kind} is not supported by this server; upgrade it`);
     }
   }
 
@@ -172,22 +234,21 @@ export class SessionStream {
   }
 
   #fail(number: number, failure: Failure): void {
-    const detail = detailOf(failure);
-    this.#finish({ number, statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES, failure: detail });
+    this.#finish({ ...NO_COLUMNS, number, sessionId: 0, failure: detailOf(failure) }, undefined);
   }
 
-  #finish(result: BatchResult): void {
+  #finish(result: BatchResult, position: CommitPosition | undefined): void {
     this.#waiting--;
     if (this.#closed) return;
     this.#results.push(result);
-    if (this.#results.length > 1) return;
+    this.#position = laterPosition(this.#position, position);
+    // Several pages in one message could exceed the caller's size limit.
+    if (result.page !== undefined) this.#send();
     // Use nextTick: in the next event loop turn, new input would be processed before these results.
-    process.nextTick(() => {
-      this.#send();
-    });
+    else if (this.#results.length === 1) process.nextTick(this.#send);
   }
 
-  #send(): void {
+  readonly #send = (): void => {
     const results = this.#results;
     const position = this.#position && positionText(this.#position);
     this.#results = [];
@@ -198,7 +259,7 @@ export class SessionStream {
       if (!this.#call.write(response)) this.#pause('drain');
     }
     this.#endWhenDone();
-  }
+  };
 
   #endWhenDone(): void {
     if (this.#closed || (!this.#ended && this.#closeReason === undefined)) return;

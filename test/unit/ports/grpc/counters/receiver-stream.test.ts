@@ -1,35 +1,26 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import { OriginMetadata } from '../../../../../server/ports/grpc/counters/origin.ts';
 import { Metadata } from '@grpc/grpc-js';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import {
-  Consistency,
   OutcomeDetail,
   OutcomeDetail_Outcome,
-  type SessionRequest,
+  SessionRequest,
 } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import type { AtomicServiceCore } from '../../../../../server/atomic/service/service-core.ts';
 import { OUTCOME_TRAILER } from '../../../../../proto/grpc/failure.ts';
 import {
-  SessionStream,
+  ReceiverStream,
   type SessionCall,
-} from '../../../../../server/ports/grpc/counters/session.ts';
+} from '../../../../../server/ports/grpc/counters/receiver-stream.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/definition.ts';
+import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import type { WriteCall } from '../../../../../proto/counters/service.ts';
 
-const write = (count: number): SessionRequest => ({
-  batches: Array.from({ length: count }, () => ({
-    number: 1,
-    timeoutMs: 0,
-    consistency: Consistency.CONSISTENCY_LINEARIZABLE,
-    operations: encodeRows([{ type: 'exchange', key: 0n, value: 0n }]).bytes,
-    transaction: false,
-    requestId: '',
-    firstWriteId: undefined,
-  })),
-});
+const operations = encodeRows([{ type: 'exchange', key: 0n, value: 0n }]).bytes;
+const write = (count: number): SessionRequest =>
+  SessionRequest.create({ batches: Array.from({ length: count }, () => ({ operations })) });
 const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
 
 /**
@@ -57,7 +48,7 @@ function stream() {
     seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
   });
   const service = core as unknown as AtomicServiceCore;
-  new SessionStream(call as unknown as SessionCall, { core: service, service, origin });
+  new ReceiverStream(call as unknown as SessionCall, { core: service, service, origin }, 'client');
   return { call, seen };
 }
 

@@ -1,0 +1,66 @@
+import type { Failure } from '../counters/failure.ts';
+
+/** What determines whether a failed attempt may be repeated. */
+export type FailedAttempt = {
+  /** The request changes nothing, or the group recognizes a second copy of it. */
+  readonly isRepeatable: boolean;
+  /** The sender numbered the write within its own session. */
+  readonly isNumbered: boolean;
+  /** This attempt or an earlier one may have changed the state. */
+  readonly mayBeApplied: boolean;
+  readonly hasRequestId: boolean;
+  /**
+   * Also waits for a full disk, a read-only group and a server of another lineage. A client does;
+   * a member reports these to its caller.
+   */
+  readonly isPatient: boolean;
+};
+
+/** `renumber` is a retry within a new session. Retries always end at the caller's deadline. */
+export type Decision = 'retry' | 'renumber' | 'fail';
+
+const BACKOFF_FIRST_MS = 2;
+const BACKOFF_MAX_MS = 100;
+
+/** Decides what follows a failed attempt. */
+export function decide(attempt: FailedAttempt, failure: Failure): Decision {
+  if (failure.reason === 'SESSION_EXPIRED') {
+    // The group would not recognize a write under other numbers, and could apply it again.
+    return attempt.isNumbered && !attempt.mayBeApplied ? 'renumber' : 'fail';
+  }
+  if (failure.outcome === 'unknown' && !attempt.isRepeatable) return 'fail';
+  return isTransient(attempt, failure) ? 'retry' : 'fail';
+}
+
+/**
+ * Returns the capped exponential backoff in milliseconds. Half of it is jitter.
+ *
+ * @param random - uniform from 0 to 1.
+ */
+export function backoffMs(failures: number, random: number): number {
+  const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(failures, 20));
+  return ceiling / 2 + (ceiling / 2) * random;
+}
+
+/** Whether a later attempt, possibly at another server, can succeed without the caller's help. */
+function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failure): boolean {
+  const { code, reason } = failure;
+  switch (code) {
+    case 'unavailable':
+    case 'timeout':
+    case 'unknown':
+      return true;
+    case 'exhausted':
+      // The request table frees space only as IDs expire, and a backoff would delay other calls.
+      return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
+    case 'precondition':
+      if (!isPatient) return reason === 'EPERM';
+      return reason !== 'UPGRADE_PENDING' && reason !== 'WINDOW_EXCEEDED';
+    case 'invalid':
+    case 'outOfRange':
+    case 'notFound':
+    case 'denied':
+    case 'dataLoss':
+      return false;
+  }
+}

@@ -1,0 +1,453 @@
+import { invalid, type Failure } from '../counters/failure.ts';
+import type { ResultColumns } from '../counters/results.ts';
+import type { RowOperation } from '../counters/operation.ts';
+import type { Rows } from '../counters/rows.ts';
+import type {
+  Call,
+  CloseCall,
+  CounterService,
+  ListCall,
+  ReadCall,
+  ReadConsistency,
+  RegisterCall,
+  WriteCall,
+} from '../counters/service.ts';
+import type { CommitPosition } from '../model/commit-position.ts';
+import { messageOf } from '../model/error.ts';
+import { LinkedList } from '../model/linked-list.ts';
+import { Batch, type BatchState, type Caller, type PendingCall, type Request } from './batch.ts';
+import { Lane, type LaneRules } from './lane.ts';
+import { Numbering } from './numbering.ts';
+import { backoffMs, decide } from './retry.ts';
+import type { Route, RoutedBatch, SenderClock } from './route.ts';
+
+export type SenderOptions = {
+  readonly clock: SenderClock;
+  readonly route: Route;
+  /** Selects the session's quota, and the failures that are retried; see `decide`. */
+  readonly role: 'client' | 'member';
+  /** The session's window (window.ts). If undefined, the sender does not number writes. */
+  readonly window: number | undefined;
+  readonly lanes: LaneRules;
+  /** Returns a number from 0 to 1 for the jitter of a backoff. */
+  readonly random: () => number;
+};
+
+/**
+ * Only calls of one path share a batch.
+ *
+ * A `barrier` has no operations. It succeeds once no write that the sender has numbered and has so
+ * far failed with an unknown outcome can be applied any more: it commits a lowest pending number
+ * above all of theirs, after which the state machine rejects them.
+ */
+export type Path = ReadConsistency | 'write' | 'barrier';
+
+/** A call that the sender may merge with others. Its operations must be valid. */
+export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
+  readonly path: Path;
+  readonly operations: readonly RowOperation[];
+  /** These two apply to a whole batch, so a write with either is not merged. */
+  readonly transaction?: boolean | undefined;
+  readonly requestId?: string | undefined;
+  /** The call's results start at `at`. */
+  readonly succeeded: (
+    results: ResultColumns,
+    position: CommitPosition | undefined,
+    at: number,
+  ) => void;
+};
+
+/** The memory of a call in the port, the sender and the service, without its operations. */
+export const CALL_BYTES = 2_048;
+
+const TICK_MS = 10;
+const REGISTRATION_TIMEOUT_MS = 5_000;
+/** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
+const PROMPT_REDIRECTS_MAX = 2;
+
+const REQUESTS: Readonly<Record<Path, Request>> = {
+  write: { type: 'write' },
+  barrier: { type: 'write', isBarrier: true },
+  linearizable: { type: 'read', consistency: 'linearizable' },
+  lease: { type: 'read', consistency: 'lease' },
+  member: { type: 'read', consistency: 'member' },
+};
+
+/**
+ * Queues, numbers and resends calls until each has a result or its deadline passes. The client and
+ * every member use it, each with its own `Route`. See docs/design/forwarding.md.
+ *
+ * Every call completes exactly once, possibly synchronously. A write that fails as `notProposed`
+ * has no effect, and one that may have been applied is resent only unchanged.
+ */
+export class Sender implements CounterService {
+  readonly #options: SenderOptions;
+  readonly #lanes = new Map<Path, Lane>();
+  /** All batches that are not done. */
+  readonly #batches = new LinkedList<Batch>();
+  /** Includes batches that are no longer held. */
+  #held: Batch[] = [];
+  readonly #operations: Record<BatchState, number> = { forming: 0, held: 0, sent: 0, done: 0 };
+  #bytes = 0;
+  #resent = 0;
+  #numbering: Numbering | undefined;
+  #registration: PendingCall | undefined;
+  #earliestDeadline = Infinity;
+  /** Backoffs since the last success. */
+  #backoffs = 0;
+  #retryAt = 0;
+  #isWakeScheduled = false;
+  #cancelTick: (() => void) | undefined;
+  #closedBy: Failure | undefined;
+
+  constructor(options: SenderOptions) {
+    this.#options = options;
+  }
+
+  /** The operations that callers wait for, by the state of their batch. */
+  get operations(): Readonly<Record<Exclude<BatchState, 'done'>, number>> {
+    return this.#operations;
+  }
+
+  get isIdle(): boolean {
+    return this.#batches.isEmpty;
+  }
+
+  /** The memory of the incomplete calls that are not merged. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The size of a merged batch. */
+  get batchOperationsMax(): number {
+    return this.#options.lanes.operationsMax;
+  }
+
+  /** Undefined until the first write has registered a session. */
+  get sessionId(): number | undefined {
+    return this.#numbering?.sessionId;
+  }
+
+  /** Returns how often batches other than reads were resent, and how many batches are held now. */
+  stats(): { readonly resent: number; readonly held: number } {
+    const held = this.#held.filter(({ state }) => state === 'held').length;
+    return { resent: this.#resent, held };
+  }
+
+  /** Queues a call for the next batch of its path. Returns undefined if it was rejected. */
+  enqueue(call: MergedCall): PendingCall | undefined {
+    const { path, operations, transaction, requestId } = call;
+    const size = Math.max(1, operations.length);
+    if (!this.#admit(call, size, 0)) return undefined;
+    const isAlone = path === 'write' && (transaction === true || requestId !== undefined);
+    const request: Request = isAlone ? { type: 'write', transaction, requestId } : REQUESTS[path];
+    return this.#join(this.#laneOf(path).batchFor(request, operations, isAlone), call, size);
+  }
+
+  write(call: WriteCall): void {
+    const { rows, transaction, writeId, requestId } = call.batch;
+    this.#submit(call, { type: 'write', transaction, writeId, requestId }, rows);
+  }
+
+  read(call: ReadCall): void {
+    this.#submit(call, REQUESTS[call.consistency], call.rows);
+  }
+
+  list(call: ListCall): PendingCall | undefined {
+    const { prefix, position, pageSize, signal } = call;
+    return this.#submit(call, { type: 'list', query: { prefix, position, pageSize, signal } });
+  }
+
+  registerSession(call: RegisterCall): void {
+    this.#submit(call, { type: 'registerSession', isMember: call.isMember });
+  }
+
+  closeSession(call: CloseCall): void {
+    this.#submit(call, { type: 'closeSession', sessionId: call.sessionId });
+  }
+
+  /** Fails one call, unless it has completed. The outcome is set according to its attempts. */
+  cancel(call: PendingCall, cause: Failure): void {
+    if (call.isSettled) return;
+    const failure = call.batch.failureFor(cause);
+    this.#settle(call);
+    call.caller.failed(failure);
+  }
+
+  /** Like `cancel`, for the calls of all matching batches. */
+  cancelWhere(cause: Failure, matches: (batch: RoutedBatch) => boolean): void {
+    for (const { item } of this.#batches.links(matches)) this.#fail(item, cause);
+  }
+
+  /** Tries the held batches soon. A route calls it when it may have a link again. */
+  wake(): void {
+    if (this.#isWakeScheduled || this.#held.length === 0) return;
+    this.#isWakeScheduled = true;
+    this.#options.clock.afterPendingInput(() => {
+      this.#isWakeScheduled = false;
+      this.#sendHeld();
+    });
+  }
+
+  /** Ends the backoff, for example because there is a new leader. */
+  resetBackoff(): void {
+    this.#retryAt = 0;
+    this.#backoffs = 0;
+  }
+
+  /** Registers a new session for the next write, because the group may lack the current one. */
+  forgetSession(): void {
+    this.#numbering = undefined;
+  }
+
+  /** Fails all calls with `cause`, rejects later ones, and stops the timer. Idempotent. */
+  close(cause: Failure): void {
+    this.#closedBy = cause;
+    this.cancelWhere(cause, () => true);
+    this.#cancelTick?.();
+  }
+
+  #admit(caller: Caller, operations: number, bytes: number): boolean {
+    const rejection = this.#closedBy ?? this.#options.route.admit?.(caller, operations, bytes);
+    if (rejection !== undefined) caller.failed(rejection);
+    return rejection === undefined;
+  }
+
+  /** Sends a call at once, as a batch of its own. */
+  #submit(caller: Caller, request: Request, rows?: Rows): PendingCall | undefined {
+    const size = Math.max(1, rows?.count ?? 0);
+    const bytes = CALL_BYTES + (rows?.bytes.length ?? 0);
+    if (!this.#admit(caller, size, bytes)) return undefined;
+    const batch = new Batch(request, rows);
+    batch.bytes = bytes;
+    this.#bytes += bytes;
+    const call = this.#join(batch, caller, size);
+    this.#start(batch);
+    return call;
+  }
+
+  #laneOf(path: Path): Lane {
+    const { clock, lanes } = this.#options;
+    let lane = this.#lanes.get(path);
+    if (lane !== undefined) return lane;
+    lane = new Lane(lanes, (batch) => {
+      this.#expire(batch, clock.now() + lanes.marginMs);
+      if (batch.state === 'forming') this.#start(batch);
+    });
+    this.#lanes.set(path, lane);
+    return lane;
+  }
+
+  #join(batch: Batch, caller: Caller, size: number): PendingCall {
+    batch.entry ??= this.#batches.add(batch);
+    this.#operations[batch.state] += size;
+    this.#earliestDeadline = Math.min(this.#earliestDeadline, caller.deadline);
+    this.#cancelTick ??= this.#options.clock.after(TICK_MS, this.#tick);
+    return batch.add(caller, size);
+  }
+
+  #move(batch: Batch, state: BatchState): void {
+    this.#operations[batch.state] -= batch.awaited;
+    this.#operations[state] += batch.awaited;
+    batch.state = state;
+  }
+
+  /** Ends a call without notifying its caller, and with the last call, its batch. */
+  #settle(call: PendingCall): void {
+    const { batch, size } = call;
+    call.isSettled = true;
+    batch.awaited -= size;
+    this.#operations[batch.state] -= size;
+    if (batch.awaited > 0) return;
+    batch.state = 'done';
+    batch.releaseNumbers();
+    if (batch.entry !== undefined) this.#batches.remove(batch.entry);
+    this.#bytes -= batch.bytes;
+    batch.onDone?.();
+    this.wake();
+  }
+
+  #fail(batch: Batch, cause: Failure): void {
+    for (const call of batch.calls) this.cancel(call, cause);
+  }
+
+  /** Writes keep their order, so a new one waits behind the held batches. */
+  #start(batch: Batch): void {
+    const mustQueue = this.#operations.held > 0 && !batch.isRead;
+    if (mustQueue || !this.#send(batch)) this.#hold(batch);
+  }
+
+  #hold(batch: Batch): void {
+    if (batch.state === 'done') return;
+    this.#move(batch, 'held');
+    this.#held.push(batch);
+  }
+
+  #sendHeld(): void {
+    const retryAt = this.#retryAt;
+    if (this.#held.length === 0 || this.#options.clock.now() < retryAt) return;
+    const held = this.#held.sort((first, second) => first.arrival - second.arrival);
+    this.#held = [];
+    let areWritesHeld = false;
+    for (const batch of held) {
+      if (batch.state !== 'held') continue;
+      // A synchronous failure may have started another backoff. And small batches must not keep a
+      // large one, or a barrier, out of the window.
+      const mustWait = this.#retryAt > retryAt || (areWritesHeld && batch.isUnnumbered);
+      if (!mustWait && this.#send(batch)) continue;
+      areWritesHeld ||= batch.isUnnumbered;
+      this.#held.push(batch);
+    }
+  }
+
+  /** Makes an attempt. Returns false if the batch must be held. */
+  #send(batch: Batch): boolean {
+    if (!batch.mayBeApplied) {
+      batch.dropSettled();
+      if (batch.numbers?.numbering !== this.#numbering) batch.releaseNumbers();
+    }
+    const needsNumbers = batch.isUnnumbered && this.#options.window !== undefined;
+    if (needsNumbers && !this.#canNumber(batch)) return false;
+    if (!this.#encode(batch)) return true;
+    const link = this.#options.route.linkFor(batch);
+    if (link === undefined) return false;
+    if (needsNumbers) batch.numbers = this.#numbering?.take(batch.operations);
+    this.#attempt(batch, link);
+    return true;
+  }
+
+  /** Only a bug in a port can make this fail. Nothing has been sent, so the process continues. */
+  #encode(batch: Batch): boolean {
+    try {
+      if (batch.request.type === 'write' || batch.request.type === 'read') batch.rows();
+      return true;
+    } catch (error) {
+      this.#fail(batch, invalid(`an operation cannot be encoded: ${messageOf(error)}`));
+      return false;
+    }
+  }
+
+  #canNumber(batch: Batch): boolean {
+    const numbering = this.#numbering;
+    if (numbering !== undefined) {
+      return batch.isBarrier ? numbering.isIdle : numbering.fits(batch.operations);
+    }
+    if (this.#registration?.isSettled !== false) this.#register();
+    return false;
+  }
+
+  #register(): void {
+    const { clock, role, window = 0 } = this.#options;
+    const batch = new Batch({ type: 'registerSession', isMember: role === 'member' });
+    const caller: Call<number> = {
+      deadline: clock.now() + REGISTRATION_TIMEOUT_MS,
+      succeeded: (sessionId) => {
+        this.#numbering = new Numbering(sessionId, window);
+      },
+      failed: (failure) => {
+        if (failure.code === 'timeout' || failure.code === 'unavailable') return;
+        // For example, the group is read-only, which would reject the writes too.
+        for (const { item } of this.#batches.links(({ state }) => state === 'held')) {
+          if (item.isUnnumbered) this.#fail(item, failure);
+        }
+      },
+    };
+    this.#registration = this.#join(batch, caller, 1);
+    this.#hold(batch);
+    this.wake();
+  }
+
+  #attempt(batch: Batch, link: CounterService): void {
+    const { route } = this.#options;
+    if (batch.failures > 0 && !batch.isRead) this.#resent++;
+    this.#move(batch, 'sent');
+    batch.deliver(
+      link,
+      (value, position) => {
+        route.beforeResult?.();
+        if (batch.state === 'sent') this.#succeed(batch, value, position);
+      },
+      (failure) => {
+        route.beforeResult?.();
+        if (batch.state === 'sent') this.#retryOrFail(batch, link, failure);
+      },
+    );
+  }
+
+  #succeed(batch: Batch, value: unknown, position: CommitPosition | undefined): void {
+    this.#backoffs = 0;
+    let at = 0;
+    for (const call of batch.calls) {
+      if (!call.isSettled) {
+        this.#settle(call);
+        call.caller.succeeded(value, position, at);
+      }
+      at += call.size;
+    }
+  }
+
+  #retryOrFail(batch: Batch, link: CounterService, failure: Failure): void {
+    const { clock, route, role } = this.#options;
+    const { numbers, hasRequestId } = batch;
+    batch.recordFailure(failure);
+    this.#move(batch, 'held');
+    if (failure.reason === 'SESSION_EXPIRED' && numbers?.numbering === this.#numbering) {
+      this.forgetSession();
+    }
+    const attempt = {
+      isRepeatable: !batch.isUnnumbered || hasRequestId,
+      isNumbered: numbers !== undefined,
+      mayBeApplied: batch.mayBeApplied,
+      hasRequestId,
+      isPatient: role === 'client',
+    };
+    const decision = decide(attempt, failure);
+    if (decision === 'fail') this.#fail(batch, failure);
+    // A caller with a short deadline must not cause a backoff for all others.
+    else this.#expire(batch, clock.now());
+    if (batch.state === 'done') return;
+    const isPrompt = decision === 'renumber' || route.redirect(link, failure, batch);
+    this.#retry(batch, isPrompt && batch.failures <= PROMPT_REDIRECTS_MAX);
+  }
+
+  #retry(batch: Batch, isPrompt: boolean): void {
+    if (batch.state === 'done' || (isPrompt && batch.isRead && this.#send(batch))) return;
+    this.#held.push(batch);
+    const now = this.#options.clock.now();
+    if (isPrompt) this.wake();
+    // The cause also affects the other held batches. Failures during one backoff count once.
+    else if (now >= this.#retryAt) {
+      this.#retryAt = now + backoffMs(++this.#backoffs, this.#options.random());
+    }
+  }
+
+  readonly #tick = (): void => {
+    const { clock, route } = this.#options;
+    const now = clock.now();
+    if (now >= this.#earliestDeadline) {
+      this.#earliestDeadline = Infinity;
+      for (const batch of this.#batches.items()) this.#expire(batch, now);
+    }
+    this.#dropLoneRegistration();
+    route.tick();
+    this.#sendHeld();
+    this.#cancelTick = this.isIdle ? undefined : clock.after(TICK_MS, this.#tick);
+  };
+
+  /** Fails the calls whose deadline is at most `limit`. */
+  #expire(batch: Batch, limit: number): void {
+    for (const call of batch.calls) {
+      const { deadline } = call.caller;
+      if (call.isSettled) continue;
+      if (deadline <= limit) this.cancel(call, this.#options.route.timeout(batch));
+      else this.#earliestDeadline = Math.min(this.#earliestDeadline, deadline);
+    }
+  }
+
+  /** A client must not keep searching for a server after its last write has timed out. */
+  #dropLoneRegistration(): void {
+    const registration = this.#registration;
+    const isLone = registration?.batch.state === 'held' && this.#operations.held === 1;
+    if (isLone) this.#settle(registration);
+  }
+}
