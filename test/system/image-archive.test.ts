@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { packImage } from '../../../scripts/local-kubernetes/image.ts';
+import { packImage } from '../../scripts/local-kubernetes/image.ts';
 
 type Descriptor = { readonly digest: string; readonly size: number };
 type Index = { readonly manifests: readonly (Descriptor & { readonly annotations: object })[] };
