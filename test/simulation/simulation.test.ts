@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { drawRecoverySettings } from './settings.ts';
 import { simulate } from './simulation.ts';
 
-const SEEDS = [1, 3, 4, 5];
-
-const RECOVERIES = [1, 2, 3, 4, 5, 6, 7, 8];
+// `.ci/run simulation` runs at least a hundred seeds of each kind.
+const SEEDS = [1, 3];
+const RECOVERIES = [1, 2, 3];
 
 describe('a simulated group', () => {
   it.each(SEEDS)('violates no invariant with seed %i', async (seed) => {

@@ -36,9 +36,12 @@ const WRITING =
 
 describe('one flipped bit in the data directory of a member', () => {
   it('is tested for every module that writes files', () => {
-    const writers = globSync('server/**/*.ts', { exclude: ['**/dist'] }).filter((file) => {
-      return WRITING.test(readFileSync(file, 'utf8'));
-    });
+    // The command line writes backups and reports, which a running member does not read.
+    const writers = globSync('server/**/*.ts', { exclude: ['**/dist', 'server/cli'] }).filter(
+      (file) => {
+        return WRITING.test(readFileSync(file, 'utf8'));
+      },
+    );
     expect(writers.sort()).toEqual([...WRITERS].sort());
   });
 

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import type { BackupResponse } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
-import { FakeAtomicServer } from '../../support/fake-atomic-server.ts';
-import { programFile } from '../../support/programs.ts';
+import { GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
+import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
+import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
+import { FakeAtomicServer } from '../support/fake-atomic-server.ts';
+import { programFile } from '../support/programs.ts';
 
 const MAIN = programFile('server/cli/main.ts');
 const PORT = 23_500;

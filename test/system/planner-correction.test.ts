@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { budget } from '../support/budget.ts';
-import { OPERATIONS, reportedFor, runCorrection, type Mistake } from './correction.ts';
-import { FAULTY_TEMPLATES } from './templates.ts';
+import { OPERATIONS, reportedFor, runCorrection, type Mistake } from '../model/correction.ts';
+import { FAULTY_TEMPLATES } from '../model/templates.ts';
 
 const SEEDS = budget({ short: 3, long: 60 });
 const TEMPLATES = Object.keys(FAULTY_TEMPLATES) as readonly Mistake['template'][];
