@@ -68,7 +68,7 @@ async function rolesOf(cluster: ClusterProcess) {
 }
 
 describe('a group with connections that fail in one direction', () => {
-  const FIRST_PORT = 23_600;
+  const FIRST_PORT = 20_400;
   const cluster = new ClusterProcess({
     size: 3,
     firstPort: FIRST_PORT,
