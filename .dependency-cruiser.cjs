@@ -9,6 +9,7 @@ const GENERATED = '^proto/gen/';
 const GRPC_CALLS = '^proto/grpc/';
 const MODEL = '^proto/model/';
 const SECURITY = '^proto/security/';
+const SESSION = '^proto/session/';
 const RAFT = '^server/raft/';
 const RAFT_API = '^server/raft/index\\.ts$';
 
@@ -120,6 +121,12 @@ module.exports = {
       allowed: [MODEL],
     }),
     layer({
+      name: 'sender',
+      comment: 'The sender is shared by clients and members. Only its stream depends on gRPC.',
+      from: '^proto/session/(?!stream)',
+      allowed: [COUNTERS, MODEL],
+    }),
+    layer({
       name: 'backup',
       comment: 'The format of a backup is shared by the command line and the server.',
       from: BACKUP,
@@ -190,7 +197,16 @@ module.exports = {
       name: 'grpc-listener',
       comment: 'The listener serves any gRPC service and does not depend on the counters.',
       from: '^server/ports/grpc/listener/',
-      allowed: [CORE, MODEL, SECURITY, GENERATED, CLOCK, PORT_PARTS, '^server/raft/transport/'],
+      allowed: [
+        CORE,
+        MODEL,
+        SECURITY,
+        GENERATED,
+        CLOCK,
+        PORT_PARTS,
+        '^proto/grpc/call-metadata\\.ts$',
+        '^server/raft/transport/',
+      ],
       packages: GRPC_PACKAGES,
     }),
     forbid(
@@ -203,7 +219,7 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL],
+      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL, '^proto/session/(?!stream)'],
     }),
     layer({
       name: 'resp',
@@ -214,6 +230,7 @@ module.exports = {
         COUNTERS,
         MODEL,
         SECURITY,
+        SESSION,
         '^server/atomic/(?!state/|snapshot/)',
         PORT_PARTS,
       ],
@@ -231,7 +248,7 @@ module.exports = {
       name: 'client',
       comment: 'The client shares only proto/ with the server.',
       from: '^client/',
-      allowed: [COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, 'node_modules/'],
+      allowed: [COUNTERS, GENERATED, GRPC_CALLS, MODEL, SECURITY, SESSION, 'node_modules/'],
     }),
     library('client'),
     library('server/library'),

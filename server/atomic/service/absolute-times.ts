@@ -5,7 +5,7 @@ import { writeSigned, writeUint16 } from '../../../proto/counters/words.ts';
 
 /**
  * Replaces the absolute times in valid rows with TTLs from 0 to 100 years, counted from the Unix
- * time `wallTimeMs`. It changes a copy, because a router may resend the rows to the next leader.
+ * time `wallTimeMs`. It changes a copy, because a sender may resend the rows to the next leader.
  */
 export function withRelativeTimes(rows: Rows, wallTimeMs: number): Rows {
   if (rows.hasAbsoluteTimes === false) return rows;

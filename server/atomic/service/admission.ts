@@ -102,7 +102,7 @@ export class Admission {
         `the batch has ${operations} operations, but the limit is ${batchOperationsMax}`,
       );
     }
-    // As "busy", a router would resend this batch until its deadline and hold all later writes.
+    // As "busy", a sender would resend this batch until its deadline and hold all later writes.
     if (bytes > inFlightBytesMax) {
       const text = `the batch has ${bytes} bytes, but the limit is ${inFlightBytesMax}`;
       return invalid(`${text}: send smaller batches or raise pending_bytes_max at the servers`);
