@@ -88,7 +88,7 @@ async function send(
   };
 }
 
-/** Returns undefined for the operations whose own methods do not report whether the key existed. */
+/** Returns undefined for the other operations, whose methods may not report whether the key existed. */
 function sendAlone(client: NamedTarget, operation: Operation): Promise<Response> | undefined {
   switch (operation.type) {
     case 'get':
@@ -101,8 +101,7 @@ function sendAlone(client: NamedTarget, operation: Operation): Promise<Response>
       return client.delete(operation.key, { expectedValue: operation.expectedValue });
     case 'expire':
       return client.expire(operation.key, operation.ttlMs);
-    case 'exchange':
-    case 'compareExchange':
+    default:
       return undefined;
   }
 }

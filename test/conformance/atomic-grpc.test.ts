@@ -64,6 +64,7 @@ describe('atomic.v1.AtomicService', () => {
     ).toEqual({
       exchanged: true,
       oldValue: value,
+      existed: true,
     });
     const read = await called((done) =>
       atomic.get(GetRequest.create({ id, consistency: ANY }), done),
@@ -198,7 +199,7 @@ describe('Session', () => {
       stream.on('data', (response: SessionResponse) => results.push(...response.results));
       stream.on('end', resolve);
     });
-    const large = Array.from({ length: 74_000 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
+    const large = Array.from({ length: 70_300 }, (_, at): Write => ['exchange', BigInt(at), 1n]);
     stream.write({ batches: [1, 2, 3].map((number) => batchOf(number, large)) });
     stream.write({ batches: [batchOf(4, [['exchange', 1n, 5n]])] });
     stream.end();

@@ -67,6 +67,8 @@ describe('get, exchange and cas', () => {
     const exchanged = await atomic('exchange', '-7', '-5', CONF, '--json');
     expect(JSON.parse(exchanged.stdout)).toEqual({
       id: '-7',
+      applied: true,
+      existed: true,
       oldValue: `${2n ** 62n}`,
       newValue: '-5',
     });

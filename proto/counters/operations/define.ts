@@ -44,9 +44,9 @@ export type Arguments<Fields> = Properties<
  * @typeParam Returned - what the client returns.
  */
 export type Presentation<Given, Help, Returned> = {
-  result(this: void, result: Result): Returned;
+  readonly result: (result: Result) => Returned;
   /** The gRPC response, if it is not `result`. In either, `ttlMs` becomes the duration `ttl`. */
-  response?(this: void, result: Result): object;
+  readonly response?: (result: Result) => object;
   /**
    * Returns the key's values before and after the operation has succeeded, for the log of applied
    * operations and the command line. Undefined stands for a value that the result does not show.

@@ -7,8 +7,25 @@ import { expire } from './expire.ts';
 import { get } from './get.ts';
 import type { Layout } from './layout.ts';
 
+/** Written out, because an inferred type would lose the fields' docstrings in the client package. */
+type ClientOperations = {
+  readonly add: typeof add;
+  readonly get: typeof get;
+  readonly exchange: typeof exchange;
+  readonly compareExchange: typeof compareExchange;
+  readonly delete: typeof deletion;
+  readonly expire: typeof expire;
+};
+
 /** The operations of all APIs by their type, in the order in which help texts list them. */
-export const CLIENT_OPERATIONS = { add, get, exchange, compareExchange, delete: deletion, expire };
+export const CLIENT_OPERATIONS: ClientOperations = {
+  add,
+  get,
+  exchange,
+  compareExchange,
+  delete: deletion,
+  expire,
+};
 
 /** All operations by their type, including the member-only ones. */
 export const OPERATIONS = { ...CLIENT_OPERATIONS, count };

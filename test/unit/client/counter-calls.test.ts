@@ -34,6 +34,16 @@ describe('operations', () => {
     expect(await client.delete(7n)).toEqual({ applied: true, existed: true, oldValue: 3n });
   });
 
+  it('executes an operation that is given as an object', async () => {
+    const client = clientOf([await serve()]);
+    const exchange = { type: 'exchange', key: 'a', value: 2, ifAbsent: true } as const;
+    expect(await client.execute(exchange)).toEqual({ applied: true, existed: false, oldValue: 0n });
+    expect(await client.execute(exchange)).toEqual({ applied: false, existed: true, oldValue: 2n });
+    expect(await client.execute({ type: 'get', key: 'a' })).toMatchObject({ value: 2n });
+    const misplaced = client.execute({ type: 'add', key: 'a' }, untyped({ max: 1 }));
+    await expect(misplaced).rejects.toThrow('max: unknown in options');
+  });
+
   it('identifies the operation that cancels a transaction', async () => {
     const client = clientOf([await serve()]);
     const charge = () =>

@@ -160,3 +160,21 @@ describe('KeyTable', () => {
     expect(table.digest.hash.value()).toBe(empty);
   });
 });
+
+describe('a violated invariant', () => {
+  it('is reported if a record is put without a find of its key', () => {
+    const table = new KeyTable(KEYED);
+    table.set(recordOf('a'));
+    table.find(recordOf('a'));
+    expect(() => table.put(recordOf('b'))).toThrow('holds another key');
+  });
+
+  it('is reported if a record is shorter than its header says', () => {
+    const truncated = recordOf('a').subarray(0, -1);
+    expect(() => new KeyTable(KEYED).set(truncated)).toThrow('cannot copy 6 words from 0 of 5');
+  });
+
+  it('is reported if a key does not fit in its record', () => {
+    expect(() => setKey(new Int32Array(KEY_AT + 1), new Uint8Array(5), 0, 5)).toThrow('0..5');
+  });
+});

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { OriginMetadata } from '../../../../../server/ports/grpc/counters/origin.ts';
-import { Metadata } from '@grpc/grpc-js';
+import type { Metadata } from '@grpc/grpc-js';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import {

@@ -1,0 +1,26 @@
+import { expect, it } from '@jest/globals';
+import { RowReader } from '../../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { Counters } from '../../../../server/atomic/state/counters.ts';
+import { KeyedHashing } from '../../../../server/atomic/state/hashing.ts';
+import { KeyTable } from '../../../../server/atomic/state/key-table.ts';
+import { Results } from '../../../../server/atomic/state/results.ts';
+
+const ADD = encodeRows([{ type: 'add', key: 'a', delta: 1n }]);
+const GET = encodeRows([{ type: 'get', key: 'a' }]);
+
+it.each<[string, (counters: Counters) => void]>([
+  [
+    'only 1 of 2 rows',
+    (counters) => counters.execute(new RowReader(ADD.bytes), 2, new Results(2), 0),
+  ],
+  [
+    '1 results at 1: there are 1',
+    (counters) => counters.executeTransaction(ADD, new Results(1), 1),
+  ],
+  ['1 rows, but its count is 2', (counters) => counters.read({ ...GET, count: 2 }, 0)],
+  ['row 0 of a read is the write add', (counters) => counters.read(ADD, 0)],
+])('the counters report a violated invariant: %s', (message, call) => {
+  const table = new KeyTable(new KeyedHashing({ low: 1, high: 2 }));
+  expect(() => call(new Counters(table, { timeMs: 0, settings: undefined }))).toThrow(message);
+});
