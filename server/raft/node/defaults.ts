@@ -48,7 +48,7 @@ export function coreOptionsOf<Context>(
     appendBytesMax: options.appendBytesMax ?? defaults.appendBytesMax,
     inFlightEntriesMax: options.inFlightEntriesMax ?? defaults.inFlightEntriesMax,
     inFlightBytesMax: options.inFlightBytesMax ?? defaults.inFlightBytesMax,
-    formatVersionMin: options.formatVersionMin ?? defaults.formatVersionMin,
+    formatVersionMin: Math.min(options.formatVersionMin ?? 1, formatVersionMaxOf(options)),
     formatVersionMax: formatVersionMaxOf(options),
     recentBytesMax: options.recentBytesMax ?? defaults.recentBytesMax,
   };

@@ -78,7 +78,7 @@ export type NodeOptions<Context> = {
    */
   readonly formatVersionMax?: number;
   /**
-   * The version in which a new group starts, at most `formatVersionMax`. The transport rejects
+   * The version in which a new group starts, limited to `formatVersionMax`. The transport rejects
    * servers whose `formatVersionMax` is lower. Default: 1.
    */
   readonly formatVersionMin?: number;

@@ -36,6 +36,14 @@ describe('the format version', () => {
     });
   });
 
+  it("is at least the lowest one in the leader's first entry, without announcements", () => {
+    const core = { formatVersionMin: 4, formatVersionMax: 5 };
+    const cluster = electedWith({}, new CoreCluster('abc', { core }));
+    expect(cluster.node('b').disk.entries[0]).toMatchObject({
+      configuration: { formatVersion: 4 },
+    });
+  });
+
   it('is raised only after the last voter is upgraded', () => {
     const cluster = electedWith({ b: 2, c: 1 });
     cluster.run(5_000);
