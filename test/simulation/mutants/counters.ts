@@ -153,7 +153,7 @@ function withoutLinks(batch: WriteBatch): WriteBatch {
 function rewriting(change: (batch: LoggedBatch) => LoggedBatch) {
   const rewritten = (data: Uint8Array): Uint8Array => {
     const command = decodeCommand(data);
-    if (command.type !== 'writes' || command.stampMs === undefined) return data;
+    if (command.type !== 'writes') return data;
     return encodeWrites(command.stampMs, command.batches.map(change));
   };
   return (machine: AtomicStateMachine): StateMachine<Proposal> =>

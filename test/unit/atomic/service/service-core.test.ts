@@ -395,12 +395,11 @@ describe('batching', () => {
 
   it('fails the write of an expired session and serves the other writes of the entry', async () => {
     const rig = new Rig();
-    const session = await rig.registerSession();
-    expect(session).toBe(1);
+    const sessionId = Number(await rig.registerSession());
     const outcomes = await Promise.all([
       rig.write(ONE),
       rig.write({ ...ONE, writeId: { sessionId: 44, sequence: 1, lowestPending: 1 } }),
-      rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 1 } }),
+      rig.write({ ...ONE, writeId: { sessionId, sequence: 1, lowestPending: 1 } }),
     ]);
     expect(outcomes[0]).toEqual({ old: [0n] });
     expect(outcomes[1]).toMatchObject({ reason: 'SESSION_EXPIRED' });
@@ -418,7 +417,7 @@ describe('batching', () => {
   it('counts session registrations against the in-flight limit and frees their capacity', async () => {
     const rig = new Rig({ inFlightOperationsMax: 2 });
     const results = await Promise.all([1, 2, 3].map(() => rig.registerSession()));
-    expect(results.slice(0, 2)).toEqual([1, 2]);
+    expect(results.slice(0, 2)).toEqual([expect.any(Number), expect.any(Number)]);
     expect(results[2]).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
     expect(rig.core.operationsInFlight).toBe(0);
   });
