@@ -204,7 +204,7 @@ module.exports = {
         GENERATED,
         CLOCK,
         PORT_PARTS,
-        '^proto/grpc/call-metadata\\.ts$',
+        GRPC_CALLS,
         '^server/raft/transport/',
       ],
       packages: GRPC_PACKAGES,

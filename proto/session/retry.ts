@@ -1,4 +1,4 @@
-import type { Failure } from '../counters/failure.ts';
+import type { Failure, FailureCode } from '../counters/failure.ts';
 
 /** What determines whether a failed attempt may be repeated. */
 export type FailedAttempt = {
@@ -18,6 +18,8 @@ export type FailedAttempt = {
 
 /** `renumber` is a retry within a new session. Retries always end at the caller's deadline. */
 export type Decision = 'retry' | 'renumber' | 'fail';
+
+const TRANSIENT: ReadonlySet<FailureCode> = new Set(['unavailable', 'timeout', 'unknown']);
 
 const BACKOFF_FIRST_MS = 2;
 const BACKOFF_MAX_MS = 100;
@@ -45,22 +47,9 @@ export function backoffMs(failures: number, random: number): number {
 /** Whether a later attempt, possibly at another server, can succeed without the caller's help. */
 function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failure): boolean {
   const { code, reason } = failure;
-  switch (code) {
-    case 'unavailable':
-    case 'timeout':
-    case 'unknown':
-      return true;
-    case 'exhausted':
-      // The request table frees space only as IDs expire, and a backoff would delay other calls.
-      return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
-    case 'precondition':
-      if (!isPatient) return reason === 'EPERM';
-      return reason !== 'UPGRADE_PENDING' && reason !== 'WINDOW_EXCEEDED';
-    case 'invalid':
-    case 'outOfRange':
-    case 'notFound':
-    case 'denied':
-    case 'dataLoss':
-      return false;
-  }
+  // The request table frees space only as IDs expire, and a backoff would delay other calls.
+  if (code === 'exhausted') return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
+  if (code !== 'precondition') return TRANSIENT.has(code);
+  if (!isPatient) return reason === 'EPERM';
+  return reason !== 'UPGRADE_PENDING' && reason !== 'WINDOW_EXCEEDED';
 }

@@ -14,6 +14,7 @@ import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } fro
 import { Backpressure } from './backpressure.ts';
 import type {
   Call,
+  CloseCall,
   CounterService,
   ListCall,
   ReadCall,
@@ -238,7 +239,7 @@ export class AtomicServiceCore implements CounterService {
     this.#propose({ deadline, seen, succeeded, failed }, data);
   }
 
-  closeSession(call: Call<void> & { readonly sessionId: number }): void {
+  closeSession(call: CloseCall): void {
     if (isUnsigned(call.sessionId)) this.#propose(call, encodeCloseSession(call.sessionId));
     else call.failed(invalid('session_id: use the ID from RegisterSession'));
   }

@@ -10,7 +10,7 @@ import type { Call, CounterService } from '../../../../proto/counters/service.ts
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { notProposed, type Failure } from '../../../../proto/counters/failure.ts';
-import { INVALID_POSITION, type OriginMetadata } from './origin.ts';
+import { checkPosition, type OriginMetadata } from './origin.ts';
 import {
   GROUP_METADATA,
   MEMBER_METADATA,
@@ -98,7 +98,7 @@ export class ServedGroups {
     const seen = parsePosition(String(sent));
     const rejection =
       origin.checkCaller(call.metadata, isNumbered || closesSession) ??
-      (sent !== '' && seen === undefined ? INVALID_POSITION : undefined);
+      checkPosition(String(sent), seen);
     if (rejection === undefined) handler(group, { seen, succeededWith, failed });
     else failed(rejection);
   }

@@ -6,13 +6,19 @@ import {
   reportedOrigin,
   type CallMetadata,
 } from '../../../../proto/grpc/call-metadata.ts';
+import type { CommitPosition } from '../../../../proto/model/commit-position.ts';
 import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
 
 type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
 
-export const INVALID_POSITION: Failure = invalid(
+const INVALID_POSITION: Failure = invalid(
   'position: the text is not a commit position; send one from a response, unchanged',
 );
+
+/** Returns a failure if a caller has sent a position, and `parsePosition` has rejected it. */
+export function checkPosition(sent: string, seen: CommitPosition | undefined): Failure | undefined {
+  return sent !== '' && seen === undefined ? INVALID_POSITION : undefined;
+}
 
 /** The group's lineage has changed since the stream was opened. */
 export const LINEAGE_CHANGED: Failure = notProposed({

@@ -22,7 +22,7 @@ import { ArgumentError, consistencyOf, listQueryOf } from './arguments.ts';
 import { parseBatch } from './batch.ts';
 import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
-import { INVALID_POSITION } from './origin.ts';
+import { checkPosition } from './origin.ts';
 import { STOPPING, invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
@@ -94,8 +94,8 @@ export class ReceiverStream {
       // entries.
       if (origin.current() !== opened) this.#closeReason ??= LINEAGE_CHANGED;
       const seen = parsePosition(position);
-      const malformed = position !== '' && seen === undefined ? INVALID_POSITION : undefined;
-      const rejection = this.#closeReason ?? this.#checkSize(batches) ?? malformed;
+      const rejection =
+        this.#closeReason ?? this.#checkSize(batches) ?? checkPosition(position, seen);
       for (const batch of batches) this.#handleBatch(batch, seen, rejection);
     });
     call.on('end', () => {
