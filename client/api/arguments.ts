@@ -1,6 +1,5 @@
 // Validates the arguments of calls, including their types, and converts them to operations. Every
 // function throws an AtomicError with the code `invalidArgument`.
-import { Buffer } from 'node:buffer';
 import {
   NAME_BYTES_MAX,
   REQUEST_ID_BYTES_MAX,
@@ -14,6 +13,7 @@ import {
 } from '../../proto/counters/operations/table.ts';
 import { positionOfPageToken, type ListQuery } from '../../proto/counters/service.ts';
 import {
+  checkText,
   operationOf,
   typeName,
   type Dialect,
@@ -145,7 +145,7 @@ export function transactionOperations(operations: readonly TransactionOperation[
 export function requestIdOf({ requestId }: WriteOptions): string | undefined {
   if (requestId === undefined) return undefined;
   if (requestId === '') throw invalidArgument('requestId', 'is empty; use a UUID or omit it');
-  checkText('requestId', requestId, REQUEST_ID_BYTES_MAX);
+  checkString('requestId', requestId, REQUEST_ID_BYTES_MAX);
   return requestId;
 }
 
@@ -165,7 +165,7 @@ export function checkCallOptions({ timeoutMs, signal }: CallOptions): void {
 
 export function listQuery(options: ListOptions): ListQuery {
   const { prefix = '', pageToken = '', pageSize } = options;
-  checkText('prefix', prefix, NAME_BYTES_MAX);
+  checkString('prefix', prefix, NAME_BYTES_MAX);
   checkType('pageToken', pageToken, 'string');
   if (pageSize !== undefined) checkLimit('pageSize', pageSize, PAGE_SIZE_MAX);
   const position = positionOfPageToken(pageToken);
@@ -191,12 +191,8 @@ export function checkType(
   );
 }
 
-function checkText(field: string, text: string, bytesMax: number): void {
+function checkString(field: string, text: string, bytesMax: number): void {
   checkType(field, text, 'string');
-  if (!text.isWellFormed()) {
-    throw invalidArgument(field, 'has an unpaired surrogate; use text that is valid in UTF-8');
-  }
-  const bytes = Buffer.byteLength(text);
-  if (bytes <= bytesMax) return;
-  throw invalidArgument(field, `has ${bytes} bytes, but the limit is ${bytesMax}; shorten it`);
+  const problem = checkText(text, bytesMax);
+  if (problem !== undefined) throw invalidArgument(field, problem);
 }

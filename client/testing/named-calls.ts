@@ -5,10 +5,7 @@ import { AtomicError } from '../errors/atomic-error.ts';
 import { callOf, observedResult, type HistoryRecorder, type HistoryResult } from './history.ts';
 
 /** The client methods that the calls on named counters use. */
-export type NamedTarget = Pick<
-  AtomicClient,
-  'add' | 'lookup' | 'delete' | 'expire' | 'transaction'
->;
+export type NamedTarget = Pick<AtomicClient, 'execute' | 'transaction' | 'delete'>;
 
 type Response = OperationResults[keyof OperationResults];
 
@@ -78,32 +75,11 @@ async function send(
   operations: readonly Operation[],
 ): Promise<{ readonly results: readonly Response[]; readonly failedIndex: number | undefined }> {
   const [first] = operations;
-  const alone =
-    operations.length === 1 && first !== undefined ? sendAlone(client, first) : undefined;
-  if (alone === undefined) return client.transaction(operations);
-  const response = await alone;
-  return {
-    results: [response],
-    failedIndex: 'applied' in response && !response.applied ? 0 : undefined,
-  };
-}
-
-/** Returns undefined for the other operations, whose methods may not report whether the key existed. */
-function sendAlone(client: NamedTarget, operation: Operation): Promise<Response> | undefined {
-  switch (operation.type) {
-    case 'get':
-      return client.lookup(operation.key);
-    case 'add': {
-      const { key, delta, min, max, ttlMs } = operation;
-      return client.add(key, delta, { min, max, ttlMs });
-    }
-    case 'delete':
-      return client.delete(operation.key, { expectedValue: operation.expectedValue });
-    case 'expire':
-      return client.expire(operation.key, operation.ttlMs);
-    default:
-      return undefined;
-  }
+  if (first === undefined || operations.length > 1) return client.transaction(operations);
+  const result = await client.execute(first);
+  const applied =
+    'exchanged' in result ? result.exchanged : !('applied' in result) || result.applied;
+  return { results: [result], failedIndex: applied ? undefined : 0 };
 }
 
 function stateOf(response: Response): { value: bigint; exists: boolean | undefined } {

@@ -48,12 +48,16 @@ export function checkKey(key: Key): string | undefined {
   if (typeof key === 'bigint') return checkInt64(key);
   if (typeof key !== 'string') return `expected a string or a bigint, got ${typeName(key)}`;
   if (key === '') return `is empty; use 1 to ${NAME_BYTES_MAX} bytes`;
-  if (!key.isWellFormed())
-    return 'has an unpaired surrogate; use text that can be encoded as UTF-8';
-  if (key.length * BYTES_PER_CODE_UNIT_MAX <= NAME_BYTES_MAX) return undefined;
-  const bytes = Buffer.byteLength(key);
-  if (bytes <= NAME_BYTES_MAX) return undefined;
-  return `has ${bytes} bytes, but the limit is ${NAME_BYTES_MAX}; shorten or hash it`;
+  return checkText(key, NAME_BYTES_MAX);
+}
+
+/** Returns the cause and the remedy if a text is too long or cannot be encoded as UTF-8. */
+export function checkText(text: string, bytesMax: number): string | undefined {
+  if (!text.isWellFormed()) return 'is not valid UTF-8; encode binary data as hex or base64';
+  if (text.length * BYTES_PER_CODE_UNIT_MAX <= bytesMax) return undefined;
+  const bytes = Buffer.byteLength(text);
+  if (bytes <= bytesMax) return undefined;
+  return `has ${bytes} bytes, but the limit is ${bytesMax}; shorten or hash it`;
 }
 
 /** Returns the type of a value for an error message. */

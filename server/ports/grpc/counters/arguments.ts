@@ -4,6 +4,7 @@ import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
 } from '../../../../proto/counters/operation.ts';
+import { checkText } from '../../../../proto/counters/validation.ts';
 import { Consistency, type ListRequest } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { ReadConsistency } from '../../../raft/index.ts';
 import { positionOfPageToken, type ListQuery } from '../../../../proto/counters/service.ts';
@@ -18,21 +19,15 @@ export class ArgumentError extends Error {
 }
 
 /** @throws ArgumentError if the decoder marked `text` as invalid UTF-8, or if it is too long. */
-export function checkText(field: string, text: string, bytesMax: number): void {
-  if (!text.isWellFormed()) {
-    throw new ArgumentError(`${field}: is not valid UTF-8; encode binary data as hex or base64`);
-  }
-  const bytes = Buffer.byteLength(text);
-  if (bytes <= bytesMax) return;
-  throw new ArgumentError(
-    `${field}: has ${bytes} bytes, but the limit is ${bytesMax}; shorten or hash it`,
-  );
+function checkString(field: string, text: string, bytesMax: number): void {
+  const problem = checkText(text, bytesMax);
+  if (problem !== undefined) throw new ArgumentError(`${field}: ${problem}`);
 }
 
 /** Returns the request ID, or undefined if it is not set. @throws ArgumentError */
 export function requestIdOf(requestId: string | undefined): string | undefined {
   if (requestId === undefined || requestId === '') return undefined;
-  checkText('request_id', requestId, REQUEST_ID_BYTES_MAX);
+  checkString('request_id', requestId, REQUEST_ID_BYTES_MAX);
   return requestId;
 }
 
@@ -61,7 +56,7 @@ export function checkTransactionSize(count: number): void {
 /** Converts a list request. @throws ArgumentError */
 export function listQueryOf(request: ListRequest): ListQuery {
   const { prefix, pageToken, pageSize } = request;
-  checkText('prefix', prefix, NAME_BYTES_MAX);
+  checkString('prefix', prefix, NAME_BYTES_MAX);
   const position = positionOfPageToken(pageToken);
   if (position === undefined) {
     throw new ArgumentError(

@@ -1,5 +1,5 @@
 import type { Operation } from '../../../../proto/counters/operation.ts';
-import { isRead } from '../../../../proto/counters/operations/table.ts';
+import { CLIENT_OPERATIONS, isRead } from '../../../../proto/counters/operations/table.ts';
 import { DONE, resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type {
@@ -88,15 +88,8 @@ function handlerOf<Request extends object>(
 }
 
 function responseOf(operation: BraftOperation, success: boolean, oldValue: bigint): AtomicResponse {
-  const id = operation.key;
-  switch (operation.type) {
-    case 'get':
-      return { success, id, oldValue, newValue: oldValue };
-    case 'exchange':
-      return { success, id, oldValue, newValue: operation.value };
-    case 'compareExchange':
-      return { success, id, oldValue, newValue: success ? operation.newValue : oldValue };
-  }
+  const [, stored] = CLIENT_OPERATIONS[operation.type].api.change(operation, oldValue);
+  return { success, id: operation.key, oldValue, newValue: success ? stored : oldValue };
 }
 
 function isRedirect({ outcome, code }: Failure): boolean {

@@ -17,13 +17,13 @@ import type { CounterPage } from '../../../../proto/counters/service.ts';
 import { operationOf, type Dialect, type Draft } from '../../../../proto/counters/validation.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
-import { ArgumentError, checkText } from './arguments.ts';
+import { ArgumentError } from './arguments.ts';
 
 const NANOS_PER_MS = 1_000_000;
 const NANOS_MAX = 999_999_999;
 
 const DIALECT: Dialect = {
-  nameOf: (field) => wordsOf(field, '_'),
+  nameOf: (field) => (field === 'key' ? 'name' : wordsOf(field, '_')),
   error: (message) => new ArgumentError(message),
 };
 
@@ -72,7 +72,6 @@ function keyOf({ id, name }: OperationRequest): Key {
   if (name === '') {
     throw new ArgumentError(`name: is empty; set a name of 1 to ${NAME_BYTES_MAX} bytes, or an id`);
   }
-  checkText('name', name, NAME_BYTES_MAX);
   return name;
 }
 
