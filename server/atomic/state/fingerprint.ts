@@ -1,6 +1,5 @@
 import { readWord } from '../../../proto/counters/words.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
-import { absorb, finish, rotated } from './state-hash.ts';
 
 /** A batch as a log entry holds it. */
 export type LoggedBatch = WriteBatch & {
@@ -21,16 +20,22 @@ export function fingerprintOf({
   const wordsEnd = bytes.length & ~3;
   let rest = transaction === true ? 1 : 0;
   for (let at = wordsEnd; at < bytes.length; at++) rest = (rest << 8) | (bytes[at] ?? 0);
-  let low = absorb(bytes.length, rest);
-  let high = absorb(absorb(~bytes.length, requestId.length), rest);
+  let low = mixed(mixed(0, bytes.length), rest);
+  let high = mixed(low, requestId.length);
   for (let at = 0; at < wordsEnd; at += 4) {
     const word = readWord(bytes, at);
-    low = absorb(low, word);
-    high = absorb(high, rotated(word, 16));
+    low = mixed(low, word);
+    high = mixed(high, (word << 11) | (word >>> 21));
   }
   for (let at = 0; at < requestId.length; at++) {
-    low = absorb(low, requestId.charCodeAt(at));
-    high = absorb(high, requestId.charCodeAt(at) << 16);
+    low = mixed(low, requestId.charCodeAt(at));
+    high = mixed(high, requestId.charCodeAt(at) << 11);
   }
-  return (finish(high) >>> 11) * 2 ** 32 + (finish(low) >>> 0);
+  return (mixed(high, 0) >>> 11) * 2 ** 32 + (low >>> 0);
+}
+
+/** Every step is reversible, so batches that differ in one word never have the same fingerprint. */
+function mixed(hash: number, word: number): number {
+  const product = Math.imul(hash ^ word, 0x9e3779b1);
+  return (product ^ (product >>> 15)) + 0x7f4a7c15 | 0;
 }

@@ -52,17 +52,17 @@ function rest(start: number, second: number, third: number, fourth: number): num
 }
 
 /** One mixing round of 32-bit MurmurHash3; `finish` is its finalizer. */
-export function absorb(hash: number, word: number): number {
+function absorb(hash: number, word: number): number {
   const scrambled = Math.imul(rotated(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593);
   return (Math.imul(rotated(hash ^ scrambled, 13), 5) + 0xe6546b64) | 0;
 }
 
-export function finish(hash: number): number {
+function finish(hash: number): number {
   let mixed = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
   return mixed ^ (mixed >>> 16);
 }
 
-export function rotated(word: number, bits: number): number {
+function rotated(word: number, bits: number): number {
   return (word << bits) | (word >>> (32 - bits));
 }
