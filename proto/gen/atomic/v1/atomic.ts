@@ -91,6 +91,7 @@ export namespace Consistency {
 
 /**
  * Makes a write exactly-once: a retry with the same sequence number returns the stored result.
+ * Resend a batch whole and unchanged; other arguments with its numbers fail with INVALID_ARGUMENT.
  * It requires a registered session; `request_id` is the simpler alternative.
  */
 export interface WriteId {
@@ -99,7 +100,8 @@ export interface WriteId {
   sequence: number;
   /**
    * The lowest sequence number whose result the client has not received. The server may discard the
-   * results below it.
+   * results below it. A batch must start at this number or end within 8,192 numbers of it;
+   * otherwise it fails with INVALID_ARGUMENT and the reason WINDOW_EXCEEDED.
    */
   lowestPending: number;
 }
@@ -3918,7 +3920,10 @@ export const AtomicServiceService = {
     responseSerialize: (value: SessionResponse): Buffer => Buffer.from(SessionResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SessionResponse => SessionResponse.decode(value),
   },
-  /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
+  /**
+   * Opens a session for exactly-once writes. Its ID is random. Keep it secret: any caller that has
+   * the ID can write in the session and close it.
+   */
   registerSession: {
     path: "/atomic.v1.AtomicService/RegisterSession" as const,
     requestStream: false as const,
@@ -3971,7 +3976,10 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
    * Members forward calls to the leader on this stream, as peers with the metadata `atomic-member`.
    */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
-  /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
+  /**
+   * Opens a session for exactly-once writes. Its ID is random. Keep it secret: any caller that has
+   * the ID can write in the session and close it.
+   */
   registerSession: handleUnaryCall<RegisterSessionRequest, RegisterSessionResponse>;
   /** Releases a session and its stored results. Closing an unknown session succeeds. */
   closeSession: handleUnaryCall<CloseSessionRequest, CloseSessionResponse>;
@@ -4110,7 +4118,10 @@ export interface AtomicServiceClient extends Client {
   session(): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(options: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;
-  /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
+  /**
+   * Opens a session for exactly-once writes. Its ID is random. Keep it secret: any caller that has
+   * the ID can write in the session and close it.
+   */
   registerSession(
     request: RegisterSessionRequest,
     callback: (error: ServiceError | null, response: RegisterSessionResponse) => void,

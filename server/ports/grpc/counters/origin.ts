@@ -27,7 +27,7 @@ export const LINEAGE_CHANGED: Failure = notProposed({
   message: 'the group has moved to another lineage since this stream was opened: open a new stream',
 });
 
-/** A session ID is a log index, so after a reset the same ID may belong to another client. */
+/** After a reset, a session may lack its latest results, so it could apply a resent write again. */
 const SESSIONS_INVALIDATED: Failure = notProposed({
   code: 'unavailable',
   reason: 'ESTALE',

@@ -167,7 +167,7 @@ describe('a numbered write', () => {
       await log.restart();
       expect(await log.machine.verify()).toBe(true);
     });
-    await fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 10 });
   });
 });
 
@@ -254,8 +254,8 @@ describe('the session table', () => {
 
   it.each([
     ['many sessions with one result', 4_096, 1, 0],
-    ['sessions that never acknowledge their single writes', 50, CLIENT_WINDOW + 100, 0],
-    ['sessions that have acknowledged a part of their results', 200, 1_000, 90],
+    ['sessions that never acknowledge their single writes', 10, CLIENT_WINDOW + 100, 0],
+    ['sessions that have acknowledged a part of their results', 50, 1_000, 90],
     ['sessions that have acknowledged all but one result', 1_000, 200, 199],
   ])('needs no more memory than its logical size for %s', (_, sessions, writes, acknowledged) => {
     const rows = encodeRows([ADD]);

@@ -86,7 +86,7 @@ describe('a client that learns of the new lineage', () => {
     expect(client.lineage).toBe(NEW.lineage);
   });
 
-  it('drops its exactly-once session, whose ID may belong to another client in the new lineage', async () => {
+  it('drops its exactly-once session, whose latest results the new lineage may lack', async () => {
     const old = await serve({ origin: OLD });
     const survivor = await serve({ origin: OLD, leader: () => undefined });
     const client = clientOf([old, survivor], { exactlyOnce: true });
