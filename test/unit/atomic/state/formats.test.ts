@@ -32,8 +32,8 @@ describe('the data format', () => {
     const log = importedState();
     const id = (offset: number) => ({
       sessionId: log.index + offset,
-      sequence: 1,
-      lowestPending: 1,
+      sequence: 2 ** 33 + offset,
+      lowestPending: 2 ** 33,
     });
     const rows = encodeRows([increment('page-views', 9_000), increment(7n), increment('b', 1)]);
     const batch = { rows, transaction: true, requestId: 'r', writeId: id(2) };
@@ -46,6 +46,7 @@ describe('the data format', () => {
       encodeCloseSession(4),
     ];
     for (const data of entries) log.apply(data);
+    expect(log.state.sessions.digest.clients.results).toBe(rows.count);
     expect([
       sha256(Buffer.concat(entries)),
       log.state.hash().toString(16),

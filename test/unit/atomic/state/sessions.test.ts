@@ -23,6 +23,8 @@ import { StateLog, increment, type BatchOptions } from '../../../support/state-l
 const { clientSessionsMax, memberSessionsMax } = DEFAULT_SERVICE_LIMITS;
 const ADD = increment('a');
 const adds = (count: number): Operation[] => Array.from({ length: count }, () => ADD);
+/** V8 may also free compiled code between two measurements. */
+const HEAP_NOISE_BYTES = 300_000;
 const FULL_WINDOW = {
   client: encodeRows(adds(CLIENT_WINDOW)),
   member: encodeRows(adds(MEMBER_WINDOW)),
@@ -255,7 +257,7 @@ describe('the session table', () => {
   it.each([
     ['many sessions with one result', 4_096, 1, 0],
     ['sessions that never acknowledge their single writes', 10, CLIENT_WINDOW + 100, 0],
-    ['sessions that have acknowledged a part of their results', 50, 1_000, 90],
+    ['sessions that have acknowledged a part of their results', 200, 1_000, 90],
     ['sessions that have acknowledged all but one result', 1_000, 200, 199],
   ])('needs no more memory than its logical size for %s', (_, sessions, writes, acknowledged) => {
     const rows = encodeRows([ADD]);
@@ -276,7 +278,7 @@ describe('the session table', () => {
     const withSessions = usedBytes();
     log.machine = newLog().machine;
     const sessionsUse = withSessions - usedBytes();
-    expect(sessionsUse).toBeLessThanOrEqual(sessionBytes);
+    expect(sessionsUse).toBeLessThanOrEqual(sessionBytes + HEAP_NOISE_BYTES);
     expect(sessionsUse).toBeGreaterThan(sessionBytes / 4);
   });
 });
