@@ -4,13 +4,13 @@ import type { ConnectionFlags } from './kube/connection.ts';
 import { explain, type ExplainFlags } from './commands/explain.ts';
 import { describeFailure, UsageError } from './io/failure.ts';
 import { showPlan, type PlanFlags } from './commands/plan.ts';
-import type { PluginDependencies } from './dependencies.ts';
+import type { PluginDependencies } from './io/dependencies.ts';
 import { recoverCommand } from './recover/recover-commands.ts';
 import { showStatus, type StatusFlags } from './commands/status.ts';
 import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
 import type { Terminal } from './io/terminal.ts';
 import { transferLeader } from './commands/transfer.ts';
-import { outputOption, parseReplicas, parseVersion, timeoutOption } from './options.ts';
+import { outputOption, parseReplicas, parseVersion, timeoutOption } from './io/options.ts';
 
 /** Dependencies of the whole program, supplied by `run` or by a test. */
 export type ProgramDependencies = {

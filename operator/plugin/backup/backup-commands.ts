@@ -1,10 +1,10 @@
 import { Command } from 'commander';
 import { atomicClusterSpecSchema } from '../../api/atomic-cluster.ts';
 import type { RestoreSource } from '../../api/backup-spec.ts';
-import type { CommandContext } from '../dependencies.ts';
+import type { CommandContext } from '../io/dependencies.ts';
 import { UsageError } from '../io/failure.ts';
-import { omitUndefined } from '../omit-undefined.ts';
-import { outputOption, parseReplicas, parseVersion, timeoutOption } from '../options.ts';
+import { omitUndefined } from '../io/omit-undefined.ts';
+import { outputOption, parseReplicas, parseVersion, timeoutOption } from '../io/options.ts';
 import { locationOf, locationOptions, type LocationFlags } from './location-flags.ts';
 import { restoreCluster, type RestoreRequest } from './restore-cluster.ts';
 import { takeBackup } from './take-backup.ts';

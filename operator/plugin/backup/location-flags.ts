@@ -2,7 +2,7 @@ import { Option } from 'commander';
 import { backupLocationSchema, type BackupLocation } from '../../api/backup-spec.ts';
 import { locationRejection } from '../../resources/backup-location.ts';
 import { UsageError } from '../io/failure.ts';
-import { omitUndefined } from '../omit-undefined.ts';
+import { omitUndefined } from '../io/omit-undefined.ts';
 import { flagsText } from '../render/flags-text.ts';
 
 /** The flags that complete a location. The URL is given by `--to` or `--from`. */

@@ -6,7 +6,7 @@ import type { RestoreSource } from '../../api/backup-spec.ts';
 import { conditionOf } from '../../api/condition.ts';
 import { apiVersionOf } from '../../controller/kubernetes-object.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
 import { clusterPermission, createCluster } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';

@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
 import type { BackupLocation } from '../../api/backup-spec.ts';
 import { ApiError } from '../../controller/api-error.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
 import { findActive } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';
 import { withPermission } from '../kube/permissions.ts';
-import { omitUndefined } from '../omit-undefined.ts';
+import { omitUndefined } from '../io/omit-undefined.ts';
 import { backupPermission, phaseLine } from './backup-object.ts';
 import { restoreCommandText } from './location-flags.ts';
 

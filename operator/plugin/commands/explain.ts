@@ -1,7 +1,7 @@
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
 import { eventMessageOf } from '../../cluster/execute/action-event.ts';
-import type { CommandContext } from '../dependencies.ts';
+import type { CommandContext } from '../io/dependencies.ts';
 import { adviceFor, OPERATOR_PODS } from '../render/advice.ts';
 import {
   backupAdvice,

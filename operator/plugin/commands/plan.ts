@@ -1,5 +1,5 @@
 import type { Observed } from '../../observation/observed.ts';
-import type { CommandContext } from '../dependencies.ts';
+import type { CommandContext } from '../io/dependencies.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { observeCluster, type Goal, type ClusterObservation } from '../observe/observe-cluster.ts';

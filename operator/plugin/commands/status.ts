@@ -1,9 +1,9 @@
 import { conditionOf } from '../../api/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { findCluster, listClusters } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import { omitUndefined } from '../omit-undefined.ts';
+import { omitUndefined } from '../io/omit-undefined.ts';
 import { observeCluster } from '../observe/observe-cluster.ts';
 import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
 import { eventLines, listText, summaryText, type SummaryRow } from './summary-text.ts';

@@ -1,6 +1,6 @@
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
-import type { CommandContext } from '../dependencies.ts';
+import type { CommandContext } from '../io/dependencies.ts';
 import { clusterPermission, findCluster } from '../kube/clusters.ts';
 import { withPermission } from '../kube/permissions.ts';
 

@@ -5,7 +5,7 @@ import { identityIn, secretToSend, type SecretObject } from '../../resources/sec
 import { authSecretName, ordinalOf, peerId, podName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import { memberCertificateName } from '../../resources/tls.ts';
-import type { CommandContext, OpenReplica, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, OpenReplica, PluginDependencies } from '../io/dependencies.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';

@@ -2,7 +2,7 @@ import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 import { withPermission, type Permission } from './permissions.ts';
 
 const RESOURCE = `${ATOMIC_CLUSTER.plural}.${ATOMIC_CLUSTER.group}`;

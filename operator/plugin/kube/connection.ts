@@ -9,7 +9,7 @@ import { PODS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
 import { flagsText } from '../render/flags-text.ts';
 import { forwardPort } from './port-forward.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 
 const PAGE_TIMEOUT_MS = 3_000;
 const PAGE_BYTES_MAX = 1024 * 1024;

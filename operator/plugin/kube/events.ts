@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import { EVENTS, type EventObject } from '../../controller/event-recorder.ts';
 import { ordinalOf } from '../../api/names.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 import type { PermissionTracker } from './permissions.ts';
 
 const SHOWN_MAX = 10;

@@ -1,7 +1,7 @@
 import { delay } from '../../controller/clock.ts';
 import type { KubernetesObject, ResourceType } from '../../controller/kubernetes-object.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { describeFailure, PluginError } from '../io/failure.ts';
 import { OPERATOR_PODS } from '../render/advice.ts';
 import { durationText } from '../render/text.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { ApiError } from '../../controller/api-error.ts';
-import type { PodKey } from '../dependencies.ts';
+import type { PodKey } from '../io/dependencies.ts';
 
 const LOOPBACK = '127.0.0.1';
 

@@ -26,7 +26,7 @@ import { ANNOTATIONS, hostOf, LABELS, ordinalOf } from '../../api/names.ts';
 import { CLAIMS, NODES, PODS, STATEFUL_SETS, VOLUMES } from '../../resources/resource-types.ts';
 import { podTemplate, templateHash } from '../../resources/stateful-set.ts';
 import { readPages, type Pages } from '../kube/status-page.ts';
-import type { PluginDependencies, PodKey } from '../dependencies.ts';
+import type { PluginDependencies, PodKey } from '../io/dependencies.ts';
 import { listRecoveries, recoveryPermission, inProgress } from '../recover/find-recovery.ts';
 import { PermissionTracker, type Permission } from '../kube/permissions.ts';
 import { observedReplicas } from './observed-group.ts';

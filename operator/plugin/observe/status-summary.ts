@@ -2,7 +2,7 @@ import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.
 import { conditionOf } from '../../api/condition.ts';
 import type { PodView } from '../../observation/observed.ts';
 import { claimName, ordinalOf } from '../../api/names.ts';
-import { omitUndefined } from '../omit-undefined.ts';
+import { omitUndefined } from '../io/omit-undefined.ts';
 import type { ClusterObservation } from './observe-cluster.ts';
 import { unhealthyConditions, recoveryAdvice } from './unhealthy-conditions.ts';
 import type { PageMember } from '../kube/status-page.ts';

@@ -4,7 +4,7 @@ import { delay } from '../../controller/clock.ts';
 import { isReady, type PodObject } from '../../observation/kubernetes-objects.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PODS } from '../../resources/resource-types.ts';
-import type { PluginDependencies, CommandContext } from '../dependencies.ts';
+import type { PluginDependencies, CommandContext } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
 import { findActive } from '../kube/clusters.ts';
 import { requireRecoveryInProgress, stateOf } from './find-recovery.ts';

@@ -1,7 +1,7 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 import { commandText, isApproved, stateLine, stateOf } from './find-recovery.ts';
 import { approveFlags, rejection } from './next-steps.ts';
 

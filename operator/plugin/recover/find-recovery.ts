@@ -4,7 +4,7 @@ import { byAge } from '../../controller/kubernetes-object.ts';
 import { isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { ClusterName } from '../../api/names.ts';
 import { PluginError } from '../io/failure.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 import { withPermission, type Permission } from '../kube/permissions.ts';
 
 const { plural, group } = ATOMIC_CLUSTER_RECOVERY;

@@ -1,7 +1,7 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
 import { isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PluginError } from '../io/failure.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { followObject, type Followed } from '../kube/follow-object.ts';
 import {
   commandText,

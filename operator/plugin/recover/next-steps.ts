@@ -2,7 +2,7 @@ import type { RecoveryPlan, RecoveryReplica } from '../../api/atomic-cluster-rec
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PluginError } from '../io/failure.ts';
 import { OPERATOR_PODS } from '../render/advice.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 import {
   commandText,
   isApproved,

@@ -6,7 +6,7 @@ import { hasStarted } from '../../recovery/phases/step-of.ts';
 import { ordinalOf } from '../../api/names.ts';
 import { PluginError } from '../io/failure.ts';
 import { readPages } from '../kube/status-page.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PermissionTracker, withPermission } from '../kube/permissions.ts';
 import { findActive } from '../kube/clusters.ts';
 import {

@@ -1,10 +1,10 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
-import type { CommandContext } from '../dependencies.ts';
+import type { CommandContext } from '../io/dependencies.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';
 import { showRecovery } from './recovery-status.ts';
 import { RESOLUTIONS, resolveRecovery, type ResolutionName } from './resolve-recovery.ts';
-import { outputOption, timeoutOption } from '../options.ts';
+import { outputOption, timeoutOption } from '../io/options.ts';
 
 const TIMEOUT = '10m';
 

@@ -3,7 +3,7 @@ import { PluginError } from '../io/failure.ts';
 import { showView, type View } from '../render/view.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { stateLine, recoveriesOf, stateOf, inProgress } from './find-recovery.ts';
-import type { CommandContext } from '../dependencies.ts';
+import type { CommandContext } from '../io/dependencies.ts';
 import { recoveryText } from './recovery-text.ts';
 
 /** `kubectl atomic recover status`: prints the recovery in progress, or else the latest one. */

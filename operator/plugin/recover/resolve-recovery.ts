@@ -1,6 +1,6 @@
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { findActive } from '../kube/clusters.ts';
 import {
   commandText,

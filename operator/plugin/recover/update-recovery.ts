@@ -5,7 +5,7 @@ import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { SUBJECT_ACCESS_REVIEWS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
-import type { PluginDependencies } from '../dependencies.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 import { canI, withPermission } from '../kube/permissions.ts';
 import { recoveryPermission, requireRecoveryInProgress } from './find-recovery.ts';
 

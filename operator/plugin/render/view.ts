@@ -1,6 +1,6 @@
 import { delay } from '../../controller/clock.ts';
 import { timestamp } from '../../controller/kubernetes-time.ts';
-import type { CommandContext, PluginDependencies } from '../dependencies.ts';
+import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { describeFailure } from '../io/failure.ts';
 import type { Terminal } from '../io/terminal.ts';
 

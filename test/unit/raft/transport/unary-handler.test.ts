@@ -1,4 +1,4 @@
-import { status, type ServerUnaryCall } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import { RaftError } from '../../../../proto/model/error.ts';
 import { silentLogger, type LogFields } from '../../../../proto/model/logger.ts';
@@ -13,7 +13,7 @@ async function outcomeOf(error: Error) {
   });
   const call = { getPeer: () => '127.0.0.1:1', getPath: () => '/m' };
   const ending = await new Promise((resolve) => {
-    handler(call as ServerUnaryCall<unknown, never>, resolve);
+    Reflect.apply(handler, undefined, [call, resolve]);
   });
   return { ending, logged };
 }

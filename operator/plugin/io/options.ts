@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { REPLICAS_MAX } from '../api/voters.ts';
-import { durationMs } from '../api/duration.ts';
+import { REPLICAS_MAX } from '../../api/voters.ts';
+import { durationMs } from '../../api/duration.ts';
 
 export function outputOption(): Option {
   return new Option('-o, --output <format>', 'output format')

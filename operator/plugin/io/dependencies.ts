@@ -1,8 +1,8 @@
-import type { ReplicaTls } from '../../client/index.ts';
-import type { KubernetesApi } from '../controller/api-client.ts';
-import type { Clock } from '../controller/clock.ts';
-import type { Replica } from '../observation/replicas.ts';
-import type { Terminal } from './io/terminal.ts';
+import type { ReplicaTls } from '../../../client/index.ts';
+import type { KubernetesApi } from '../../controller/api-client.ts';
+import type { Clock } from '../../controller/clock.ts';
+import type { Replica } from '../../observation/replicas.ts';
+import type { Terminal } from './terminal.ts';
 
 export type PodKey = { readonly namespace: string; readonly name: string };
 
