@@ -2,7 +2,11 @@ import { randomUUID, createHash } from 'node:crypto';
 import { bytesOf } from '../../api/quantity.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
-import type { KubernetesObject, OwnerReference } from '../../controller/kubernetes-object.ts';
+import type {
+  KubernetesObject,
+  OwnerReference,
+  ObjectKey,
+} from '../../controller/kubernetes-object.ts';
 import {
   ANNOTATIONS,
   claimName,
@@ -11,24 +15,20 @@ import {
   peerId,
   podName,
   type ClusterName,
+  commonLabels,
 } from '../../api/names.ts';
 import {
   CLAIMS,
   CONTROLLER_REVISIONS,
   PODS,
   STATEFUL_SETS,
+  JOBS,
 } from '../../resources/resource-types.ts';
-import { statefulSet, type PodTemplate } from '../../resources/stateful-set.ts';
+import { statefulSet, type PodTemplate, claimSpec } from '../../resources/stateful-set.ts';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
-import {
-  isRestoreAction,
-  type Action,
-  type MembershipAction,
-  type RestoreAction,
-} from '../plan/action.ts';
-import { executeRestoreAction } from './restore-actions.ts';
+import type { Action, MembershipAction } from '../plan/action.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
-import type { ClaimObject } from '../../observation/kubernetes-objects.ts';
+import { type ClaimObject, serverContainerOf } from '../../observation/kubernetes-objects.ts';
 import { StaleObservation, type Observation } from '../../observation/observe.ts';
 import { replacementPatch } from '../../controller/merge-patch.ts';
 import {
@@ -40,12 +40,18 @@ import {
   type OwnerDependencies,
 } from '../objects/ownership.ts';
 import type { ReplicaActions, Replicas } from '../../observation/replicas.ts';
+import { ownClaimAnnotations, claimMetadata } from '../../resources/custom-metadata.ts';
+import { limiterFor } from '../../api/limits.ts';
+import { restoreStatusSchema } from '../../api/backup-spec.ts';
+import { restoreJob } from '../../resources/restore-job.ts';
 
 /** Separate field manager for `spec.replicas`, so that applying other fields never changes it. */
 const SCALE_MANAGER = `${OPERATOR}-scale`;
 const CALL_TIMEOUT_MS = 5_000;
 /** A membership change waits for new members to catch up. It is retried after this timeout. */
 const CHANGE_TIMEOUT_MS = 10_000;
+
+const withinLimits = limiterFor(restoreStatusSchema);
 
 export type ExecutionDependencies = {
   readonly api: KubernetesApi;
@@ -73,7 +79,7 @@ export async function execute(
 ): Promise<void> {
   const live = await confirm(observation, deps);
   try {
-    await dispatch(action, observation, { ...deps, live });
+    await dispatch(action, { ...deps, observation, live });
   } catch (error) {
     if (error instanceof ApiError && error.isConflict) throw new StaleObservation(error.message);
     throw error;
@@ -82,15 +88,18 @@ export async function execute(
 
 type LiveStatefulSet = KubernetesObject & { readonly spec?: { readonly template?: unknown } };
 
-/** Dependencies plus the live StatefulSet, which was confirmed to match the observation. */
-type ConfirmedDependencies = ExecutionDependencies & { readonly live: LiveStatefulSet | undefined };
+/** The dependencies, the observation, and the live StatefulSet that was confirmed to match it. */
+type Context = ExecutionDependencies & {
+  readonly observation: Observation;
+  readonly live: LiveStatefulSet | undefined;
+};
 
 /** Checks the observation against the API server, because the caches may lag. */
 async function confirm(
   observation: Observation,
   { api, owner, resourceVersions }: ExecutionDependencies,
 ): Promise<LiveStatefulSet | undefined> {
-  const key = { namespace: observation.namespace, name: observation.name };
+  const key = keyOf(observation);
   const [cluster, set] = await Promise.all([
     api.get(ATOMIC_CLUSTER, key),
     api.get<LiveStatefulSet>(STATEFUL_SETS, key),
@@ -112,96 +121,130 @@ async function confirmOwner(set: KubernetesObject, deps: OwnerDependencies): Pro
   if (isUnknown) await adopt(STATEFUL_SETS, set, deps);
 }
 
-async function dispatch(
-  action: Action,
-  observation: Observation,
-  deps: ConfirmedDependencies,
-): Promise<void> {
-  if (isServerAction(action)) return callServer(action, observation, deps);
-  if (isRestoreAction(action)) return executeRestoreAction(action, observation, deps);
-  if (isPodOrClaimAction(action)) return changePodOrClaim(action, observation, deps);
-  return changeStatefulSet(action, observation, deps);
-}
-
-const SERVER_ACTIONS = [
-  'bootstrap',
-  'claimFence',
-  'joinFresh',
-  'addPeer',
-  'removePeer',
-  'changePeers',
-  'transferLeader',
-] as const;
-const POD_OR_CLAIM_ACTIONS = [
-  'evictPod',
-  'deletePod',
-  'quarantineClaim',
-  'releaseClaim',
-  'deleteClaim',
-  'growClaim',
-] as const;
-
-type ServerAction = ActionOf<(typeof SERVER_ACTIONS)[number]>;
-type PodOrClaimAction = ActionOf<(typeof POD_OR_CLAIM_ACTIONS)[number]>;
-
-function isServerAction(action: Action): action is ServerAction {
-  return SERVER_ACTIONS.some((type) => type === action.type);
-}
-
-function isPodOrClaimAction(action: Action): action is PodOrClaimAction {
-  return POD_OR_CLAIM_ACTIONS.some((type) => type === action.type);
-}
-
+type Executors = {
+  readonly [T in Action['type']]: (action: ActionOf<T>, context: Context) => Promise<unknown>;
+};
 type ActionOf<T extends Action['type']> = Extract<Action, { readonly type: T }>;
 
-async function changeStatefulSet(
-  action: Exclude<Action, ServerAction | PodOrClaimAction | RestoreAction>,
-  observation: Observation,
-  { api, owner, resourceVersions, live }: ConfirmedDependencies,
-): Promise<void> {
-  const key = { namespace: observation.namespace, name: observation.name };
-  switch (action.type) {
-    case 'recordClusterId': {
-      const clusterID = action.clusterId ?? randomUUID();
-      const metadata = { resourceVersion: resourceVersions.cluster };
-      const body = { metadata, status: { clusterID } };
-      await api.patch(ATOMIC_CLUSTER, key, { body, subresource: 'status' });
-      return;
-    }
-    case 'createStatefulSet': {
-      await ensureSecret(api, observation, owner);
-      const object = desiredStatefulSet(observation, owner);
-      const spec = { ...object.spec, replicas: action.replicas };
-      await api.create(STATEFUL_SETS, { ...object, spec });
-      return;
-    }
-    case 'setReplicas': {
-      const { uid } = observation.statefulSet ?? {};
-      const metadata = { uid, resourceVersion: resourceVersions.statefulSet };
-      const body = { metadata, spec: { replicas: action.replicas } };
-      await api.patch(STATEFUL_SETS, key, { body, fieldManager: SCALE_MANAGER });
-      return;
-    }
-    case 'applyTemplate':
-      return replaceTemplate(api, desiredStatefulSet(observation, owner), live);
-    case 'orphanPods': {
-      const { statefulSet: resourceVersion } = resourceVersions;
-      const preconditions = { uid: action.uid, ...(resourceVersion && { resourceVersion }) };
-      const options = { preconditions, propagationPolicy: 'Orphan' } as const;
-      return api.delete(STATEFUL_SETS, key, options);
-    }
-    case 'rollBack':
-      return rollBack(action, observation, { api, owner, live });
-  }
+function dispatch<T extends Action['type']>(action: ActionOf<T> & { type: T }, context: Context) {
+  return EXECUTORS[action.type](action, context);
+}
+
+const EXECUTORS: Executors = {
+  recordClusterId: ({ clusterId = randomUUID() }, { api, observation, resourceVersions }) => {
+    const metadata = { resourceVersion: resourceVersions.cluster };
+    const body = { metadata, status: { clusterID: clusterId } };
+    return api.patch(ATOMIC_CLUSTER, keyOf(observation), { body, subresource: 'status' });
+  },
+  createStatefulSet: async ({ replicas }, { api, observation, owner }) => {
+    await ensureSecret(api, observation, owner);
+    const object = desiredStatefulSet(observation, owner);
+    await api.create(STATEFUL_SETS, { ...object, spec: { ...object.spec, replicas } });
+  },
+  setReplicas: ({ replicas }, { api, observation, resourceVersions }) => {
+    const { uid } = observation.statefulSet ?? {};
+    const metadata = { uid, resourceVersion: resourceVersions.statefulSet };
+    const body = { metadata, spec: { replicas } };
+    return api.patch(STATEFUL_SETS, keyOf(observation), { body, fieldManager: SCALE_MANAGER });
+  },
+  applyTemplate: (_, { api, observation, owner, live }) =>
+    replaceTemplate(api, desiredStatefulSet(observation, owner), live),
+  orphanPods: ({ uid }, { api, observation, resourceVersions }) => {
+    const { statefulSet: resourceVersion } = resourceVersions;
+    const preconditions = { uid, ...(resourceVersion && { resourceVersion }) };
+    const options = { preconditions, propagationPolicy: 'Orphan' } as const;
+    return api.delete(STATEFUL_SETS, keyOf(observation), options);
+  },
+  rollBack,
+
+  bootstrap: async ({ clusterId }, context) => {
+    const { api, observation } = context;
+    await serverOf(context, 0).bootstrap(peerId(observation, 0), clusterId, CALL_TIMEOUT_MS);
+    // With the cluster ID on the first claim, an empty disk is never bootstrapped again.
+    const metadata = { annotations: { [ANNOTATIONS.clusterId]: clusterId } };
+    await api.patch(CLAIMS, claimKey(observation, 0), { body: { metadata } });
+  },
+  joinFresh: ({ ordinal, incarnation, discardHistory = false }, context) =>
+    serverOf(context, ordinal).joinFresh(
+      peerId(context.observation, ordinal),
+      { oldIncarnation: incarnation, discardHistory },
+      CALL_TIMEOUT_MS,
+    ),
+  claimFence: async ({ fence, configurationIndex: expectedConfigurationIndex }, context) => {
+    const id = `claim-${context.instance}-${fence}`;
+    const claim = { fence, expectedConfigurationIndex, operationId: id };
+    await leaderOf(context).claimOperator(claim, CALL_TIMEOUT_MS);
+    context.fenceClaimed(fence);
+  },
+  addPeer: changeMembership,
+  removePeer: changeMembership,
+  changePeers: changeMembership,
+  transferLeader: ({ to }, context) =>
+    leaderOf(context).transferLeader(peerId(context.observation, to), CALL_TIMEOUT_MS),
+
+  evictPod: ({ ordinal, uid }, { api, observation }) =>
+    api.evict(podKey(observation, ordinal), { uid }),
+  deletePod: ({ ordinal, uid }, { api, observation }) =>
+    api.delete(PODS, podKey(observation, ordinal), { preconditions: { uid } }),
+  quarantineClaim: setQuarantine,
+  releaseClaim: setQuarantine,
+  growClaim: async ({ ordinal, uid, size }, { api, observation }) => {
+    await confirmSizes(observation, api);
+    const body = { metadata: { uid }, spec: { resources: { requests: { storage: size } } } };
+    await api.patch(CLAIMS, claimKey(observation, ordinal), { body });
+  },
+  deleteClaim: ({ ordinal, uid }, { api, observation }) =>
+    api.delete(CLAIMS, claimKey(observation, ordinal), { preconditions: { uid } }),
+
+  createClaim: ({ ordinal }, { api, observation }) => {
+    const { name, spec } = observation;
+    const metadata = { ...claimKey(observation, ordinal), ...claimMetadata(name, spec.storage) };
+    return api.create(CLAIMS, { metadata, spec: claimSpec(spec.storage, spec.storage.size) });
+  },
+  startRestoreJob: ({ job, task }, { api, observation, owner }) => {
+    const { image = '' } = serverContainerOf(observation.template.spec) ?? {};
+    return api.create(JOBS, restoreJob(observation, { job, task, id: owner.uid, image, owner }));
+  },
+  deleteRestoreJob: ({ job: name, uid }, { api, observation: { namespace } }) => {
+    const options = { preconditions: { uid }, propagationPolicy: 'Background' } as const;
+    return api.delete(JOBS, { namespace, name }, options);
+  },
+  recordRestore: ({ restore }, { api, observation, owner }) => {
+    const body = { metadata: { uid: owner.uid }, status: { restore: withinLimits(restore) } };
+    return api.patch(ATOMIC_CLUSTER, keyOf(observation), { body, subresource: 'status' });
+  },
+  takeClaim: ({ ordinal, uid, isSeed, previousData }, { api, observation, owner }) => {
+    const { namespace, name } = observation;
+    const annotations = {
+      [ANNOTATIONS.clusterId]: null,
+      [ANNOTATIONS.original]: null,
+      [ANNOTATIONS.quarantinedAt]: null,
+      ...(previousData !== undefined && { [ANNOTATIONS.previousData]: previousData }),
+      ...(isSeed && ownClaimAnnotations({ namespace, uid }, owner.uid)),
+    };
+    const body = { metadata: { uid, labels: commonLabels(name), annotations } };
+    return api.patch(CLAIMS, claimKey(observation, ordinal), { body });
+  },
+};
+
+function keyOf({ namespace, name }: ClusterName): ObjectKey {
+  return { namespace, name };
+}
+
+function podKey({ namespace, name }: ClusterName, ordinal: number): ObjectKey {
+  return { namespace, name: podName(name, ordinal) };
+}
+
+function claimKey({ namespace, name }: ClusterName, ordinal: number): ObjectKey {
+  return { namespace, name: claimName(name, ordinal) };
 }
 
 /** Restores the pod template of an older revision from its ControllerRevision. */
 async function rollBack(
   { revision, failedTemplate, reason }: ActionOf<'rollBack'>,
-  observation: Observation,
-  { api, owner, live }: Pick<ConfirmedDependencies, 'api' | 'owner' | 'live'>,
+  { api, observation, owner, live }: Context,
 ): Promise<void> {
-  const key = { namespace: observation.namespace, name: observation.name };
+  const key = keyOf(observation);
   // Record the failed template first, so that it is not retried after a crash.
   const body = { status: { failedTemplate, failedTemplateReason: reason } };
   await api.patch(ATOMIC_CLUSTER, key, { body, subresource: 'status' });
@@ -245,56 +288,19 @@ async function replaceTemplate(
   await api.patch(STATEFUL_SETS, desired.metadata, { body, fieldManager: OPERATOR });
 }
 
-async function callServer(
-  action: ServerAction,
-  observation: Observation,
-  { api, replicas, instance, fenceClaimed }: ExecutionDependencies,
-): Promise<void> {
-  const serverOf = (ordinal: number | undefined) => {
-    const ip = ordinal === undefined ? undefined : observation.addresses.get(ordinal);
-    if (ip === undefined) throw new StaleObservation('the server no longer has an address');
-    return replicas.at(ip);
-  };
-  switch (action.type) {
-    case 'bootstrap':
-      await serverOf(0).bootstrap(peerId(observation, 0), action.clusterId, CALL_TIMEOUT_MS);
-      return markFirstClaim(observation, action.clusterId, api);
-    case 'joinFresh': {
-      const { ordinal, incarnation, discardHistory = false } = action;
-      return serverOf(ordinal).joinFresh(
-        peerId(observation, ordinal),
-        { oldIncarnation: incarnation, discardHistory },
-        CALL_TIMEOUT_MS,
-      );
-    }
-    case 'claimFence': {
-      const { fence, configurationIndex: expectedConfigurationIndex } = action;
-      const claim = {
-        fence,
-        expectedConfigurationIndex,
-        operationId: `claim-${instance}-${fence}`,
-      };
-      await serverOf(observation.group?.leader).claimOperator(claim, CALL_TIMEOUT_MS);
-      fenceClaimed(fence);
-      return;
-    }
-    case 'addPeer':
-    case 'removePeer':
-    case 'changePeers':
-      return changeMembership(action, observation, serverOf(observation.group?.leader));
-    case 'transferLeader':
-      return serverOf(observation.group?.leader).transferLeader(
-        peerId(observation, action.to),
-        CALL_TIMEOUT_MS,
-      );
-  }
+function serverOf({ observation, replicas }: Context, ordinal: number | undefined): ReplicaActions {
+  const ip = ordinal === undefined ? undefined : observation.addresses.get(ordinal);
+  if (ip === undefined) throw new StaleObservation('the server no longer has an address');
+  return replicas.at(ip);
 }
 
-function changeMembership(
-  action: MembershipAction,
-  observation: Observation,
-  leader: ReplicaActions,
-): Promise<void> {
+function leaderOf(context: Context): ReplicaActions {
+  return serverOf(context, context.observation.group?.leader);
+}
+
+function changeMembership(action: MembershipAction, context: Context): Promise<void> {
+  const { observation } = context;
+  const leader = leaderOf(context);
   const { fence, configurationIndex: expectedConfigurationIndex } = action;
   const peers = action.voters.map((ordinal) => peerId(observation, ordinal));
   const id = operationId(observation.group?.clusterId ?? '', expectedConfigurationIndex, peers);
@@ -309,50 +315,13 @@ function changeMembership(
   }
 }
 
-/**
- * Annotates the first claim with the cluster ID, so that an empty disk is never bootstrapped again.
- */
-async function markFirstClaim(
-  { namespace, name }: ClusterName,
-  clusterId: string,
-  api: KubernetesApi,
-): Promise<void> {
-  const annotations = { [ANNOTATIONS.clusterId]: clusterId };
-  const key = { namespace, name: claimName(name, 0) };
-  await api.patch(CLAIMS, key, { body: { metadata: { annotations } } });
-}
-
-async function changePodOrClaim(
-  action: PodOrClaimAction,
-  observation: Observation,
-  { api }: ExecutionDependencies,
-): Promise<void> {
-  const { namespace, name, now } = observation;
-  const { ordinal, uid } = action;
-  const pod = { namespace, name: podName(name, ordinal) };
-  const claim = { namespace, name: claimName(name, ordinal) };
-  const mark = async (value: string | null): Promise<void> => {
-    const metadata = { uid, annotations: { [ANNOTATIONS.quarantinedAt]: value } };
-    await api.patch(CLAIMS, claim, { body: { metadata } });
-  };
-  switch (action.type) {
-    case 'evictPod':
-      return api.evict(pod, { uid });
-    case 'deletePod':
-      return api.delete(PODS, pod, { preconditions: { uid } });
-    case 'quarantineClaim':
-      return mark(now);
-    case 'releaseClaim':
-      return mark(null);
-    case 'growClaim': {
-      await confirmSizes(observation, api);
-      const spec = { resources: { requests: { storage: action.size } } };
-      await api.patch(CLAIMS, claim, { body: { metadata: { uid }, spec } });
-      return;
-    }
-    case 'deleteClaim':
-      return api.delete(CLAIMS, claim, { preconditions: { uid } });
-  }
+function setQuarantine(
+  { type, ordinal, uid }: ActionOf<'quarantineClaim' | 'releaseClaim'>,
+  { api, observation }: Context,
+): Promise<unknown> {
+  const since = type === 'quarantineClaim' ? observation.now : null;
+  const metadata = { uid, annotations: { [ANNOTATIONS.quarantinedAt]: since } };
+  return api.patch(CLAIMS, claimKey(observation, ordinal), { body: { metadata } });
 }
 
 /** Checks the live claim sizes: volumes expand one at a time, and the cache may miss a request. */

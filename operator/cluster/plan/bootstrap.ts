@@ -3,7 +3,7 @@ import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims } from '../../observation/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { failure, RECREATE } from './restore/steps.ts';
-import { REQUEUE_SOON_MS, waiting } from './waiting.ts';
+import { waiting, act } from './waiting.ts';
 
 /**
  * Plans the creation of a one-member group: start pods for the existing volumes, verify that all
@@ -38,14 +38,8 @@ export function planFirstPods(observed: Observed): Plan {
   if (marks.some((clusterId) => clusterId !== known)) return foreignDisks(observed);
   if (marks.length > 0 && status.clusterID !== known) return recordClusterId(adoptClusterId);
   const replicas = podsOfClaims(observed);
-  return {
-    action: { type: 'createStatefulSet', replicas },
-    operation: {
-      type: 'Bootstrap',
-      message: replicas === 1 ? 'starting the first pod' : `starting ${replicas} pods`,
-    },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = replicas === 1 ? 'starting the first pod' : `starting ${replicas} pods`;
+  return act('Bootstrap', message, { type: 'createStatefulSet', replicas });
 }
 
 function planFirstMember({ spec, status: { clusterID } }: Observed): Plan {
@@ -54,19 +48,16 @@ function planFirstMember({ spec, status: { clusterID } }: Observed): Plan {
     return failure('Failed', `${cause}: ${RECREATE}`);
   }
   if (clusterID === undefined) return recordClusterId(undefined);
-  return {
-    action: { type: 'bootstrap', clusterId: clusterID },
-    operation: { type: 'Bootstrap', message: 'bootstrapping the first member' },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = 'bootstrapping the first member';
+  return act('Bootstrap', message, { type: 'bootstrap', clusterId: clusterID });
 }
 
 function recordClusterId(clusterId: string | undefined): Plan {
-  return {
-    action: { type: 'recordClusterId', ...(clusterId !== undefined && { clusterId }) },
-    operation: { type: 'Bootstrap', message: 'recording the cluster ID' },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = 'recording the cluster ID';
+  return act('Bootstrap', message, {
+    type: 'recordClusterId',
+    ...(clusterId !== undefined && { clusterId }),
+  });
 }
 
 function hasMembers(report: MemberReport | undefined): boolean {

@@ -1,7 +1,7 @@
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { claimName, podName } from '../../api/names.ts';
 import type { Plan } from './action.ts';
-import { REQUEUE_IDLE_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS, act } from './waiting.ts';
 
 /**
  * Stalls a cluster whose volumes hold data from which its servers cannot start, because a member's
@@ -21,9 +21,8 @@ export function planCopiedVolumes(observed: Observed): Plan | undefined {
   // A copied StatefulSet would crash-loop. Pods that are the only evidence have to stay.
   const stops = copiedClaim(observed) !== undefined && (observed.statefulSet?.replicas ?? 0) > 0;
   if (!stops) return { stalled, requeueAfterMs: REQUEUE_IDLE_MS };
-  const action = { type: 'setReplicas', replicas: 0 } as const;
-  const operation = { type: 'Repair', message: 'stopping the pods of the copied volumes' } as const;
-  return { action, operation, stalled, requeueAfterMs: REQUEUE_SOON_MS };
+  const stop = { type: 'setReplicas', replicas: 0 } as const;
+  return { ...act('Repair', 'stopping the pods of the copied volumes', stop), stalled };
 }
 
 /** Returns a copied claim, unless the cluster also has volumes of its own, which may form a group. */

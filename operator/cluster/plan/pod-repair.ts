@@ -5,7 +5,7 @@ import { voterOf } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
 import type { Plan } from './action.ts';
-import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
 
 /**
  * Gives the current template to pods that cannot be created or cannot run. This stops no working
@@ -33,14 +33,8 @@ function planClaimTemplate({
 }: Observed): Plan | undefined {
   if (podRejection?.isClaimTemplateOutdated !== true) return undefined;
   if (statefulSet?.templateHash !== templateHash || statefulSet.deleting) return undefined;
-  return {
-    action: { type: 'orphanPods', uid: statefulSet.uid },
-    operation: {
-      type: 'Repair',
-      message: 'recreating the StatefulSet with the new claim settings',
-    },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = 'recreating the StatefulSet with the new claim settings';
+  return act('Repair', message, { type: 'orphanPods', uid: statefulSet.uid });
 }
 
 /** Also restarts pods that run but never elect a leader. Requires that there is no leader. */
@@ -72,11 +66,7 @@ function isQuotaHeldByMinority(observed: Observed): boolean {
 function planTemplateFor(observed: Observed, affected: readonly PodView[]): Plan | undefined {
   const type = observed.group === undefined ? 'Repair' : 'Roll';
   if (isTemplatePending(observed)) {
-    return {
-      action: { type: 'applyTemplate' },
-      operation: { type, message: 'applying the new template to the StatefulSet' },
-      requeueAfterMs: REQUEUE_SOON_MS,
-    };
+    return act(type, 'applying the new template to the StatefulSet', { type: 'applyTemplate' });
   }
   const outdated = outdatedPods(observed).find((pod) => affected.includes(pod) && !pod.deleting);
   if (outdated === undefined) return undefined;

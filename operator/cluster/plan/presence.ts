@@ -7,23 +7,14 @@ import { afterLast, podsNeeded } from '../../observation/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { podLimit } from './room.ts';
 import { planExpansion } from './volumes.ts';
-import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
-
-const NO_LEADER = {
-  type: 'Repair',
-  message: 'no leader is confirmed by a quorum',
-} as const;
+import { REQUEUE_IDLE_MS, gate, act } from './waiting.ts';
 
 /** Stops all pods for hibernation. `planPods` later restarts them together, to form a quorum. */
 export function planHibernation(observed: Observed): Plan | undefined {
   const { spec, statefulSet } = observed;
   if (!spec.hibernate || statefulSet === undefined) return undefined;
   if (statefulSet.replicas === 0) return { requeueAfterMs: REQUEUE_IDLE_MS };
-  return {
-    action: { type: 'setReplicas', replicas: 0 },
-    operation: { type: 'Hibernate', message: 'stopping all pods' },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  return act('Hibernate', 'stopping all pods', { type: 'setReplicas', replicas: 0 });
 }
 
 /**
@@ -32,20 +23,15 @@ export function planHibernation(observed: Observed): Plan | undefined {
 export function planPods(observed: Observed): Plan | undefined {
   const { statefulSet } = observed;
   const needed = Math.min(podsNeeded(observed), podLimit(observed) ?? Infinity);
-  const operation = {
-    type: 'Repair',
-    message: `the members need ${needed} pods`,
-  } as const;
+  const message = `the members need ${needed} pods`;
   if (statefulSet === undefined) {
     // Pods of a deleted StatefulSet may still vote in a membership change that is in progress.
     const replicas = Math.max(needed, afterLast(observed.pods.map(({ ordinal }) => ordinal)));
-    const action = { type: 'createStatefulSet', replicas } as const;
-    return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
+    return act('Repair', message, { type: 'createStatefulSet', replicas });
   }
-  if (statefulSet.deleting) return { operation, requeueAfterMs: REQUEUE_LATER_MS };
+  if (statefulSet.deleting) return gate('Repair', message);
   if (statefulSet.replicas >= needed) return undefined;
-  const action = { type: 'setReplicas', replicas: needed } as const;
-  return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
+  return act('Repair', message, { type: 'setReplicas', replicas: needed });
 }
 
 /** Stalls the cluster unless all disks belong to the same cluster and lineage. */
@@ -86,15 +72,10 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
   const repair = planTemplateFix(observed) ?? planExpansion(observed);
   if (repair !== undefined) return repair;
   const graceMs = durationMs(spec.disasterRecovery.quorumLossGracePeriod);
-  if ((facts.get('noLeader')?.heldMs ?? 0) < graceMs) {
-    return { operation: NO_LEADER, requeueAfterMs: REQUEUE_LATER_MS };
-  }
+  const next = gate('Repair', 'no leader is confirmed by a quorum');
+  if ((facts.get('noLeader')?.heldMs ?? 0) < graceMs) return next;
   const message =
     'a majority of the members has not participated for longer than the grace period: ' +
     'restore their nodes and original volumes, never older copies; the operator takes no destructive action';
-  return {
-    stalled: { reason: 'QuorumLost', message },
-    operation: NO_LEADER,
-    requeueAfterMs: REQUEUE_LATER_MS,
-  };
+  return { ...next, stalled: { reason: 'QuorumLost', message } };
 }

@@ -5,7 +5,7 @@ import type { GroupView, Observed, VoterView } from '../../observation/observed.
 import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
 import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';
 import { membershipAction } from './membership-action.ts';
-import { gate, REQUEUE_SOON_MS } from './waiting.ts';
+import { gate, act } from './waiting.ts';
 
 /**
  * How long a lost or corrupt disk must be observed, at least twice, before its voter is removed.
@@ -81,12 +81,6 @@ function planRemoval(
     return gate('Replace', `${why}: waiting until a quorum of the others has intact data`);
   }
   const voters = group.voters.map(({ ordinal }) => ordinal).filter((o) => o !== voter.ordinal);
-  return {
-    action: membershipAction(group, voters, fence),
-    operation: {
-      type: 'Replace',
-      message: `${why}: removing ${name}-${voter.ordinal} from the group`,
-    },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = `${why}: removing ${name}-${voter.ordinal} from the group`;
+  return act('Replace', message, membershipAction(group, voters, fence));
 }

@@ -14,7 +14,7 @@ import { activeProblem } from '../../observation/problems.ts';
 import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
 import { obstacleOf } from './obstacles.ts';
 import { isOverdue, restartMessage } from './pod-repair.ts';
-import { gate, QUOTA_DELAY_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { gate, QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
 
 const SECONDS = 1_000;
 /** Maximum length of `status.failedTemplateReason`. */
@@ -41,16 +41,12 @@ export function planRollBack(observed: Observed): Plan | undefined {
   const isRollingBack = statefulSet.templateHash === status.failedTemplate;
   if (!isRollingBack && !hasFailed(observed, revision)) return undefined;
   const reason = failureOf(observed, revision);
-  return {
-    action: {
-      type: 'rollBack',
-      revision: lastGoodRevision,
-      failedTemplate: statefulSet.templateHash,
-      reason,
-    },
-    operation: { type: 'RollBack', message: reason },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  return act('RollBack', reason, {
+    type: 'rollBack',
+    revision: lastGoodRevision,
+    failedTemplate: statefulSet.templateHash,
+    reason,
+  });
 }
 
 function hasFailed(observed: Observed, revision: string): boolean {
@@ -128,11 +124,7 @@ function planTemplate(
     const names = missing.map(({ ordinal }) => `${observed.name}-${ordinal}`).join(', ');
     return gate('Roll', `waiting for ${names} to participate before rolling out a new template`);
   }
-  return {
-    action: { type: 'applyTemplate' },
-    operation: { type: 'Roll', message: 'applying the new template to the StatefulSet' },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  return act('Roll', 'applying the new template to the StatefulSet', { type: 'applyTemplate' });
 }
 
 /** Returns whether scale.ts should first add voters, using the template that is known to work. */
@@ -243,11 +235,7 @@ function planLeader(observed: Observed, group: GroupView, revision: string): Pla
     return planRestart(observed, leader, 'deletePod');
   if (transferee === undefined) return gate('Roll', "waiting for the leader's pod");
   const message = `transferring leadership to ${observed.name}-${transferee}, which is up to date`;
-  return {
-    action: { type: 'transferLeader', to: transferee },
-    operation: { type: 'Roll', message },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  return act('Roll', message, { type: 'transferLeader', to: transferee });
 }
 
 function planRestart(

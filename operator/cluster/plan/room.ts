@@ -3,7 +3,7 @@
 import { afterLast, podOf, recordedVoters } from '../../observation/membership.ts';
 import type { Observed } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
-import { REQUEUE_SOON_MS } from './waiting.ts';
+import { act } from './waiting.ts';
 
 /** Stops the pods above the highest voter if they may hold the node that a voter needs. */
 export function planRoomForVoter(observed: Observed): Plan | undefined {
@@ -15,11 +15,7 @@ export function planRoomForVoter(observed: Observed): Plan | undefined {
   const mayVote = group === undefined && scheduled.some(({ report }) => report === undefined);
   if (scheduled.length === 0 || mayVote) return undefined;
   const message = 'stopping the pods that do not vote, because a voter cannot be scheduled';
-  return {
-    action: { type: 'setReplicas', replicas },
-    operation: { type: 'Repair', message },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  return act('Repair', message, { type: 'setReplicas', replicas });
 }
 
 /** Returns how many pods may run while no node has room for a voter; otherwise undefined. */

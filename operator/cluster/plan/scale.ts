@@ -16,7 +16,7 @@ import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { podLimit } from './room.ts';
-import { gate, REQUEUE_SOON_MS, waiting } from './waiting.ts';
+import { gate, waiting, act } from './waiting.ts';
 
 /**
  * Returns the next step towards the desired number of voters, or towards re-adding a removed
@@ -74,17 +74,15 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
   if (pods > (podLimit(observed) ?? pods)) {
     return gate('ScaleUp', 'waiting until every voter is scheduled');
   }
-  const operation = { type: 'ScaleUp', message: `adding ${names(name, newMembers)}` } as const;
+  const message = `adding ${names(name, newMembers)}`;
   if ((statefulSet?.replicas ?? 0) < pods) {
-    const action = { type: 'setReplicas', replicas: pods } as const;
-    return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
+    return act('ScaleUp', message, { type: 'setReplicas', replicas: pods });
   }
   for (const ordinal of newMembers) {
     const step = planNewMember(observed, ordinal);
     if (step !== undefined) return step;
   }
-  const action = membershipAction(group, [...present, ...newMembers], fence);
-  return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
+  return act('ScaleUp', message, membershipAction(group, [...present, ...newMembers], fence));
 }
 
 /**
@@ -122,11 +120,13 @@ function planFreshStart(
   if (keeping !== undefined) return keeping;
   // This step is reached only after an administrator's decision (history-conflict.ts).
   const discards = isInConflict(podOf(observed, ordinal));
-  return {
-    action: { type: 'joinFresh', ordinal, incarnation, ...(discards && { discardHistory: true }) },
-    operation: { type: 'ScaleUp', message: `${name} is quarantining its old data` },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = `${name} is quarantining its old data`;
+  return act('ScaleUp', message, {
+    type: 'joinFresh',
+    ordinal,
+    incarnation,
+    ...(discards && { discardHistory: true }),
+  });
 }
 
 /** Plans a fresh start for a corrupt disk. The unreadable data is kept for later inspection. */
@@ -150,11 +150,8 @@ function planCorruptNewMember(
 function planClaimRelease({ claims, name }: Observed, ordinal: number): Plan | undefined {
   const claim = claims.find((one) => one.ordinal === ordinal);
   if (claim?.quarantinedAt === undefined || claim.deleting) return undefined;
-  return {
-    action: { type: 'releaseClaim', ordinal, uid: claim.uid },
-    operation: { type: 'ScaleUp', message: `adding ${names(name, [ordinal])}` },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = `adding ${names(name, [ordinal])}`;
+  return act('ScaleUp', message, { type: 'releaseClaim', ordinal, uid: claim.uid });
 }
 
 /** Waits for a missing pod, or deletes its claim if a lost volume makes it unschedulable. */
@@ -171,14 +168,8 @@ function planMissingNewMember(observed: Observed, ordinal: number, pod: PodView 
       `the volume of ${name}, or its node, is gone: waiting for the grace period`,
     );
   }
-  return {
-    action: { type: 'deleteClaim', ordinal, uid: claim.uid },
-    operation: {
-      type: 'Replace',
-      message: `replacing the volume of ${name}: the volume, or its node, is gone`,
-    },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = `replacing the volume of ${name}: the volume, or its node, is gone`;
+  return act('Replace', message, { type: 'deleteClaim', ordinal, uid: claim.uid });
 }
 
 /** Plans a scale-down: transfer leadership, remove the members, and only then stop their pods. */
@@ -196,19 +187,17 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
   if (!hasIntactQuorum(observed, { ...group, voters: remaining })) {
     return gate('ScaleDown', `waiting until a quorum of ${names(name, staying)} has intact data`);
   }
-  const operation = { type: 'ScaleDown', message: `removing ${names(name, leaving)}` } as const;
   if (group.leader !== undefined && leaving.includes(group.leader)) {
     const transferees = participating(group).filter(({ ordinal }) => staying.includes(ordinal));
     const to = mostUpToDate(transferees);
     if (to === undefined) return gate('ScaleDown', 'waiting for a member that can become leader');
-    return {
-      action: { type: 'transferLeader', to },
-      operation: { ...operation, message: `transferring leadership to ${name}-${to}` },
-      requeueAfterMs: REQUEUE_SOON_MS,
-    };
+    return act('ScaleDown', `transferring leadership to ${name}-${to}`, {
+      type: 'transferLeader',
+      to,
+    });
   }
   const action = membershipAction(group, staying, fence);
-  return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
+  return act('ScaleDown', `removing ${names(name, leaving)}`, action);
 }
 
 /**
@@ -239,18 +228,15 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
     to === undefined
       ? membershipAction(group, [...staying, ...newMembers], fence)
       : { type: 'transferLeader', to };
-  return { action, operation: { type: 'ScaleUp', message }, requeueAfterMs: REQUEUE_SOON_MS };
+  return act('ScaleUp', message, action);
 }
 
 /** Stops pods above the highest member, whose servers have left the group or never joined it. */
 function planSurplusPods({ statefulSet, name }: Observed, group: GroupView): Plan | undefined {
   const needed = afterLast(group.voters.map(({ ordinal }) => ordinal));
   if (statefulSet === undefined || statefulSet.replicas <= needed) return undefined;
-  return {
-    action: { type: 'setReplicas', replicas: needed },
-    operation: { type: 'ScaleDown', message: `stopping ${name}-${needed} and higher pods` },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = `stopping ${name}-${needed} and higher pods`;
+  return act('ScaleDown', message, { type: 'setReplicas', replicas: needed });
 }
 
 /** Returns the lowest `count` ordinals that no voter uses. */

@@ -2,7 +2,7 @@ import { bytesOf, quantityBytes } from '../../api/quantity.ts';
 import { claimName } from '../../api/names.ts';
 import type { Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
-import { REQUEUE_IDLE_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS, act } from './waiting.ts';
 
 /**
  * Expands the volumes to the desired size, one at a time and while members keep running; never
@@ -28,11 +28,7 @@ export function planVolumes(observed: Observed): Plan | undefined {
   const { ordinal, uid } = next;
   const { size } = spec.storage;
   const message = `expanding ${claimName(name, ordinal)} to ${size}`;
-  return {
-    action: { type: 'growClaim', ordinal, uid, size },
-    operation: { type: 'Grow', message },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  return act('Grow', message, { type: 'growClaim', ordinal, uid, size });
 }
 
 /**
@@ -103,14 +99,8 @@ function planClaimSize(observed: Observed): Plan | undefined {
       'all members must participate and have known volumes before the StatefulSet is recreated',
     );
   }
-  return {
-    action: { type: 'orphanPods', uid: statefulSet.uid },
-    operation: {
-      type: 'Grow',
-      message: 'recreating the StatefulSet so that new volumes get the new size',
-    },
-    requeueAfterMs: REQUEUE_SOON_MS,
-  };
+  const message = 'recreating the StatefulSet so that new volumes get the new size';
+  return act('Grow', message, { type: 'orphanPods', uid: statefulSet.uid });
 }
 
 function wait(message: string): Plan {

@@ -1,4 +1,4 @@
-import type { OperationType, Plan } from './action.ts';
+import type { OperationType, Plan, Action } from './action.ts';
 import type { PodView } from '../../observation/observed.ts';
 
 /** Requeue delay while an operation is in progress. */
@@ -24,4 +24,9 @@ export function waiting(type: OperationType, name: string, pod: PodView | undefi
 /** Returns a plan without an action. `message` describes what the operation is waiting for. */
 export function gate(type: OperationType, message: string): Plan {
   return { operation: { type, message }, requeueAfterMs: REQUEUE_LATER_MS };
+}
+
+/** Returns a plan that takes an action as a step of an operation. */
+export function act(type: OperationType, message: string, action: Action): Plan {
+  return { action, operation: { type, message }, requeueAfterMs: REQUEUE_SOON_MS };
 }

@@ -10,8 +10,9 @@ export type ConditionState = {
   };
 }[ConditionType];
 
-/** Returns a function that builds the condition `type` with the status False. */
-export function falseCondition<T extends ConditionType>(type: T) {
-  return (reason: ReasonOf<T>, message: string) =>
-    ({ type, status: 'False', reason, message }) as const;
+/** Returns the builders of the condition `type` with the status True, False and Unknown. */
+export function condition<T extends ConditionType>(type: T) {
+  const withStatus = (status: ConditionState['status']) => (reason: ReasonOf<T>, message: string) =>
+    ({ type, status, reason, message }) as const;
+  return { yes: withStatus('True'), no: withStatus('False'), unknown: withStatus('Unknown') };
 }

@@ -10,7 +10,7 @@ import type { Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, podOf } from '../../observation/membership.ts';
 import { planLineage } from '../plan/presence.ts';
 import { undersizedClaims } from '../plan/volumes.ts';
-import { falseCondition, type ConditionState } from './condition-state.ts';
+import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
 import { cutOffMembers, dataIntact, limitReached, stalledSyncs } from './problem-conditions.ts';
 import { restored } from './restore-condition.ts';
@@ -72,8 +72,8 @@ const QUORUM_LOST =
 const HIBERNATE_SET = 'spec.hibernate is set';
 
 function ready(observed: Observed, plan: Plan): ConditionState {
+  const { yes, no } = condition('Ready');
   const { group, spec } = observed;
-  const no = falseCondition('Ready');
   if (isHibernated(observed)) {
     return no('Hibernated', 'spec.hibernate is set: to start the pods, set it to false');
   }
@@ -92,12 +92,12 @@ function ready(observed: Observed, plan: Plan): ConditionState {
     return no(isHeldUp ? 'Paused' : shortfall.reason, shortfall.message);
   }
   const message = `${group.voters.length} members are participating`;
-  return { type: 'Ready', status: 'True', reason: spec.paused ? 'Paused' : 'Running', message };
+  return yes(spec.paused ? 'Paused' : 'Running', message);
 }
 
 /** Returns Ready=False if the cluster needs an administrator. */
 function blockedReadiness(observed: Observed, plan: Plan): ConditionState | undefined {
-  const no = falseCondition('Ready');
+  const { no } = condition('Ready');
   // Checked here too, because a paused operator plans nothing.
   const conflict = openConflict(observed);
   if (conflict !== undefined && plan.operation?.type !== 'Recover') {
@@ -129,8 +129,8 @@ function withProblems(observed: Observed, message: string): string {
 }
 
 function available(observed: Observed): ConditionState {
+  const { yes, no } = condition('Available');
   const { group, spec, name } = observed;
-  const no = falseCondition('Available');
   if (group === undefined) {
     if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
     return no(withoutLeader(observed), withProblems(observed, NO_LEADER));
@@ -144,46 +144,41 @@ function available(observed: Observed): ConditionState {
   const readOnly = readOnlyText(observed);
   if (readOnly !== undefined) return no('ReadOnly', readOnly);
   const message = `${name}-${group.leader ?? '?'} is the leader in term ${group.term}`;
-  return { type: 'Available', status: 'True', reason: 'Leader', message };
+  return yes('Leader', message);
 }
 
 function degraded(observed: Observed): ConditionState {
+  const { yes, no } = condition('Degraded');
   const { group, spec } = observed;
-  const type = 'Degraded';
   if (group === undefined) {
-    if (spec.hibernate) return falseCondition(type)('Hibernated', HIBERNATE_SET);
-    return { type, status: 'True', reason: withoutLeader(observed), message: NO_LEADER };
+    if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
+    return yes(withoutLeader(observed), NO_LEADER);
   }
   const tolerance = Math.max(0, faultTolerance(group));
   const message = `${tolerance} more ${tolerance === 1 ? 'member' : 'members'} may fail`;
-  if (participating(group).length < group.voters.length) {
-    return { type, status: 'True', reason: 'MembersMissing', message };
-  }
+  if (participating(group).length < group.voters.length) return yes('MembersMissing', message);
   const cutOff = cutOffMembers(observed);
-  if (cutOff !== undefined) {
-    return { type, status: 'True', reason: 'LeaderUnreachable', message: cutOff };
-  }
+  if (cutOff !== undefined) return yes('LeaderUnreachable', cutOff);
   if (tolerance < spec.replicas - quorumOf(spec.replicas)) {
     const voters = `the group has ${group.voters.length} of ${spec.replicas} voters`;
-    return { type, status: 'True', reason: 'TooFewVoters', message: `${voters}; ${message}` };
+    return yes('TooFewVoters', `${voters}; ${message}`);
   }
   const reason = tolerance === 0 ? 'ToleranceZero' : 'AllMembersParticipate';
-  return { type, status: 'False', reason, message };
+  return no(reason, message);
 }
 
 function reconciling(observed: Observed, plan: Plan): ConditionState {
+  const { yes, no } = condition('Reconciling');
   const { operation, stalled, action } = plan;
-  const type = 'Reconciling';
-  const no = falseCondition(type);
   if (observed.spec.paused) return no('Paused', 'spec.paused is set');
   if (stalled !== undefined) return no('Stalled', stalled.message);
   if (operation !== undefined) {
     const reason = action === undefined ? 'Waiting' : 'Operation';
-    return { type, status: 'True', reason, message: `${operation.type}: ${operation.message}` };
+    return yes(reason, `${operation.type}: ${operation.message}`);
   }
   const message = shortfallOf(observed, plan)?.message ?? remainingPods(observed);
   if (message === undefined) return no('Converged', 'the cluster matches its spec');
-  return { type, status: 'True', reason: 'Waiting', message };
+  return yes('Waiting', message);
 }
 
 /** Describes the pods that hibernation has not stopped yet, if there are any. */
@@ -192,23 +187,21 @@ function remainingPods({ spec, pods }: Observed): string | undefined {
 }
 
 function stalled({ stalled: why }: Plan): ConditionState {
-  if (why === undefined) {
-    const message = 'reconciliation is not blocked';
-    return { type: 'Stalled', status: 'False', reason: 'Progressing', message };
-  }
-  return { type: 'Stalled', status: 'True', reason: why.reason, message: why.message };
+  const { yes, no } = condition('Stalled');
+  if (why === undefined) return no('Progressing', 'reconciliation is not blocked');
+  return yes(why.reason, why.message);
 }
 
 function quorumLost(observed: Observed, plan: Plan): ConditionState {
+  const { yes, no } = condition('QuorumLost');
   const { group, spec, status } = observed;
-  const no = falseCondition('QuorumLost');
   if (group !== undefined) return no('QuorumPresent', 'a quorum is participating');
   if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
   if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
   if (!isQuorumLost(observed, plan))
     return no('WithinGracePeriod', 'no leader is known at present');
   const message = plan.stalled?.reason === 'QuorumLost' ? plan.stalled.message : QUORUM_LOST;
-  return { type: 'QuorumLost', status: 'True', reason: 'MajorityMissing', message };
+  return yes('MajorityMissing', message);
 }
 
 /**
@@ -245,67 +238,56 @@ const REQUIRED_DURING: Readonly<Record<RecoveryState, ReasonOf<'RecoveryRequired
 };
 
 function recoveryRequired(observed: Observed, plan: Plan): ConditionState {
+  const { yes, no } = condition('RecoveryRequired');
   const { recovery, name, namespace } = observed;
-  const type = 'RecoveryRequired';
   const recoveryMessage =
     recovery === undefined ? '' : `${recovery.name} is ${recovery.state}: ${recovery.message}`;
   const reason = recovery === undefined ? undefined : REQUIRED_DURING[recovery.state];
-  if (reason !== undefined) {
-    return { type, status: 'True', reason, message: recoveryMessage };
-  }
+  if (reason !== undefined) return yes(reason, recoveryMessage);
   if (!isQuorumLost(observed, plan)) {
-    const message = 'a majority is participating, or is not known to be lost';
-    return { type, status: 'False', reason: 'NotNeeded', message };
+    return no('NotNeeded', 'a majority is participating, or is not known to be lost');
   }
   const advice = `restore members, or create a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
   const message = recoveryMessage === '' ? advice : `${advice}; ${recoveryMessage}`;
-  return { type, status: 'True', reason: 'MajorityLost', message };
+  return yes('MajorityLost', message);
 }
 
 function lineageConsistent(observed: Observed): ConditionState {
-  const type = 'LineageConsistent';
+  const { yes, no, unknown } = condition('LineageConsistent');
   // Checked here too, because a paused operator plans nothing.
   const why = planLineage(observed)?.stalled;
-  if (why !== undefined) {
-    return { type, status: 'False', reason: 'MultipleLineages', message: why.message };
-  }
+  if (why !== undefined) return no('MultipleLineages', why.message);
   if (!observed.pods.some(({ report }) => report !== undefined)) {
-    return { type, status: 'Unknown', reason: 'Unknown', message: 'no server responds' };
+    return unknown('Unknown', 'no server responds');
   }
-  const message = 'all observed disks belong to the same lineage';
-  return { type, status: 'True', reason: 'SingleLineage', message };
+  return yes('SingleLineage', 'all observed disks belong to the same lineage');
 }
 
 function membersUpToDate(observed: Observed): ConditionState {
+  const { yes, no, unknown } = condition('MembersUpToDate');
   const { statefulSet, pods, status, templateHash, specRejection, hostSpreadDeferred } = observed;
-  const type = 'MembersUpToDate';
-  if (specRejection !== undefined) {
-    return { type, status: 'False', reason: 'SpecInvalid', message: specRejection };
-  }
+  if (specRejection !== undefined) return no('SpecInvalid', specRejection);
   if (status.failedTemplate === templateHash) {
-    const message = 'the last change failed and was rolled back';
-    return { type, status: 'False', reason: 'RolledBack', message };
+    return no('RolledBack', 'the last change failed and was rolled back');
   }
   const revision = statefulSet?.updateRevision;
   if (revision === undefined) {
-    const message = 'the StatefulSet controller has not observed the StatefulSet yet';
-    return { type, status: 'Unknown', reason: 'Unknown', message };
+    return unknown('Unknown', 'the StatefulSet controller has not observed the StatefulSet yet');
   }
   if (statefulSet?.templateHash !== templateHash || hostSpreadDeferred === true) {
-    const message = 'the new pod template has not been applied yet';
-    return { type, status: 'False', reason: 'Outdated', message };
+    return no('Outdated', 'the new pod template has not been applied yet');
   }
   const updated = pods.filter((pod) => pod.revision === revision).length;
   const desired = Math.max(pods.length, statefulSet.replicas);
   if (updated < desired) {
     const message = `${updated} of ${desired} pods have the current template`;
-    return { type, status: 'False', reason: 'Outdated', message };
+    return no('Outdated', message);
   }
-  return { type, status: 'True', reason: 'UpToDate', message: `revision ${revision}` };
+  return yes('UpToDate', `revision ${revision}`);
 }
 
 function storageReady(observed: Observed, plan: Plan): ConditionState {
-  const no = falseCondition('StorageReady');
+  const { no } = condition('StorageReady');
   const sizes = volumeSizes(observed, plan);
   // The remedy for a full disk is an expansion, so its rejection matters more.
   if (sizes.reason === 'ExpansionRejected') return sizes;
@@ -323,40 +305,36 @@ function storageReady(observed: Observed, plan: Plan): ConditionState {
 }
 
 function volumeSizes(observed: Observed, { operation }: Plan): ConditionState {
+  const { yes, no, unknown } = condition('StorageReady');
   const { claims, spec, name, expansionRejection } = observed;
-  const type = 'StorageReady';
   const used = claims.filter(({ ordinal }) => ordinal < spec.replicas);
   const undersized = undersizedClaims({ claims, spec }).map(({ ordinal }) =>
     claimName(name, ordinal),
   );
-  if (used.length === 0) {
-    return { type, status: 'Unknown', reason: 'Unknown', message: 'there are no volumes yet' };
-  }
+  if (used.length === 0) return unknown('Unknown', 'there are no volumes yet');
   const waiting = used.filter(({ bound }) => !bound).length;
   if (waiting === 0 && undersized.length > 0) {
     const { size } = spec.storage;
     if (expansionRejection !== undefined) {
       const message = `cannot expand ${undersized.join(', ')} to ${size}: ${expansionRejection}`;
-      return { type, status: 'False', reason: 'ExpansionRejected', message };
+      return no('ExpansionRejected', message);
     }
     const message =
       `${undersized.join(', ')} are smaller than ${size}: ` +
       (operation?.message ?? 'they are expanded after all other operations');
-    return { type, status: 'False', reason: 'Growing', message };
+    return no('Growing', message);
   }
-  if (waiting === 0) {
-    return { type, status: 'True', reason: 'Bound', message: `${used.length} volumes` };
-  }
+  if (waiting === 0) return yes('Bound', `${used.length} volumes`);
   const { storageClassName } = spec.storage;
   const storageClass = storageClassName === undefined ? '(default)' : `"${storageClassName}"`;
   const message =
     `${waiting} volumes of storage class ${storageClass} are not bound: check the ` +
     'events of the claims';
-  return { type, status: 'False', reason: 'Pending', message };
+  return no('Pending', message);
 }
 
 function outOfResources(observed: Observed): ConditionState {
-  const type = 'OutOfResources';
+  const { yes, no } = condition('OutOfResources');
   const members = observed.status.members?.map(({ name }) => ordinalOf(observed.name, name)) ?? [];
   const ordinals = new Set([...observed.pods.map(({ ordinal }) => ordinal), ...members]);
   const terminations = [...ordinals]
@@ -368,65 +346,49 @@ function outOfResources(observed: Observed): ConditionState {
     .sort((a, b) => b.time.localeCompare(a.time));
   const [latest] = terminations;
   if (latest === undefined) {
-    const message = 'no member was recently terminated for lack of resources';
-    return { type, status: 'False', reason: 'NoTermination', message };
+    return no('NoTermination', 'no member was recently terminated for lack of resources');
   }
   const message = terminations.map((one) => `${one.pod} at ${one.time}: ${one.message}`).join('; ');
-  return { type, status: 'True', reason: latest.reason, message };
+  return yes(latest.reason, message);
 }
 
 function tlsReady({ spec, certificate }: Observed): ConditionState {
-  const type = 'TLSReady';
-  if (spec.tls === undefined) {
-    const message = 'spec.tls is not set: nothing is encrypted';
-    return { type, status: 'False', reason: 'Disabled', message };
-  }
+  const { yes, no, unknown } = condition('TLSReady');
+  if (spec.tls === undefined) return no('Disabled', 'spec.tls is not set: nothing is encrypted');
   if (certificate === undefined) {
-    const message = 'the certificates have not been checked yet';
-    return { type, status: 'Unknown', reason: 'Unknown', message };
+    return unknown('Unknown', 'the certificates have not been checked yet');
   }
   const { reason, message } = certificate;
-  return { type, status: reason === 'CertificateActive' ? 'True' : 'False', reason, message };
+  return reason === 'CertificateActive' ? yes(reason, message) : no(reason, message);
 }
 
 function backedUp({ backup }: Observed): ConditionState {
-  const type = 'BackedUp';
-  if (backup === undefined) {
-    return { type, status: 'Unknown', reason: 'Unknown', message: 'the backups were not observed' };
-  }
+  const { yes, no, unknown } = condition('BackedUp');
+  if (backup === undefined) return unknown('Unknown', 'the backups were not observed');
   const { reason, message } = backup;
-  return { type, status: reason === 'Complete' ? 'True' : 'False', reason, message };
+  return reason === 'Complete' ? yes(reason, message) : no(reason, message);
 }
 
 function monitored({ spec, monitored: known }: Observed): ConditionState {
-  const type = 'Monitored';
+  const { yes, no, unknown } = condition('Monitored');
   if (spec.monitoring.serviceMonitor === 'Disabled') {
-    const message = 'spec.monitoring.serviceMonitor is Disabled';
-    return { type, status: 'False', reason: 'Disabled', message };
+    return no('Disabled', 'spec.monitoring.serviceMonitor is Disabled');
   }
-  if (known === undefined) {
-    const message = 'the ServiceMonitor has not been checked yet';
-    return { type, status: 'Unknown', reason: 'Unknown', message };
-  }
+  if (known === undefined) return unknown('Unknown', 'the ServiceMonitor has not been checked yet');
   const { reason, message } = known;
-  return { type, status: reason === 'Created' ? 'True' : 'False', reason, message };
+  return reason === 'Created' ? yes(reason, message) : no(reason, message);
 }
 
 function paused({ spec }: Observed): ConditionState {
-  if (!spec.paused)
-    return falseCondition('Paused')('Active', 'the operator is reconciling the cluster');
-  return { type: 'Paused', status: 'True', reason: 'Paused', message: 'spec.paused is set' };
+  const { yes, no } = condition('Paused');
+  if (!spec.paused) return no('Active', 'the operator is reconciling the cluster');
+  return yes('Paused', 'spec.paused is set');
 }
 
 function hibernated(observed: Observed): ConditionState {
-  const no = falseCondition('Hibernated');
+  const { yes, no } = condition('Hibernated');
   if (!observed.spec.hibernate) return no('Awake', 'spec.hibernate is not set');
   const remaining = remainingPods(observed);
   if (remaining !== undefined) return no('Hibernating', remaining);
-  return {
-    type: 'Hibernated',
-    status: 'True',
-    reason: 'Hibernated',
-    message: 'the pods are stopped',
-  };
+  return yes('Hibernated', 'the pods are stopped');
 }

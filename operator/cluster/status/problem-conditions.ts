@@ -3,37 +3,33 @@ import { conflictText, openConflict } from '../../observation/history-conflict.t
 import type { Observed, ProblemView } from '../../observation/observed.ts';
 import { DATA_PROBLEMS } from '../../observation/problems.ts';
 import { podName } from '../../api/names.ts';
-import { falseCondition, type ConditionState } from './condition-state.ts';
+import { type ConditionState, condition } from './condition-state.ts';
 
 type Summary<Kind> = { readonly reason: Kind; readonly message: string };
 
 /** Computes the DataIntact condition from the recorded conflict and the members' problems. */
 export function dataIntact(observed: Observed): ConditionState {
-  const type = 'DataIntact';
-  const no = falseCondition(type);
+  const { yes, no, unknown } = condition('DataIntact');
   const conflict = openConflict(observed);
   if (conflict !== undefined) return no('HistoryConflict', conflictText(observed, conflict));
   const active = summarize(observed, DATA_PROBLEMS, isActive);
   if (active !== undefined) return no(active.reason, active.message);
   const claimed = summarize(observed, ['ClientAhead']);
-  if (claimed !== undefined) return { type, status: 'Unknown', ...claimed };
+  if (claimed !== undefined) return unknown(claimed.reason, claimed.message);
   if (observed.pods.every(({ report }) => report === undefined)) {
-    return { type, status: 'Unknown', reason: 'Unknown', message: 'no server responds' };
+    return unknown('Unknown', 'no server responds');
   }
   const repaired = summarize(observed, DATA_PROBLEMS);
-  if (repaired !== undefined) {
-    return { type, status: 'True', reason: 'Repaired', message: repaired.message };
-  }
-  const message = 'no responding member reports a problem with its data';
-  return { type, status: 'True', reason: 'NoProblem', message };
+  if (repaired !== undefined) return yes('Repaired', repaired.message);
+  return yes('NoProblem', 'no responding member reports a problem with its data');
 }
 
 /** Computes the LimitReached condition. It includes resolved problems, which come and go quickly. */
 export function limitReached(observed: Observed): ConditionState {
-  const type = 'LimitReached';
+  const { yes, no } = condition('LimitReached');
   const found = summarize(observed, ['ConnectionLimit', 'LogLinesDropped']);
-  if (found !== undefined) return { type, status: 'True', ...found };
-  return falseCondition(type)('WithinLimits', 'no responding member reports a limit');
+  if (found !== undefined) return yes(found.reason, found.message);
+  return no('WithinLimits', 'no responding member reports a limit');
 }
 
 /** Describes the members whose disk sync is stalled, or returns undefined if there is none. */

@@ -2,12 +2,12 @@ import type { RestoreStatus } from '../../api/backup-spec.ts';
 import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
 import type { Plan } from '../plan/action.ts';
-import { falseCondition, type ConditionState } from './condition-state.ts';
+import { type ConditionState, condition } from './condition-state.ts';
 
 /** Computes the condition Restored. It becomes True only when a server has loaded the data. */
 export function restored(observed: Observed, plan: Plan): ConditionState {
+  const { yes, no } = condition('Restored');
   const { spec, status, uid } = observed;
-  const no = falseCondition('Restored');
   if (spec.bootstrap === undefined) {
     return no('NotRequested', 'spec.bootstrap.restoreFrom is not set');
   }
@@ -17,14 +17,14 @@ export function restored(observed: Observed, plan: Plan): ConditionState {
     return no('Adopted', `the volumes already held the data of cluster ${clusterId ?? ''}`);
   }
   const message = resultText(status.restore ?? {});
-  return { type: 'Restored', status: 'True', reason: 'Restored', message };
+  return yes('Restored', message);
 }
 
 function unfinished(
   { spec }: Observed,
   { stalled, restoreFailure, operation }: Plan,
 ): ConditionState {
-  const no = falseCondition('Restored');
+  const { no } = condition('Restored');
   if (stalled === undefined) {
     const idle = spec.paused ? 'spec.paused is set' : 'no server has loaded the data yet';
     return no('Restoring', operation?.message ?? idle);

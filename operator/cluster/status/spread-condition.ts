@@ -2,41 +2,36 @@ import { quorumOf } from '../../api/voters.ts';
 import { voterOf } from '../../observation/membership.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';
-import type { ConditionState } from './condition-state.ts';
+import { type ConditionState, condition } from './condition-state.ts';
 
 export function spreadDegraded(observed: Observed): ConditionState {
-  const type = 'SpreadDegraded';
+  const { yes, unknown } = condition('SpreadDegraded');
   const voters = observed.group?.voters.length;
-  if (voters === undefined) {
-    const message = 'the voters are not known without a leader';
-    return { type, status: 'Unknown', reason: 'Unknown', message };
-  }
+  if (voters === undefined) return unknown('Unknown', 'the voters are not known without a leader');
   const shared = observed.hostSpreadDeferred === true ? sharedNodeText(observed) : undefined;
-  if (shared !== undefined) return { type, status: 'True', reason: 'SharedNode', message: shared };
+  if (shared !== undefined) return yes('SharedNode', shared);
   const unschedulable = observed.pods.find(({ violatesSpread }) => violatesSpread);
   if (unschedulable !== undefined) {
     const { ordinal, problem = '' } = unschedulable;
     const message = `${podName(observed.name, ordinal)}: ${problem}`;
-    return { type, status: 'True', reason: 'Unschedulable', message };
+    return yes('Unschedulable', message);
   }
   return nodeFailure(observed, voters - quorumOf(voters));
 }
 
 function nodeFailure(observed: Observed, tolerated: number): ConditionState {
-  const type = 'SpreadDegraded';
+  const { yes, no } = condition('SpreadDegraded');
   if (tolerated === 0) {
-    const message = 'the group tolerates no failure, wherever its members run';
-    return { type, status: 'False', reason: 'ToleranceZero', message };
+    return no('ToleranceZero', 'the group tolerates no failure, wherever its members run');
   }
   const crowded = nodeWithMoreVoters(observed, tolerated);
   if (crowded === undefined) {
-    const message = 'no node runs more voters than the group can lose';
-    return { type, status: 'False', reason: 'Spread', message };
+    return no('Spread', 'no node runs more voters than the group can lose');
   }
   const message =
     `the failure of node ${crowded.node} would break the quorum, because it runs ` +
     `${crowded.names}: ${MOVE}`;
-  return { type, status: 'True', reason: 'OneNode', message };
+  return yes('OneNode', message);
 }
 
 const MOVE =

@@ -2,36 +2,28 @@ import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { howToBringBack } from '../plan/restore-advice.ts';
 import { prepareRejection } from '../plan/abort-reason.ts';
 import { expiryFrom, notNeededStep } from './planning-step.ts';
-import type {
-  ApprovalRejection,
-  RecoveryObservation,
-  RecoveryStep,
-} from '../recovery-observation.ts';
+import type { ApprovalRejection } from '../recovery-observation.ts';
 import { prepareCall } from './reset-call.ts';
 import { rolledBackStep } from './roll-back-step.ts';
-import { hasStarted, stepOf, wasReopened } from './step-of.ts';
-import { inPhase, namesOf, type Survivor } from '../plan/survivors.ts';
+import { hasStarted, wasReopened, type Decision } from './step-of.ts';
+import { inPhase, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
 
 const CHANGED = 'the observed state has changed';
 
 /** Returns the next step for an approved plan that is not, or no longer, on any observed disk. */
-export function approvedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
-  const { status, spec, cluster } = observation;
+export function approvedStep(observation: Execution): Decision {
+  const { status, spec, cluster, plan, survivors } = observation;
   const unresponsive = inPhase(survivors, 'unresponsive');
   if (unresponsive.length > 0 && cluster?.deleting !== true)
-    return unresponsiveStep(observation, plan, unresponsive);
-  const end = revertedStep(observation, plan, survivors) ?? notNeededStep(observation, plan);
+    return unresponsiveStep(observation, unresponsive);
+  const end = revertedStep(observation) ?? notNeededStep(observation, plan);
   if (end !== undefined) return end;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     const message = 'aborted by an administrator; nothing was changed';
-    return stepOf(observation, { state: 'Aborted', message, plan });
+    return { state: 'Aborted', message, plan };
   }
-  if (status.state === 'Stale') return failedStep(observation, plan, status.message ?? CHANGED);
-  return revalidateStep(observation, plan, survivors);
+  if (status.state === 'Stale') return failedStep(plan, status.message ?? CHANGED);
+  return revalidateStep(observation);
 }
 
 /**
@@ -39,107 +31,78 @@ export function approvedStep(
  * must not close any survivor until all have responded.
  */
 function unresponsiveStep(
-  { status, ...observation }: RecoveryObservation,
-  plan: RecoveryPlan,
+  { status, inventory, plan }: Execution,
   unresponsive: readonly Survivor[],
-): RecoveryStep {
+): Decision {
   const { state = 'Planned' } = status;
-  const wait = `waiting for ${namesOf(unresponsive)}, which may be closed by plan ${plan.hash}: ${howToBringBack(observation.inventory, unresponsive)}`;
+  const wait = `waiting for ${namesOf(unresponsive)}, which may be closed by plan ${plan.hash}: ${howToBringBack(inventory, unresponsive)}`;
   // Keep the reason why the plan became stale unchanged.
   const message = state === 'Stale' ? (status.message ?? CHANGED) : wait;
-  return stepOf({ status, ...observation }, { state, message, plan });
+  return { state, message, plan };
 }
 
 /** Finishes a recovery whose survivors had begun the reset and are all back in their old state. */
-function revertedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep | undefined {
-  const { status, spec } = observation;
+function revertedStep(observation: Execution): Decision | undefined {
+  const { status, spec, plan } = observation;
   const { state } = status;
   const wasCommitted = state === 'Verifying' || state === 'ReadOnly' || wasReopened(state);
   if (wasCommitted || (state === 'Resetting' && spec.resolution === 'RollBack')) {
-    return rolledBackStep(observation, plan, survivors);
+    return rolledBackStep(observation);
   }
   if (state !== 'Resetting' || spec.resolution === 'Abort') return undefined;
-  return failedStep(
-    observation,
-    plan,
-    'the survivors were reverted before any of them committed the reset',
-  );
+  return failedStep(plan, 'the survivors were reverted before any of them committed the reset');
 }
 
 /** Continues only if the current observation still yields the approved plan. */
-function revalidateStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
-  const { assessment, status, approvalRejection } = observation;
+function revalidateStep(observation: Execution): Decision {
+  const { assessment, status, approvalRejection, plan } = observation;
   const rejection = prepareRejection(observation, plan);
-  if (rejection !== undefined) return failedStep(observation, plan, rejection);
+  if (rejection !== undefined) return failedStep(plan, rejection);
   const { outcome } = assessment;
   if (outcome.type === 'notNeeded') {
     const message = `no longer needed: ${outcome.message}; nothing was changed`;
-    return stepOf(observation, { state: 'Aborted', message, plan });
+    return { state: 'Aborted', message, plan };
   }
   if (outcome.type !== 'planned' || outcome.plan.hash !== plan.hash) {
     const now =
       outcome.type === 'planned' ? `it now yields plan ${outcome.plan.hash}` : outcome.message;
     const why = `the observed state no longer matches plan ${plan.hash}: ${now}; nothing was changed`;
-    return failedStep(observation, plan, why);
+    return failedStep(plan, why);
   }
   if (!hasStarted(status.state) && approvalRejection !== undefined) {
-    return rejectedStep(observation, plan, approvalRejection);
+    return rejectedStep(observation, approvalRejection);
   }
-  return proceedStep(observation, plan, survivors);
+  return proceedStep(observation);
 }
 
 /**
  * A missing guard can be installed, so a timely approval waits for it. Other rejections are final.
  */
-function rejectedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  { reason, message }: ApprovalRejection,
-): RecoveryStep {
+function rejectedStep({ plan, now }: Execution, { reason, message }: ApprovalRejection): Decision {
   if (reason !== 'ApprovalUnguarded') {
-    return stepOf(observation, { state: 'Failed', message, plan, rejected: reason });
+    return { state: 'Failed', message, plan, rejected: reason };
   }
-  const kept = { ...plan, expiresAt: expiryFrom(observation.now) };
-  return stepOf(observation, { state: 'Planned', message, plan: kept, rejected: reason });
+  const kept = { ...plan, expiresAt: expiryFrom(now) };
+  return { state: 'Planned', message, plan: kept, rejected: reason };
 }
 
-function proceedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
+function proceedStep(observation: Execution): Decision {
+  const { plan } = observation;
   const { state } = observation.status;
   if (!hasStarted(state)) {
     const message = `plan ${plan.hash} is approved`;
-    return stepOf(observation, { state: 'Approved', message, plan, soon: true });
+    return { state: 'Approved', message, plan, soon: true };
   }
   if (state === 'Approved') {
     const message = 'fencing clients off from the members that are left behind';
-    return stepOf(observation, { state: 'Fencing', message, plan, soon: true });
+    return { state: 'Fencing', message, plan, soon: true };
   }
   const message = `preparing reset_peers: closing and copying ${plan.survivors.join(', ')}`;
-  return stepOf(observation, {
-    state: 'SafetyCopy',
-    message,
-    plan,
-    call: prepareCall(observation, plan, survivors),
-  });
+  return { state: 'SafetyCopy', message, plan, call: prepareCall(observation) };
 }
 
 /** Fails the recovery. An approval is valid for one attempt at one plan. */
-export function failedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  why: string,
-): RecoveryStep {
+export function failedStep(plan: RecoveryPlan, why: string): Decision {
   const message = `${why}; an approval can be used only once, so create a new recovery`;
-  return stepOf(observation, { state: 'Failed', message, plan, rejected: 'FactsChanged' });
+  return { state: 'Failed', message, plan, rejected: 'FactsChanged' };
 }

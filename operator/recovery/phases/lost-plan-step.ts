@@ -1,21 +1,20 @@
 import { howToBringBack } from '../plan/restore-advice.ts';
 import type { ObservedMember } from '../inventory/inventory.ts';
-import type { RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
+import type { RecoveryObservation } from '../recovery-observation.ts';
 import { callTo } from './reset-call.ts';
-import { stepOf } from './step-of.ts';
 import { isLost, namesOf } from '../plan/survivors.ts';
+import type { Decision } from './step-of.ts';
 
 /**
  * Handles disks that an earlier recovery left in the middle of a plan, while this recovery has no
  * approved plan. Prepared disks are reverted, because their data is unchanged. If a disk has
  * committed the reset, an administrator must decide whether to continue or roll back.
  */
-export function leftoverStep(observation: RecoveryObservation): RecoveryStep | undefined {
+export function leftoverStep(observation: RecoveryObservation): Decision | undefined {
   const withReset = observation.inventory.members.filter(hasReset);
   const [first] = withReset;
   if (first === undefined) return undefined;
-  const wait = (message: string): RecoveryStep =>
-    stepOf(observation, { state: 'Incomplete', message, plan: undefined });
+  const wait = (message: string): Decision => ({ state: 'Incomplete', message, plan: undefined });
   const committed = withReset.find(({ report }) => report?.reset?.phase !== 'PREPARED');
   if (committed !== undefined) {
     const hash = hashOn(committed);
@@ -39,7 +38,7 @@ export function leftoverStep(observation: RecoveryObservation): RecoveryStep | u
     { hash },
     withReset.filter((member) => hashOn(member) === hash),
   );
-  return stepOf(observation, { state: 'Inventory', message, plan: undefined, call });
+  return { state: 'Inventory', message, plan: undefined, call };
 }
 
 /**
@@ -47,7 +46,7 @@ export function leftoverStep(observation: RecoveryObservation): RecoveryStep | u
  * Either the status was lost, or the plan never belonged to this recovery. Disks prepared for the
  * plan are reverted. The approval cannot be used, because the plan's expiry time is unknown.
  */
-export function lostPlanStep(observation: RecoveryObservation): RecoveryStep {
+export function lostPlanStep(observation: RecoveryObservation): Decision {
   const { spec, inventory, status } = observation;
   const hash = spec.approvedPlanHash;
   const prepared = inventory.members.filter(
@@ -60,24 +59,24 @@ export function lostPlanStep(observation: RecoveryObservation): RecoveryStep {
   const state = status.state ?? 'Inventory';
   if (unread.length > 0) {
     const message = unreadMessage(observation, hash, unread);
-    return stepOf(observation, { state, message, plan: undefined });
+    return { state, message, plan: undefined };
   }
   const call = callTo('undo', { hash }, [...prepared, ...superseded]);
   if (call === undefined) return lostPlanEnd(observation);
   const message = `plan ${hash} is no longer in the status; reverting ${namesOf([...prepared, ...superseded])}`;
-  return stepOf(observation, { state, message, plan: undefined, call });
+  return { state, message, plan: undefined, call };
 }
 
-function lostPlanEnd(observation: RecoveryObservation): RecoveryStep {
+function lostPlanEnd(observation: RecoveryObservation): Decision {
   const { spec, status, approvalRejection, group } = observation;
   const hash = spec.approvedPlanHash;
   if (spec.resolution === 'RollBack' || spec.resolution === 'Abort') {
     const message = `aborted by an administrator; no disk holds any part of plan ${hash}`;
-    return stepOf(observation, { state: 'Aborted', message, plan: undefined });
+    return { state: 'Aborted', message, plan: undefined };
   }
   if (group !== undefined) {
     const message = `no longer needed: the cluster has a leader with a quorum; no disk holds any part of plan ${hash}`;
-    return stepOf(observation, { state: 'Aborted', message, plan: undefined });
+    return { state: 'Aborted', message, plan: undefined };
   }
   const why =
     status.plan === undefined
@@ -86,12 +85,7 @@ function lostPlanEnd(observation: RecoveryObservation): RecoveryStep {
       : (approvalRejection?.message ??
         `plan ${hash} was approved, but the current plan is ${status.plan.hash}; no action ` +
           'is taken; create a new recovery');
-  return stepOf(observation, {
-    state: 'Failed',
-    message: why,
-    plan: status.plan,
-    rejected: 'WrongHash',
-  });
+  return { state: 'Failed', message: why, plan: status.plan, rejected: 'WrongHash' };
 }
 
 /**

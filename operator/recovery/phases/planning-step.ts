@@ -1,17 +1,17 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { notNeeded } from '../plan/abort-reason.ts';
 import { leftoverStep } from './lost-plan-step.ts';
-import type { ProposedPlan, RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
-import { stepOf } from './step-of.ts';
+import type { ProposedPlan, RecoveryObservation } from '../recovery-observation.ts';
+import type { Decision } from './step-of.ts';
 
 const EXPIRES_AFTER_MS = 1_800_000;
 
 /** Returns the next step before approval: assesses the disks and publishes a plan for review. */
-export function planningStep(observation: RecoveryObservation): RecoveryStep {
+export function planningStep(observation: RecoveryObservation): Decision {
   const { spec, status } = observation;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     const message = 'aborted by an administrator; nothing was changed';
-    return stepOf(observation, { state: 'Aborted', message, plan: status.plan });
+    return { state: 'Aborted', message, plan: status.plan };
   }
   // A reset that another recovery left unfinished needs attention even if there is a leader.
   const leftover = observation.cluster?.deleting === true ? undefined : leftoverStep(observation);
@@ -22,43 +22,42 @@ export function planningStep(observation: RecoveryObservation): RecoveryStep {
 export function notNeededStep(
   observation: RecoveryObservation,
   plan: RecoveryPlan | undefined,
-): RecoveryStep | undefined {
+): Decision | undefined {
   const why = notNeeded(observation);
   if (why === undefined) return undefined;
-  return stepOf(observation, { state: 'Aborted', message: `${why}; nothing was changed`, plan });
+  return { state: 'Aborted', message: `${why}; nothing was changed`, plan };
 }
 
-function assessedStep(observation: RecoveryObservation): RecoveryStep {
+function assessedStep(observation: RecoveryObservation): Decision {
   const { status, cluster, assessment } = observation;
   const { state = 'Detected' } = status;
   const { graceMs = 0, noLeaderForMs = 0 } = cluster ?? {};
   // A restarted operator counts from zero, so the grace period applies only in state Detected.
   if (state === 'Detected' && noLeaderForMs < graceMs) {
     const message = `no leader for ${seconds(noLeaderForMs)}; the disks will be read after ${seconds(graceMs)}`;
-    return stepOf(observation, { state, message, plan: undefined });
+    return { state, message, plan: undefined };
   }
   const { outcome } = assessment;
   if (outcome.type === 'planned') return plannedStep(observation, outcome.plan);
   const { message } = outcome;
   const plan = undefined;
-  if (outcome.type === 'notNeeded')
-    return stepOf(observation, { state: 'Inventory', message, plan });
+  if (outcome.type === 'notNeeded') return { state: 'Inventory', message, plan };
   if (outcome.type === 'rejected') {
-    return stepOf(observation, { state: 'Incomplete', message, plan, rejected: 'Rejected' });
+    return { state: 'Incomplete', message, plan, rejected: 'Rejected' };
   }
   const alternatives =
     outcome.losslessAlternatives.length === 0
       ? ''
       : `; lossless alternatives: ${outcome.losslessAlternatives.join('; ')}`;
-  return stepOf(observation, { state: 'Incomplete', message: `${message}${alternatives}`, plan });
+  return { state: 'Incomplete', message: `${message}${alternatives}`, plan };
 }
 
-function plannedStep(observation: RecoveryObservation, proposed: ProposedPlan): RecoveryStep {
+function plannedStep(observation: RecoveryObservation, proposed: ProposedPlan): Decision {
   const { status, now, inventory } = observation;
   const recorded = status.plan;
   if (recorded !== undefined && recorded.hash !== proposed.hash) {
     const message = `the observed state no longer matches plan ${recorded.hash}; creating a new plan`;
-    return stepOf(observation, { state: 'Stale', message, plan: undefined, soon: true });
+    return { state: 'Stale', message, plan: undefined, soon: true };
   }
   const plan = { ...proposed, expiresAt: expiryOf(recorded, now) };
   const { hash, expiresAt } = plan;
@@ -66,7 +65,7 @@ function plannedStep(observation: RecoveryObservation, proposed: ProposedPlan): 
   const message =
     `plan ${hash} is waiting for approval until ${expiresAt}; run ${command} to review it and ` +
     `see how to approve it${needs(observation, plan)}`;
-  return stepOf(observation, { state: 'Planned', message, plan });
+  return { state: 'Planned', message, plan };
 }
 
 /**

@@ -5,8 +5,8 @@ import { planOnDisks } from '../plan/plan-on-disks.ts';
 import { planningStep } from './planning-step.ts';
 import type { RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
 import { committedStep, preparedStep } from './reset-step.ts';
-import { hasStarted, isFinal, stepOf, wasReopened } from './step-of.ts';
-import { hasCommittedReset, inPhase, survivorsOf } from '../plan/survivors.ts';
+import { hasStarted, isFinal, stepOf, wasReopened, type Decision } from './step-of.ts';
+import { hasCommittedReset, inPhase, survivorsOf, type Execution } from '../plan/survivors.ts';
 
 /**
  * Returns the state of a recovery and the next call to make. Pure. The disks take precedence over
@@ -14,18 +14,21 @@ import { hasCommittedReset, inPhase, survivorsOf } from '../plan/survivors.ts';
  * the same step or to another safe one. Only idempotent calls are repeated.
  */
 export function recoveryStep(observation: RecoveryObservation): RecoveryStep {
+  return stepOf(observation, decide(observation));
+}
+
+function decide(observation: RecoveryObservation): Decision {
   const { state, message = '', plan } = observation.status;
-  if (state !== undefined && isFinal(state)) return stepOf(observation, { state, message, plan });
+  if (state !== undefined && isFinal(state)) return { state, message, plan };
   const step = preconditionFailure(observation) ?? nextStep(observation);
   return observation.cluster?.paused === true || observation.cluster?.hibernate === true
     ? pausedStep(observation, step)
     : step;
 }
 
-function preconditionFailure(observation: RecoveryObservation): RecoveryStep | undefined {
+function preconditionFailure(observation: RecoveryObservation): Decision | undefined {
   const { cluster, inventory, spec, status, olderUnfinished } = observation;
-  const failed = (message: string): RecoveryStep =>
-    stepOf(observation, { state: 'Failed', message, plan: status.plan });
+  const failed = (message: string): Decision => ({ state: 'Failed', message, plan: status.plan });
   if (cluster === undefined) return failed(`AtomicCluster ${spec.clusterName} does not exist`);
   const { plan, state } = status;
   const { clusterID } = inventory;
@@ -49,10 +52,12 @@ function isOnDisks({ inventory, spec }: RecoveryObservation): boolean {
   return hash !== '' && inventory.members.some(({ report }) => report?.reset?.planHash === hash);
 }
 
-function nextStep(observation: RecoveryObservation): RecoveryStep {
+function nextStep(observation: RecoveryObservation): Decision {
   const { spec, cluster } = observation;
   const plan = approvedPlan(observation);
-  if (plan !== undefined) return stepWithPlan(observation, plan);
+  if (plan !== undefined) {
+    return stepWithPlan({ ...observation, plan, survivors: survivorsOf(observation, plan) });
+  }
   const isPlanning = spec.approvedPlanHash === '' || cluster?.deleting === true;
   return isPlanning ? planningStep(observation) : lostPlanStep(observation);
 }
@@ -64,25 +69,24 @@ function approvedPlan(observation: RecoveryObservation): RecoveryPlan | undefine
   return recorded?.hash === spec.approvedPlanHash ? recorded : planOnDisks(observation);
 }
 
-function stepWithPlan(observation: RecoveryObservation, plan: RecoveryPlan): RecoveryStep {
-  const survivors = survivorsOf(observation, plan);
-  if (hasCommittedReset(observation, plan, survivors))
-    return committedStep(observation, plan, survivors);
-  if (inPhase(survivors, 'prepared').length > 0) return preparedStep(observation, plan, survivors);
+function stepWithPlan(observation: Execution): Decision {
+  const { survivors } = observation;
+  if (hasCommittedReset(observation)) return committedStep(observation);
+  if (inPhase(survivors, 'prepared').length > 0) return preparedStep(observation);
   const isOld = inPhase(survivors, 'untouched').length > 0;
   return wasReopened(observation.status.state) && !isOld
-    ? committedStep(observation, plan, survivors)
-    : approvedStep(observation, plan, survivors);
+    ? committedStep(observation)
+    : approvedStep(observation);
 }
 
 /** While the cluster is paused or hibernating, reports the next step without taking it. */
-function pausedStep(observation: RecoveryObservation, step: RecoveryStep): RecoveryStep {
+function pausedStep(observation: RecoveryObservation, step: Decision): Decision {
   const { cluster, status } = observation;
-  if (step.finished || (step.call === undefined && !hasStarted(step.state))) return step;
+  if (isFinal(step.state) || (step.call === undefined && !hasStarted(step.state))) return step;
   const why = cluster?.paused === true ? 'spec.paused is set' : 'the cluster is hibernating';
   const { state = 'Detected', message = '' } = status;
   // Keep the reason why the plan became stale unchanged.
   const reported =
     state === 'Stale' ? message : `${why}, so no action is taken; next state: ${step.state}`;
-  return stepOf(observation, { state, message: reported, plan: step.plan });
+  return { state, message: reported, plan: step.plan };
 }

@@ -1,21 +1,17 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { peerId } from '../../api/names.ts';
 import type { PrepareRequest, RecoveryObservation, ResetCall } from '../recovery-observation.ts';
-import { inPhase, survivorsOf, type Survivor } from '../plan/survivors.ts';
+import { inPhase, type Survivor, type Execution } from '../plan/survivors.ts';
 
 /**
  * Builds the call that prepares survivors, provided that their disks still match the plan. Prepared
  * survivors are called again, because they respond only once their safety copy is complete. The
  * values recorded with the plan take precedence over the current observation.
  */
-export function prepareCall(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): ResetCall {
-  const { inventory } = observation;
-  const newPeers = survivorsOf(observation, plan).map(({ ordinal }) => peerId(inventory, ordinal));
-  const requests = inPhase(survivors, 'untouched', 'prepared').flatMap((survivor) => {
+export function prepareCall(observation: Execution, called = observation.survivors): ResetCall {
+  const { inventory, plan, survivors } = observation;
+  const newPeers = survivors.map(({ ordinal }) => peerId(inventory, ordinal));
+  const requests = inPhase(called, 'untouched', 'prepared').flatMap((survivor) => {
     const expected = expectedOf(observation, survivor);
     if (expected === undefined) return [];
     const { ordinal } = survivor;

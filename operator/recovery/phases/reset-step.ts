@@ -3,109 +3,89 @@ import { failedStep } from './approved-step.ts';
 import { howToBringBack } from '../plan/restore-advice.ts';
 import { abortReasonFor, type AbortReason } from '../plan/abort-reason.ts';
 import { isRebuilt } from '../plan/plan-on-disks.ts';
-import type { RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
+import type { RecoveryObservation } from '../recovery-observation.ts';
 import { callTo, prepareCall } from './reset-call.ts';
 import { rollBackStep } from './roll-back-step.ts';
-import { stepOf, wasReopened } from './step-of.ts';
-import { inPhase, isWithin, namesOf, type Survivor } from '../plan/survivors.ts';
+import { wasReopened, type Decision } from './step-of.ts';
+import { inPhase, isWithin, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
 import { reopenedStep, tooLate, verifyStep } from './verify-step.ts';
 
 /** Returns the next step when some survivors are prepared and none has committed the reset. */
-export function preparedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
-  const abortReason = abortReasonFor(observation, plan, survivors);
+export function preparedStep(observation: Execution): Decision {
+  const { plan, survivors } = observation;
+  const abortReason = abortReasonFor(observation);
   const unresponsive = inPhase(survivors, 'unresponsive');
   if (unresponsive.length > 0 && observation.cluster?.deleting !== true) {
-    return unresponsiveStep(observation, plan, { survivors, unresponsive, abortReason });
+    return unresponsiveStep(observation, unresponsive, abortReason);
   }
   const prepared = inPhase(survivors, 'prepared');
-  if (abortReason !== undefined) return undoStep(observation, plan, { prepared, abortReason });
-  if (prepared.length < survivors.length || !isConfirmed(observation, plan, survivors)) {
+  if (abortReason !== undefined) return undoStep(plan, prepared, abortReason);
+  if (prepared.length < survivors.length || !isConfirmed(observation, survivors)) {
     const message = `preparing reset_peers: closing and copying ${namesOf(survivors)}`;
-    const call = prepareCall(observation, plan, survivors);
-    return stepOf(observation, { state: 'SafetyCopy', message, plan, call });
+    const call = prepareCall(observation);
+    return { state: 'SafetyCopy', message, plan, call };
   }
   const message = `committing reset_peers to lineage ${plan.newLineage} on ${namesOf(survivors)}`;
   const call = callTo('commit', plan, prepared);
-  return stepOf(observation, { state: 'Resetting', message, plan, call });
+  return { state: 'Resetting', message, plan, call };
 }
 
 /** Waits without committing or reverting, because an unresponsive survivor may have committed. */
 function unresponsiveStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  seen: {
-    readonly survivors: readonly Survivor[];
-    readonly unresponsive: readonly Survivor[];
-    readonly abortReason: AbortReason | undefined;
-  },
-): RecoveryStep {
-  const { survivors, unresponsive, abortReason } = seen;
+  observation: Execution,
+  unresponsive: readonly Survivor[],
+  abortReason: AbortReason | undefined,
+): Decision {
+  const { plan, survivors } = observation;
   const closed = namesOf(inPhase(survivors, 'prepared'));
   const wait = `${closed} stays closed until ${namesOf(unresponsive)} responds: ${howToBringBack(observation.inventory, unresponsive)}`;
   // Keep the reason why the plan became stale unchanged.
-  if (abortReason?.state === 'Stale') return stepOf(observation, { ...abortReason, plan });
+  if (abortReason?.state === 'Stale') return { ...abortReason, plan };
   const message = abortReason === undefined ? wait : `${abortReason.message}; ${wait}`;
-  return stepOf(observation, { state: observation.status.state ?? 'SafetyCopy', message, plan });
+  return { state: observation.status.state ?? 'SafetyCopy', message, plan };
 }
 
 function undoStep(
-  observation: RecoveryObservation,
   plan: RecoveryPlan,
-  seen: { readonly prepared: readonly Survivor[]; readonly abortReason: AbortReason },
-): RecoveryStep {
-  const { state, message } = seen.abortReason;
+  prepared: readonly Survivor[],
+  { state, message }: AbortReason,
+): Decision {
   // A corrupt disk cannot be reverted.
-  const intact = seen.prepared.filter(({ report }) => report?.corruption === '');
+  const intact = prepared.filter(({ report }) => report?.corruption === '');
   const call = callTo('undo', plan, intact);
-  if (call === undefined) return failedStep(observation, plan, message);
+  if (call === undefined) return failedStep(plan, message);
   const rest = state === 'Stale' ? '' : `; reverting ${namesOf(intact)}`;
-  return stepOf(observation, { state, message: `${message}${rest}`, plan, call });
+  return { state, message: `${message}${rest}`, plan, call };
 }
 
 /**
  * Whether the last prepare call succeeded on all `members`. A disk reports PREPARED before its
  * safety copy is written, but the call returns only once the copy is complete.
  */
-function isConfirmed(
-  { lastCall }: RecoveryObservation,
-  { hash }: RecoveryPlan,
-  members: readonly Survivor[],
-): boolean {
-  if (lastCall?.type !== 'prepare' || lastCall.planHash !== hash) return false;
+function isConfirmed({ lastCall, plan }: Execution, members: readonly Survivor[]): boolean {
+  if (lastCall?.type !== 'prepare' || lastCall.planHash !== plan.hash) return false;
   const { failure, members: called } = lastCall;
   return failure === undefined && members.every(({ ordinal }) => called.includes(ordinal));
 }
 
 /** Returns the next step once a survivor has committed. Only an administrator starts a rollback. */
-export function committedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
+export function committedStep(observation: Execution): Decision {
+  const { plan } = observation;
   if (observation.cluster?.deleting === true) {
     const message =
       `the cluster is being deleted in the middle of plan ${plan.hash}; retained disks may ` +
       `have lineage ${plan.newLineage}`;
-    return stepOf(observation, { state: 'Failed', message, plan });
+    return { state: 'Failed', message, plan };
   }
-  const direction = directionOf(observation, plan, survivors);
-  if (direction === 'reopened') return reopenedStep(observation, plan, survivors);
-  if (direction === 'rollBack') return rollBackStep(observation, plan, survivors);
-  return (
-    commitRemainingStep(observation, plan, survivors) ?? verifyStep(observation, plan, survivors)
-  );
+  const direction = directionOf(observation);
+  if (direction === 'reopened') return reopenedStep(observation);
+  if (direction === 'rollBack') return rollBackStep(observation);
+  return commitRemainingStep(observation) ?? verifyStep(observation);
 }
 
 /** Decides the direction from the disks first, then the recorded status, and only then the spec. */
-function directionOf(
-  { spec, status, group }: RecoveryObservation,
-  { newLineage }: RecoveryPlan,
-  survivors: readonly Survivor[],
-): 'reopened' | 'rollBack' | 'forward' {
+function directionOf(observation: Execution): 'reopened' | 'rollBack' | 'forward' {
+  const { spec, status, group, plan, survivors } = observation;
   if (inPhase(survivors, 'reopened').length > 0) return 'reopened';
   const wasOpen = wasReopened(status.state);
   // A lost disk can no longer show that it accepted writes.
@@ -113,7 +93,7 @@ function directionOf(
   // A closed disk can only be rolled back.
   if (inPhase(survivors, 'closed').length > 0) return 'rollBack';
   // A leader of the new lineage is more recent evidence than the disk reports.
-  const hasNewLeader = group !== undefined && isWithin(group.lineage, newLineage);
+  const hasNewLeader = group !== undefined && isWithin(group.lineage, plan.newLineage);
   if (!hasNewLeader && areRolledBack(survivors)) return 'rollBack';
   if (wasOpen && !isAnyOld(survivors)) return 'reopened';
   return spec.resolution === 'RollBack' ? 'rollBack' : 'forward';
@@ -135,29 +115,25 @@ function isAnyOld(survivors: readonly Survivor[]): boolean {
  * Commits the reset on the remaining survivors; returns undefined once all have committed. Waits
  * for unresponsive survivors first, because one may be closed as part of a rollback.
  */
-function commitRemainingStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep | undefined {
+function commitRemainingStep(observation: Execution): Decision | undefined {
+  const { plan, survivors } = observation;
   const state = reached(observation);
   const unresponsive = inPhase(survivors, 'unresponsive');
   if (unresponsive.length > 0) {
     const message =
       `waiting for ${namesOf(unresponsive)}: every survivor must commit the reset to ` +
       `${plan.newLineage}; ${howToBringBack(observation.inventory, unresponsive)}${tooLate(observation)}`;
-    return stepOf(observation, { state, message, plan });
+    return { state, message, plan };
   }
   const blocking = inPhase(survivors, 'untouched', 'superseded', 'gone', 'unusable');
-  if (blocking.length > 0)
-    return stepOf(observation, { state, message: blockedMessage(plan, blocking), plan });
+  if (blocking.length > 0) return { state, message: blockedMessage(plan, blocking), plan };
   const prepared = inPhase(survivors, 'prepared');
   if (prepared.length > 0) {
     const message = `${namesOf(prepared)} must still commit the reset to ${plan.newLineage}${tooLate(observation)}`;
-    const call = isConfirmed(observation, plan, prepared)
+    const call = isConfirmed(observation, prepared)
       ? callTo('commit', plan, prepared)
-      : prepareCall(observation, plan, prepared);
-    return stepOf(observation, { state: 'Resetting', message, plan, call });
+      : prepareCall(observation, prepared);
+    return { state: 'Resetting', message, plan, call };
   }
   return undefined;
 }

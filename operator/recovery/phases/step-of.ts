@@ -46,7 +46,8 @@ export function wasReopened(state: RecoveryState | undefined): boolean {
   return state === 'Reopened' || state === 'Rejoining';
 }
 
-export type StepParts = {
+/** What a phase decides. `stepOf` derives the rest of the step. */
+export type Decision = {
   readonly state: RecoveryState;
   readonly message: string;
   readonly plan: RecoveryPlan | undefined;
@@ -56,7 +57,7 @@ export type StepParts = {
   readonly soon?: boolean;
 };
 
-export function stepOf(observation: RecoveryObservation, parts: StepParts): RecoveryStep {
+export function stepOf(observation: RecoveryObservation, parts: Decision): RecoveryStep {
   const { state, plan, call, rejected, soon = call !== undefined } = parts;
   const finished = isFinal(state);
   const waitMs = soon ? SOON_MS : WAIT_MS;
@@ -83,10 +84,7 @@ function replicasOf({ status, assessment }: RecoveryObservation, plan: RecoveryP
 }
 
 /** Appends the last failure to the message of a retried call. A Stale message is kept unchanged. */
-function withFailure(
-  observation: RecoveryObservation,
-  { state, message, call }: StepParts,
-): string {
+function withFailure(observation: RecoveryObservation, { state, message, call }: Decision): string {
   const { type, failure } = observation.lastCall ?? {};
   if (failure === undefined || call?.type !== type || state === 'Stale') return message;
   return `${message}; ${failure.member}: ${failure.message}`;

@@ -1,27 +1,19 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport } from '../inventory/inventory.ts';
-import type {
-  ObservedRecoveryGroup,
-  RecoveryObservation,
-  RecoveryStep,
-} from '../recovery-observation.ts';
+import type { ObservedRecoveryGroup, RecoveryObservation } from '../recovery-observation.ts';
 import { callTo } from './reset-call.ts';
-import { stepOf } from './step-of.ts';
-import { inPhase, isWithin, namesOf, type Survivor } from '../plan/survivors.ts';
+import { inPhase, isWithin, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
+import type { Decision } from './step-of.ts';
 
 /**
  * Verifies the new group after all survivors have committed, and keeps it read-only until reopened.
  */
-export function verifyStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
-  const { spec, status } = observation;
-  const pending = pendingVerification(observation, plan, survivors);
+export function verifyStep(observation: Execution): Decision {
+  const { spec, status, plan, survivors } = observation;
+  const pending = pendingVerification(observation);
   if (pending !== undefined) {
     const state = status.state === 'ReadOnly' ? 'ReadOnly' : 'Verifying';
-    return stepOf(observation, { state, message: `${pending}${tooLate(observation)}`, plan });
+    return { state, message: `${pending}${tooLate(observation)}`, plan };
   }
   const state = 'ReadOnly';
   const isAutomatic = spec.reopen === 'Automatic' && spec.resolution === 'None';
@@ -31,11 +23,11 @@ export function verifyStep(
       `${namesOf(survivors)} can serve reads in lineage ${plan.newLineage}; set resolution ` +
       'Reopen to enable writes, or RollBack to undo the ' +
       `reset${returnedText(observation, plan)}${tooLate(observation)}`;
-    return stepOf(observation, { state, message, plan, soon: mayReopen });
+    return { state, message, plan, soon: mayReopen };
   }
   // Reopened is recorded before the call, because no rollback is possible from here on.
   const call = callTo('reopen', plan, survivors);
-  return stepOf(observation, { state: 'Reopened', message: 'enabling writes', plan, call });
+  return { state: 'Reopened', message: 'enabling writes', plan, call };
 }
 
 /** Tells the administrator about members that the plan gave up and that have since returned. */
@@ -58,11 +50,7 @@ export function tooLate({ spec }: RecoveryObservation): string {
 }
 
 /** Returns why the new group is not verified yet, or undefined if it is healthy. */
-function pendingVerification(
-  { group, inventory }: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): string | undefined {
+function pendingVerification({ group, inventory, plan, survivors }: Execution): string | undefined {
   const leads = survivors.some(({ ordinal }) => ordinal === group?.leader);
   if (group?.lineage !== plan.newLineage || !leads) {
     return `waiting for a leader in lineage ${plan.newLineage}`;
@@ -115,19 +103,15 @@ function stateHashMismatch(
 /**
  * Returns the next step once writes may have been accepted, when rollback is no longer possible.
  */
-export function reopenedStep(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): RecoveryStep {
-  const { group, status } = observation;
+export function reopenedStep(observation: Execution): Decision {
+  const { group, status, plan, survivors } = observation;
   const closed = inPhase(survivors, 'closed');
   if (closed.length > 0) {
     const message =
       `${namesOf(closed)} was closed while other survivors may have accepted writes, and ` +
       `cannot continue; a new recovery with approvedPlanHash ${plan.hash} and resolution ` +
       `RollBack restores lineage ${plan.lineage} on it, without those writes`;
-    return stepOf(observation, { state: 'Failed', message, plan });
+    return { state: 'Failed', message, plan };
   }
   const isNew = group !== undefined && isWithin(group.lineage, plan.newLineage);
   // Ignore survivors that the new group has since removed.
@@ -140,12 +124,12 @@ export function reopenedStep(
   if (unopened.length > 0 && isKnown) {
     const message = `${namesOf(unopened)} must still be reopened for writes${irreversibleText(observation)}`;
     const call = callTo('reopen', plan, unopened);
-    return stepOf(observation, { state: 'Reopened', message, plan, call });
+    return { state: 'Reopened', message, plan, call };
   }
   if (unresponsive.length > 0) {
     const state = status.state === 'Rejoining' ? 'Rejoining' : 'Reopened';
     const message = `waiting for ${namesOf(unresponsive)}, which may still have to be reopened${irreversibleText(observation)}`;
-    return stepOf(observation, { state, message, plan });
+    return { state, message, plan };
   }
   return rejoiningStep(observation, plan);
 }
@@ -158,7 +142,7 @@ function isUnopened({ hash }: RecoveryPlan, report: DiskReport | undefined): boo
   return report?.reset?.planHash === hash && report.reset.phase === 'COMMITTED';
 }
 
-function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): RecoveryStep {
+function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): Decision {
   const { group } = observation;
   const { replicas = 0 } = observation.cluster ?? {};
   const voters = group?.voters ?? [];
@@ -166,18 +150,18 @@ function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): Re
   const isComplete = voters.length === replicas && present.length === replicas;
   if (group !== undefined && isComplete && areReopened(observation, plan)) {
     const message = `${replicas} members are participating in lineage ${plan.newLineage}${irreversibleText(observation)}`;
-    return stepOf(observation, { state: 'Completed', message, plan });
+    return { state: 'Completed', message, plan };
   }
   if (isLostAgain(observation)) {
     const message =
       `writes were enabled in lineage ${plan.newLineage}, but the majority was lost again ` +
       'before the other members rejoined; create a new recovery';
-    return stepOf(observation, { state: 'Failed', message, plan });
+    return { state: 'Failed', message, plan };
   }
   const message =
     `${present.length} of ${replicas} members are participating; the others ` +
     `rejoin one at a time${irreversibleText(observation)}`;
-  return stepOf(observation, { state: 'Rejoining', message, plan });
+  return { state: 'Rejoining', message, plan };
 }
 
 /**

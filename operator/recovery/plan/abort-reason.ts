@@ -1,7 +1,7 @@
 import type { RecoveryPlan, RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 import { podName } from '../../api/names.ts';
-import type { RecoveryObservation } from '../recovery-observation.ts';
-import { inPhase, namesOf, type Survivor } from './survivors.ts';
+import type { RecoveryObservation, ProposedPlan } from '../recovery-observation.ts';
+import { inPhase, namesOf, type Survivor, type Execution } from './survivors.ts';
 
 /** Why a prepared plan must not be committed. */
 export type AbortReason = {
@@ -15,12 +15,8 @@ export type AbortReason = {
 /**
  * Returns a reason to abandon the plan, if any. Applies until the first survivor commits the reset.
  */
-export function abortReasonFor(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): AbortReason | undefined {
-  const { spec, status } = observation;
+export function abortReasonFor(observation: Execution): AbortReason | undefined {
+  const { spec, status, plan, survivors } = observation;
   if (status.state === 'Stale') return stale(status.message ?? 'the observed state has changed');
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     return { state: 'SafetyCopy', message: 'aborted by an administrator' };
@@ -29,7 +25,7 @@ export function abortReasonFor(
   if (why !== undefined) return { state: 'SafetyCopy', message: why };
   const rejection = prepareRejection(observation, plan);
   if (rejection !== undefined) return stale(rejection);
-  return loss(survivors) ?? changedFacts(observation, plan, survivors);
+  return loss(survivors) ?? changedFacts(observation);
 }
 
 /** Returns the error of a server that checked its disk and rejected the last prepare call. */
@@ -51,17 +47,14 @@ function loss(survivors: readonly Survivor[]): AbortReason | undefined {
 }
 
 /** Checks whether the plan still matches the observation, but only if all survivors respond. */
-function changedFacts(
-  observation: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): AbortReason | undefined {
+function changedFacts(observation: Execution): AbortReason | undefined {
+  const { plan, survivors } = observation;
   if (inPhase(survivors, 'unresponsive').length > 0) return undefined;
   const { outcome } = observation.assessment;
   if (outcome.type === 'notNeeded') {
     return { state: 'SafetyCopy', message: `no longer needed: ${outcome.message}` };
   }
-  const change = changeSince(observation, plan, survivors);
+  const change = changeSince(observation);
   if (change === undefined) return undefined;
   return stale(`the observed state no longer matches plan ${plan.hash}: ${change}`);
 }
@@ -71,11 +64,7 @@ function changedFacts(
  * match exactly. After that their disks cannot change, and other members may come and go as long as
  * they hold no newer data and need no new acceptance.
  */
-function changeSince(
-  { assessment, status }: RecoveryObservation,
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-): string | undefined {
+function changeSince({ assessment, status, plan, survivors }: Execution): string | undefined {
   const { outcome } = assessment;
   if (outcome.type !== 'planned') return outcome.message;
   const { plan: current } = outcome;
@@ -86,18 +75,7 @@ function changeSince(
   return survivors.every((one) => matchesRecorded(one, status.replicas)) ? undefined : other;
 }
 
-type Decision = Pick<
-  RecoveryPlan,
-  | 'clusterID'
-  | 'lineage'
-  | 'leader'
-  | 'lastLog'
-  | 'survivors'
-  | 'needsAcceptMissing'
-  | 'needsAcceptUnfenced'
->;
-
-function isEquivalent(current: Decision, plan: Decision): boolean {
+function isEquivalent(current: ProposedPlan, plan: RecoveryPlan): boolean {
   const { clusterID, lineage, leader, lastLog } = plan;
   return (
     current.clusterID === clusterID &&

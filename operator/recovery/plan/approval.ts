@@ -1,4 +1,5 @@
 import type { RecoveryPlan, RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
+import type { ApprovalRejection } from '../recovery-observation.ts';
 
 /** Returns why an approval is rejected, with the remedy, or undefined if it is valid. */
 export function approvalRejection({
@@ -12,12 +13,7 @@ export function approvalRejection({
   readonly now: string;
   /** Why approval permissions are not enforced; undefined if they are. */
   readonly unguarded: string | undefined;
-}):
-  | {
-      readonly reason: 'WrongHash' | 'Expired' | 'NotAccepted' | 'ApprovalUnguarded';
-      readonly message: string;
-    }
-  | undefined {
+}): ApprovalRejection | undefined {
   const { approvedPlanHash, acceptMissing, acceptUnfenced } = spec;
   if (approvedPlanHash !== plan.hash) {
     const message =

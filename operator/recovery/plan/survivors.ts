@@ -28,6 +28,12 @@ export type Survivor = {
   readonly report: DiskReport | undefined;
 };
 
+/** An observation of a recovery with an approved plan, and the progress of that plan's survivors. */
+export type Execution = RecoveryObservation & {
+  readonly plan: RecoveryPlan;
+  readonly survivors: readonly Survivor[];
+};
+
 const PHASES = { PREPARED: 'prepared', COMMITTED: 'committed', CLOSED: 'closed' } as const;
 
 /** Returns the survivors of a plan, each with the phase that its disk shows in this observation. */
@@ -81,11 +87,8 @@ export function isWithin(lineage: string, ancestor: string): boolean {
 /**
  * Whether a survivor has certainly committed the reset, according to its disk or another member.
  */
-export function hasCommittedReset(
-  { inventory, group }: RecoveryObservation,
-  { newLineage }: RecoveryPlan,
-  survivors: readonly Survivor[],
-): boolean {
+export function hasCommittedReset({ inventory, group, plan, survivors }: Execution): boolean {
+  const { newLineage } = plan;
   return (
     inPhase(survivors, 'committed', 'closed', 'reopened').length > 0 ||
     (group !== undefined && isWithin(group.lineage, newLineage)) ||

@@ -6,7 +6,7 @@ import type { RestoreJobView } from '../../../observation/restore-jobs.ts';
 import { claimName } from '../../../api/names.ts';
 import type { RestoreTask } from '../../../resources/restore-job.ts';
 import type { Action, Plan, RestoreFailure } from '../action.ts';
-import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from '../waiting.ts';
+import { gate, REQUEUE_IDLE_MS, REQUEUE_LATER_MS, act } from '../waiting.ts';
 
 /** A failed Job is replaced at this age. One that cannot start stalls the cluster at this age. */
 const RETRY_MS = 30_000;
@@ -39,7 +39,7 @@ export type DesiredJob = {
 };
 
 export function step(action: Action, message: string): Plan {
-  return { action, operation: { type: 'Restore', message }, requeueAfterMs: REQUEUE_SOON_MS };
+  return act('Restore', message, action);
 }
 
 export function failure(restoreFailure: RestoreFailure, message: string): Plan {
