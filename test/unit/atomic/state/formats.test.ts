@@ -30,13 +30,9 @@ describe('the data format', () => {
   // Members of different versions must agree on these. A change requires a new format version.
   it('keeps its entries, its hash and its snapshot stable', async () => {
     const log = importedState();
-    const id = (offset: number) => ({
-      sessionId: log.index + offset,
-      sequence: 2 ** 33 + offset,
-      lowestPending: 2 ** 33,
-    });
+    const writeId = { sessionId: 2, sequence: 2 ** 33 + 2, lowestPending: 2 ** 33 };
     const rows = encodeRows([increment('page-views', 9_000), increment(7n), increment('b', 1)]);
-    const batch = { rows, transaction: true, requestId: 'r', writeId: id(2) };
+    const batch = { rows, transaction: true, requestId: 'r', writeId };
     const entries = [
       encodeConfigure(SEED, SETTINGS),
       encodeRegisterSession({ sessionId: 2, isMember: false, sessionsMax: 4 }),
@@ -52,9 +48,9 @@ describe('the data format', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      '5820fe3a58af6aa9f412d8d8b253d08fc92961c4a561a14fc7c0318cbd1f2e97',
-      'c87db6fe6673306f',
-      '80f9ceb050bd973be56541b3580305a0718edffa1d22182fb5f8354f4b98d8cf',
+      '01c4540a841fd1d09edab3235bd21209265b7eeef7c2f3472bf7680507751ff5',
+      '867536c6c5b911d7',
+      'a5c07ba086f8da85dc0c21e94f4956d4ee97ee4990997503d6cd00a5795f21f9',
     ]);
   });
 
