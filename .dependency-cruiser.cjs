@@ -76,7 +76,12 @@ function forbid(name, comment, from, to) {
 module.exports = {
   forbidden: [
     forbid('no-cycles', 'Merge the files, or extract what both need.', {}, { circular: true }),
-    forbid('main-is-not-imported', 'main.ts is an entry point.', {}, { path: MAIN }),
+    forbid(
+      'main-is-not-imported',
+      'main.ts is an entry point.',
+      { pathNot: '^test/support/next-format-server\\.ts$' },
+      { path: MAIN },
+    ),
     forbid(
       'only-tests-import-tests',
       'Move code that the product needs out of test/.',

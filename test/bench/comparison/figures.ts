@@ -3,12 +3,10 @@ import { ratioOf } from '../report/results.ts';
 import type { Goal } from '../report/verdict.ts';
 import { failuresOf } from '../systems/slot.ts';
 import {
-  SYSTEM_NAMES,
   WORKLOADS,
   type CountingSlot,
   type Measurements,
   type Row,
-  type SystemId,
   type Workload,
 } from './workloads.ts';
 
@@ -116,22 +114,11 @@ export function compare(
 }
 
 /** Returns the goals of the parts that were measured. */
-export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
+export function goalsOf({ slots }: Measurements): readonly Goal[] {
   const goals: Goal[] = SPEED_GOALS.flatMap(({ own, others, ...bounds }) => {
     const measured = compare({ own, others }, slots)?.ratio;
     return measured === undefined ? [] : [{ ...bounds, measured }];
   });
-  const peaks = memory.filter(({ part }) => part === 'memory');
-  if (peaks.length > 0) {
-    const peakOf = (system: SystemId): number =>
-      peaks.find((peak) => peak.system === system)?.mebibytes ?? NaN;
-    goals.push({
-      what: `Peak memory under unary gRPC load / ${SYSTEM_NAMES.baseline}`,
-      atMost: 0.5,
-      aim: 0.35,
-      measured: peakOf('own') / peakOf('baseline'),
-    });
-  }
   const inexact = slots.filter(({ discrepancy }) => discrepancy !== 0);
   return [
     ...goals,

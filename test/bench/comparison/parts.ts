@@ -1,5 +1,4 @@
 import type { AtomicClient } from '../../../client/atomic-client.ts';
-import { serverOfCommit } from './baseline-build.ts';
 import type { ModeOptions } from '../modes/mode.ts';
 import { benchClient } from '../systems/atomicraft-client.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
@@ -9,7 +8,7 @@ import { GoClient, type IncrPlan } from '../systems/go-client.ts';
 import type { Servers } from '../systems/target.ts';
 import { buildPeers } from '../systems/targets.ts';
 import { findValkey, ValkeyServers, type FsyncPolicy } from '../systems/valkey-servers.ts';
-import { MEMORY_BASELINE_COMMIT, type Part, type SystemId, type Workload } from './workloads.ts';
+import type { Part, SystemId, Workload } from './workloads.ts';
 
 const CALLERS = 64;
 const MANY_CALLERS = 1_000;
@@ -39,8 +38,6 @@ export async function startPart(
       return [await ownOverResp(setup), await valkey(setup)];
     case 'grpc':
       return [await ownOverGrpc(setup), await etcd(setup)];
-    case 'memory':
-      return [await underUnaryLoad('own', setup), await underUnaryLoad('baseline', setup)];
   }
 }
 
@@ -105,7 +102,7 @@ async function ownOverGrpc(setup: Setup): Promise<Contender> {
     total: () => client.get(SHARED_KEY),
   };
   const loads = new Map<Workload, Load>([
-    ['stock', stockLoad(servers, 'add', setup)],
+    ['stock', stockLoad(servers, setup)],
     ['client', compareExchangeLoad(client, CALLERS)],
     ['clientShared', (durationMs) => runClosedLoop(shared, { inFlight: CALLERS, durationMs })],
     ['clientSingle', compareExchangeLoad(client, 1)],
@@ -134,27 +131,12 @@ async function etcd(setup: Setup): Promise<Contender> {
   return { system: 'etcd', servers, loads };
 }
 
-/** Both builds get compare-exchanges, because the baseline has no `Add`. */
-async function underUnaryLoad(system: 'own' | 'baseline', setup: Setup): Promise<Contender> {
-  const { running, servers: size, firstPort } = setup;
-  const baseline = system === 'baseline' && {
-    program: await serverOfCommit(MEMORY_BASELINE_COMMIT),
-    firstPort: firstPort + OTHER_SYSTEM_PORTS,
-  };
-  const servers = running.use(await AtomicraftServers.start({ size, firstPort, ...baseline }));
-  return { system, servers, loads: new Map([['unary', stockLoad(servers, 'cas', setup)]]) };
-}
-
 /** Unary calls to the leader. Each caller has its own connection and counter. */
-function stockLoad(
-  { cluster }: AtomicraftServers,
-  operation: 'add' | 'cas',
-  { running, peersProgram }: Setup,
-): Load {
+function stockLoad({ cluster }: AtomicraftServers, { running, peersProgram }: Setup): Load {
   const client = running.use(new GoClient(peersProgram, 'atomic-load'));
   return async (durationMs) => {
     const { port } = await cluster.leader();
-    const plan = { operation, inFlight: CALLERS, connections: CALLERS, durationMs };
+    const plan = { operation: 'add', inFlight: CALLERS, connections: CALLERS, durationMs } as const;
     return client.count(`127.0.0.1:${port}`, plan);
   };
 }

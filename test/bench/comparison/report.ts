@@ -30,14 +30,12 @@ const PAIRINGS: readonly Pairing[] = [
 const LOADS_OF_PART: Readonly<Record<Part, string>> = {
   resp: 'all INCR loads',
   grpc: 'all gRPC loads',
-  memory: 'unary CAS only',
 };
 
 const COLOURS: Readonly<Record<SystemId, string>> = {
   own: '#0072b2',
   valkey: '#e69f00',
   etcd: '#009e73',
-  baseline: '#999999',
 };
 
 export const labelOf = ({ system, workload }: Row): string =>

@@ -1,17 +1,13 @@
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 
 /** The parts of the comparison. Each runs two systems, and no ratio spans two parts. */
-export const PARTS = ['resp', 'grpc', 'memory'] as const;
+export const PARTS = ['resp', 'grpc'] as const;
 export type Part = (typeof PARTS)[number];
-
-/** The commit with which the memory is compared. It predates `Add` and the RESP port. */
-export const MEMORY_BASELINE_COMMIT = '1459733918319d79904cf9b61029ca42be5a0c89';
 
 export const SYSTEM_NAMES = {
   own: 'Atomicraft',
   valkey: 'Valkey',
   etcd: 'etcd',
-  baseline: `Atomicraft at ${MEMORY_BASELINE_COMMIT.slice(0, 7)}`,
 };
 export type SystemId = keyof typeof SYSTEM_NAMES;
 
@@ -36,7 +32,6 @@ export const WORKLOADS = {
   etcdClient: 'one client, CAS, 64 callers',
   clientSingle: 'our client, CAS, 1 caller',
   etcdSingle: 'one client, CAS, 1 caller',
-  unary: 'stock Go client, CAS, 64 connections',
 };
 export type Workload = keyof typeof WORKLOADS;
 

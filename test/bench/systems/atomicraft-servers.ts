@@ -10,8 +10,6 @@ export const SNAPSHOT_MAX_MS = 600_000;
 export type AtomicraftOptions = {
   readonly size: number;
   readonly firstPort: number;
-  /** The server to run. Default: a bundle of the working tree. */
-  readonly program?: string;
   readonly flags?: readonly string[];
   /** More flags for the server with this number. */
   readonly flagsOf?: (number: number) => readonly string[];
@@ -30,7 +28,7 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
 
   /** Starts a new group and resolves when it is available. */
   static async start(options: AtomicraftOptions): Promise<AtomicraftServers> {
-    const program = options.program ?? (await bundleProgram('atomic-server'));
+    const program = await bundleProgram('atomic-server');
     const servers = new AtomicraftServers(options, program);
     try {
       await servers.cluster.start();

@@ -1,4 +1,4 @@
-import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
+import { NEXT_RELEASE } from '../model/next-release.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { ReportedTolerance } from '../mutants/bug.ts';
 import { missingTolerance } from './fault-tolerance.ts';

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import type { Effect } from '../../../server/raft/core/effect.ts';
-import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
+import { NEXT_RELEASE } from '../model/next-release.ts';
 import { check } from './violation.ts';
 
 /** Checks that a server writes no operation of a version above `supported` to its log. */

@@ -12,7 +12,7 @@ import { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
-import { NEXT_RELEASE } from '../servers/rolling-upgrade.ts';
+import { NEXT_RELEASE } from '../model/next-release.ts';
 import type { Mutant } from './mutant.ts';
 
 const NAMED: Partial<Settings> = { namedShare: 0.9 };

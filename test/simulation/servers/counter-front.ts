@@ -27,7 +27,7 @@ import { SEPARATOR, isUnique, type Write } from '../clients/write-identity.ts';
 import { replaced, type Bug } from '../mutants/bug.ts';
 import type { Settings } from '../settings.ts';
 import { Barriers } from './barriers.ts';
-import { NEXT_RELEASE } from './rolling-upgrade.ts';
+import { NEXT_RELEASE } from '../model/next-release.ts';
 
 /** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
 const REQUEST_TIMEOUT_MS = 2_000;

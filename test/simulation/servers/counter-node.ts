@@ -32,7 +32,7 @@ import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
 import { checkReadable } from '../checkers/readable-log.ts';
-import { NEXT_RELEASE } from './rolling-upgrade.ts';
+import { NEXT_RELEASE } from '../model/next-release.ts';
 import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { FaultKind, Settings } from '../settings.ts';

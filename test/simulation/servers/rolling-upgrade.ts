@@ -1,19 +1,9 @@
 import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
-import type { Formats } from '../../../server/atomic/service/format-check.ts';
+import { NEXT_RELEASE } from '../model/next-release.ts';
 import { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Settings } from '../settings.ts';
 import type { SimulatedServer } from './simulated-server.ts';
-
-/** An invented next release, in which `expire` and `delete` are new operations. */
-export const NEXT_RELEASE: Formats = {
-  newest: FIRST_FORMAT + 1,
-  ofRows: (rows) =>
-    decodeRows(rows).some(({ type }) => type === 'expire' || type === 'delete')
-      ? NEXT_RELEASE.newest
-      : FIRST_FORMAT,
-};
 
 /** The share of the run within which all servers are upgraded. */
 const UPGRADE_SHARE = 0.2;

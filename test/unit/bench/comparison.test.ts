@@ -54,15 +54,6 @@ it.each([{ failures: 1 }, { discrepancy: 1 }, { discrepancy: -1 }])(
   },
 );
 
-it('compares the memory of the two builds under the same load only', () => {
-  const memory = [
-    { part: 'grpc', system: 'own', mebibytes: 300 },
-    { part: 'memory', system: 'own', mebibytes: 100 },
-    { part: 'memory', system: 'baseline', mebibytes: 400 },
-  ] as const;
-  expect(goalsOf({ slots: [], memory })[0]).toMatchObject({ atMost: 0.5, measured: 0.25 });
-});
-
 it('lists a comparison as lost if the throughput is lower or the latency is higher', () => {
   const [, losses = ''] = markdownOf({ slots, memory: [] }).split('### ');
   expect(losses).toMatch(/asynchronous +\| 0\.25 /);
