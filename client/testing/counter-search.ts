@@ -1,14 +1,26 @@
 import type { Key } from '../../proto/counters/operation.ts';
 import { AtomicStep, type States } from './atomic-step.ts';
 import { valueOf } from './counter-model.ts';
-import type { HistoryOperation } from './history.ts';
-import type { Linearizability } from './linearizability.ts';
+import { isRegisterOperation, type HistoryOperation } from './history.ts';
 
 export type SearchOptions = {
   readonly initialValues: ReadonlyMap<Key, bigint>;
   readonly stepsMax: number;
   readonly clockRateError: number;
 };
+
+/** Result of checking one set of connected keys. */
+export type Linearizability =
+  | { readonly type: 'linearizable' }
+  | {
+      readonly type: 'violation';
+      /** The first operation, by return time, that has no valid linearization. */
+      readonly operation: HistoryOperation;
+      /** Values that the key may have held just before the operation returned. */
+      readonly possibleValues: readonly bigint[];
+    }
+  /** The search reached its step limit. */
+  | { readonly type: 'undecided' };
 
 /** A successful step. Its number is its position in the order of returns. */
 type Completed = { readonly step: AtomicStep; readonly number: number };
@@ -47,13 +59,17 @@ const ATTEMPT_STEPS_MAX = 50_000;
 const KEPT_MAX = 32;
 
 /**
- * Checks that the history of a set of keys is linearizable, for all operations including expiry and
- * transactions. Like `checkRegister`, it places a step only when a return requires it.
+ * Checks that the history of a set of keys is linearizable (Herlihy and Wing): some order of the
+ * steps, each placed between its call and its return, must produce every observed result. An
+ * ambiguous step may be placed anywhere after its call, or omitted. The search places a step only
+ * when a return requires it (Lowe's just-in-time linearization), so with few concurrent clients
+ * the number of candidates stays small for a history of any length.
  *
  * An ambiguous add cannot be recognized by its value, and trying every subset of ambiguous steps at
  * every return takes exponential time. The search therefore places none until it is stuck. It then
  * repeats a growing window of the latest returns with a growing number of them. It reports a
- * violation only after an unlimited attempt on the whole history.
+ * violation only after an unlimited attempt on the whole history. In the history of a register, the
+ * results show which ambiguous writes are needed, so one unlimited pass is enough.
  */
 export function checkCounters(
   operations: readonly HistoryOperation[],
@@ -68,6 +84,8 @@ class CounterSearch {
   /** The steps that are open at each return, including the one that returns. */
   readonly #open: readonly (readonly Completed[])[];
   readonly #ambiguous: readonly Alike[];
+  /** Only for a register: the ambiguous writes by the value that they write. */
+  readonly #writers: ReadonlyMap<bigint | undefined, readonly Alike[]> | undefined;
   /** The candidates before each return. */
   readonly #candidates: (readonly Candidate[])[];
   readonly #stepsMax: number;
@@ -84,6 +102,11 @@ class CounterSearch {
       .map((step, number) => ({ step, number }));
     this.#open = openAtReturns(this.#completed);
     this.#ambiguous = groupAlike(steps);
+    this.#writers = operations.every(isRegisterOperation)
+      ? Map.groupBy(this.#ambiguous, ({ step: { first } }) =>
+          'newValue' in first.call ? first.call.newValue : undefined,
+        )
+      : undefined;
     const states = [...this.#keys.keys()].map((key) => {
       const value = options.initialValues.get(key) ?? 0n;
       return value === 0n ? undefined : { value, expiresAt: Infinity };
@@ -93,18 +116,22 @@ class CounterSearch {
   }
 
   run(): Linearizability {
-    const plain = { since: Infinity, usedMax: 0, stepsEnd: this.#stepsMax, isLimited: false };
+    const isRegister = this.#writers !== undefined;
+    const usedMax = isRegister ? Infinity : 0;
+    const plain = { since: -Infinity, usedMax, stepsEnd: this.#stepsMax, isLimited: false };
     for (const { step, number } of this.#completed) {
       const before = this.#candidates[number] ?? [];
       let after = this.#advance(before, number, plain);
-      if (after?.length === 0) after = this.#widen(number);
+      if (after?.length === 0 && !isRegister) after = this.#widen(number);
       if (after === undefined) return { type: 'undecided' };
       if (after.length === 0) {
         const slot = this.#keys.get(step.first.key) ?? 0;
         const possible = new Set(before.map(({ states }) => valueOf(states[slot])));
         return { type: 'violation', operation: step.first, possibleValues: [...possible] };
       }
-      this.#candidates.push(after);
+      this.#candidates.push(isRegister ? settled(after) : after);
+      // Only `#widen` returns to earlier candidates.
+      if (isRegister) this.#candidates[number] = [];
     }
     return { type: 'linearizable' };
   }
@@ -156,7 +183,8 @@ class CounterSearch {
   ): readonly Candidate[] | undefined {
     const open = this.#open[number] ?? [];
     const now = this.#completed[number]?.step.first.returnedAt ?? 0;
-    const available = attempt.usedMax === 0 ? [] : this.#available(attempt.since, now);
+    const available =
+      attempt.usedMax === 0 ? [] : availableAmong(this.#worthPlacing(open), attempt.since, now);
     const kept = new Frontier();
     const seen = new Frontier();
     // Breadth first, so that a candidate is usually found before those that it dominates.
@@ -174,14 +202,36 @@ class CounterSearch {
     return kept.all();
   }
 
-  /** Returns the number of invoked steps of each `Alike` that has one from `since` to `now`. */
-  #available(since: number, now: number): Available {
-    return this.#ambiguous.flatMap((alike) => {
-      const last = alike.invokedAt.findLastIndex((at) => at <= now);
-      const isRecent = last >= 0 && (alike.invokedAt[last] ?? 0) >= since;
-      return isRecent ? [{ alike, count: last + 1 }] : [];
-    });
+  /**
+   * Every successful operation on a register reports the previous value, so a write can be omitted
+   * unless an open step has observed its value, or an ambiguous compare-exchange expects it.
+   */
+  #worthPlacing(open: readonly Completed[]): readonly Alike[] {
+    if (this.#writers === undefined || this.#writers.size === 0) return this.#ambiguous;
+    const needed = new Set<bigint>();
+    for (const { result } of open.map(({ step }) => step.first)) {
+      if (result.outcome === 'ok') needed.add(result.oldValue);
+    }
+    const found: Alike[] = [];
+    // Set iteration visits added elements, so this follows a chain of writes to its start.
+    for (const value of needed) {
+      for (const alike of this.#writers.get(value) ?? []) {
+        const { call } = alike.step.first;
+        found.push(alike);
+        if (call.kind === 'compareExchange') needed.add(call.expectedValue);
+      }
+    }
+    return found;
   }
+}
+
+/** Returns the number of invoked steps of each `Alike` that has one from `since` to `now`. */
+function availableAmong(ambiguous: readonly Alike[], since: number, now: number): Available {
+  return ambiguous.flatMap((alike) => {
+    const last = alike.invokedAt.findLastIndex((at) => at <= now);
+    const isRecent = last >= 0 && (alike.invokedAt[last] ?? 0) >= since;
+    return isRecent ? [{ alike, count: last + 1 }] : [];
+  });
 }
 
 type Available = readonly { readonly alike: Alike; readonly count: number }[];
@@ -223,6 +273,14 @@ function afterAmbiguous(
       .filter((states) => states !== current.states)
       .map((states) => ({ states, done: current.done, used, usedTotal: current.usedTotal + 1 }));
   });
+}
+
+/** Forgets the ambiguous steps that the only candidate has used, so that its copies stay small. */
+function settled(candidates: readonly Candidate[]): readonly Candidate[] {
+  const [only] = candidates;
+  if (only === undefined || only.usedTotal === 0 || candidates.length > 1) return candidates;
+  for (const [alike, count] of only.used) alike.invokedAt.splice(0, count);
+  return [{ ...only, used: new Map(), usedTotal: 0 }];
 }
 
 function sorted(numbers: number[]): number[] {

@@ -11,16 +11,6 @@ export type LatencySummary = {
   readonly maxUs: number;
 };
 
-const NONE: LatencySummary = {
-  count: 0,
-  meanUs: 0,
-  p50Us: 0,
-  p90Us: 0,
-  p99Us: 0,
-  p999Us: 0,
-  maxUs: 0,
-};
-
 /** A histogram of latencies with three significant digits, of bounded size. */
 export class Latencies {
   readonly #histogram: RecordableHistogram = createHistogram({ figures: 3 });
@@ -35,10 +25,9 @@ export class Latencies {
 
   summary(): LatencySummary {
     const histogram = this.#histogram;
-    if (histogram.count === 0) return NONE;
     return {
       count: histogram.count,
-      meanUs: Math.round(histogram.mean),
+      meanUs: histogram.count === 0 ? 0 : Math.round(histogram.mean),
       p50Us: histogram.percentile(50),
       p90Us: histogram.percentile(90),
       p99Us: histogram.percentile(99),

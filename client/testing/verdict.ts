@@ -1,7 +1,12 @@
 import type { Key } from '../../proto/counters/operation.ts';
 import { checkCounters, type SearchOptions } from './counter-search.ts';
-import type { History, HistoryCall, HistoryOperation } from './history.ts';
-import { checkRegister, isRegisterOperation, type RegisterOperation } from './linearizability.ts';
+import {
+  isRegisterOperation,
+  type History,
+  type HistoryCall,
+  type HistoryOperation,
+  type RegisterOperation,
+} from './history.ts';
 
 /** A consistency violation in one key's history, with a readable reason. */
 export type Violation = {
@@ -109,14 +114,7 @@ function byConnectedKeys(operations: readonly HistoryOperation[]): Map<Key, Hist
     firstKeys.set(transaction, first);
     if (rootOf(key) !== rootOf(first)) parents.set(rootOf(key), rootOf(first));
   }
-  const sets = new Map<Key, HistoryOperation[]>();
-  for (const operation of operations) {
-    const root = rootOf(operation.key);
-    const known = sets.get(root);
-    if (known === undefined) sets.set(root, [operation]);
-    else known.push(operation);
-  }
-  return sets;
+  return Map.groupBy(operations, ({ key }) => rootOf(key));
 }
 
 type Register = { readonly key: Key; readonly initialValue: bigint };
@@ -130,9 +128,7 @@ function findViolation(
   const isRegister = operations.every(isRegisterOperation);
   const byRule = isRegister ? brokenRule(operations, { key, initialValue }) : undefined;
   if (byRule !== undefined) return byRule;
-  const found = isRegister
-    ? checkRegister(operations, { initialValue, stepsMax: search.stepsMax })
-    : checkCounters(operations, search);
+  const found = checkCounters(operations, search);
   if (found.type === 'linearizable') return undefined;
   if (found.type === 'undecided') return 'undecided';
   const possible = found.possibleValues.slice(0, 10).join(' or ');
