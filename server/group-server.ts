@@ -33,7 +33,6 @@ import {
 } from './raft/index.ts';
 import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
 import { openStorage } from './raft/storage/open-storage.ts';
-import { newCopyId } from './raft/transport/snapshot/copy-id.ts';
 import { corruptFile } from './raft/storage/storage-error.ts';
 import { CorruptionMarker } from './data-dir/corruption-marker.ts';
 import { restoreIfRequested } from './data-dir/restore.ts';
@@ -145,7 +144,6 @@ export async function startGroup(
       initialVoters: options.conf,
       initialState: options.initialState,
       copySnapshot: throttled(fetchSnapshot, options.snapshotFetchMibPerSecond * MIB),
-      newCopyId,
       formatVersionMin: FIRST_FORMAT,
       formatVersionMax: NEWEST_FORMAT,
       electionTimeoutMs: options.electionTimeoutMs,

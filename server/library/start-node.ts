@@ -25,7 +25,6 @@ import { openStorage } from '../raft/storage/open-storage.ts';
 import { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from '../raft/transport/raft-service.ts';
 import { fetchSnapshot } from '../raft/transport/snapshot/copier.ts';
-import { newCopyId } from '../raft/transport/snapshot/copy-id.ts';
 
 /** How long a shutdown waits for open calls before it closes their connections. */
 const SHUTDOWN_GRACE_MS = 1_000;
@@ -140,7 +139,6 @@ export async function startNode<Context = unknown>(
       initialVoters,
       initialState: bootstrap ? 'new' : 'existing',
       copySnapshot: fetchSnapshot,
-      newCopyId,
     });
     await listener.listen(listenAddress, port);
     return node;

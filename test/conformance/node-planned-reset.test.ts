@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, Term } from '../../proto/model/ids.ts';
 import { afterPlan } from '../../proto/model/lineage-path.ts';
-import type { ResetPlan } from '../../server/raft/node/node-api.ts';
+import type { ResetPlan } from '../../server/raft/node/reset/planned-reset.ts';
 import { fetchSnapshot } from '../../server/raft/transport/snapshot/copier.ts';
 import { peer } from '../support/core-cluster.ts';
 import type { Member, NodeGroup } from '../support/node-group.ts';

@@ -30,5 +30,8 @@ export function forwardingFile(file: FileHandle): FileHandle {
     sync: () => file.sync(),
     truncate: (size) => file.truncate(size),
     close: () => file.close(),
+    [Symbol.asyncDispose]() {
+      return this.close();
+    },
   };
 }

@@ -299,6 +299,9 @@ export class SimulatedDisk implements FileSystem {
         this.#open.delete(opened);
         return Promise.resolve();
       },
+      [Symbol.asyncDispose]() {
+        return this.close();
+      },
     };
   }
 

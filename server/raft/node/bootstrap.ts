@@ -1,6 +1,6 @@
 import { Term } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
-import type { Identity, IdentityStorage } from '../storage/meta/identity-storage.ts';
+import type { Identity } from '../storage/meta/identity-storage.ts';
 import { soleFounderLineage } from './lineage.ts';
 import type { NodeEngine } from './node-engine.ts';
 
@@ -10,11 +10,11 @@ const CLUSTER_ID_LENGTH_MAX = 200;
  * Makes an empty disk the only voter of a new group. The cluster ID and lineage are saved first, so
  * after a crash no other group can adopt the disk and a retry completes the bootstrap.
  *
- * @throws RaftError as documented on NodeApi.bootstrap.
+ * @throws RaftError as documented on Node.bootstrap.
  */
 export async function bootstrap<Context>(
   engine: NodeEngine<Context>,
-  { clusterId, identity }: { readonly clusterId: string; readonly identity: IdentityStorage },
+  clusterId: string,
 ): Promise<void> {
   if (clusterId === '' || clusterId.length > CLUSTER_ID_LENGTH_MAX) {
     const text = `the cluster id must have 1 to ${CLUSTER_ID_LENGTH_MAX} characters`;
@@ -22,7 +22,7 @@ export async function bootstrap<Context>(
   }
   const { state } = engine;
   const { id } = state.options;
-  const disk = identity.current();
+  const disk = engine.identity();
   const { voters } = state.configurations.latest().configuration;
   const isMember = disk.joined && voters.has(id);
   if (!isMember || disk.clusterId !== clusterId) {
@@ -43,16 +43,11 @@ async function createGroup<Context>(
   const initialIdentity = { clusterId, lineage: soleFounderLineage(incarnation), joined: true };
   let completed: Promise<unknown> = Promise.resolve();
   await engine.messages.changeIdentity(initialIdentity, () => {
-    const { requests, driver } = engine;
-    const reset = requests.open();
-    const campaign = requests.open();
-    completed = Promise.all([reset.promise, campaign.promise]);
-    const now = engine.now();
     const { electionTimeoutMs } = engine.state.timing;
     const term = Term(engine.state.hardState.term + 1);
-    driver.submit({ type: 'resetPeers', now, requestId: reset.requestId, voters, term });
+    const reset = engine.request({ type: 'resetPeers', voters, term });
     // The only voter need not wait for an election timeout.
-    driver.submit({ type: 'campaign', now, requestId: campaign.requestId, electionTimeoutMs });
+    completed = Promise.all([reset, engine.request({ type: 'campaign', electionTimeoutMs })]);
   });
   await completed;
 }

@@ -1,5 +1,4 @@
 import { unreachable } from '../core/assert.ts';
-import { membersOf } from '../core/configuration.ts';
 import type { Effect, HistoryConflict, RoleChanged } from '../core/effect.ts';
 import type { LogEntry } from '../core/entry.ts';
 import type { Event, RequestId } from '../core/event.ts';
@@ -15,7 +14,7 @@ import type { LogRange } from '../storage/log/log-storage.ts';
 import type { PeerAnnouncement } from '../transport/transport.ts';
 import { closedError, closedReasonOf, conflictMessage } from './closed-disk.ts';
 import { CommitRecorder } from './commit-recorder.ts';
-import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
+import { coreOptionsOf, resolveLimits } from './defaults.ts';
 import { DiskSpace } from './health/disk-space.ts';
 import { Driver } from './driver.ts';
 import { EarlyCompaction } from './health/early-compaction.ts';
@@ -33,6 +32,10 @@ import { SnapshotExecutor } from './snapshot/executor.ts';
 import { SnapshotSchedule } from './snapshot/schedule.ts';
 import type { NodeError } from './state-machine.ts';
 import { VoterProbes } from './health/voter-probes.ts';
+import type { NodeContext } from './node-context.ts';
+import { verifyDisk } from './verify-disk.ts';
+import type { Identity } from '../storage/meta/identity-storage.ts';
+import type { NodeStorage } from '../storage/node-storage.ts';
 
 /** An event that the core responds to, without its time and request ID. */
 type RequestEvent<E = Event> = E extends { requestId: RequestId }
@@ -45,18 +48,18 @@ type RequestEvent<E = Event> = E extends { requestId: RequestId }
  */
 export class NodeEngine<Context> {
   readonly state: RaftState;
+  readonly storage: NodeStorage;
   readonly driver: Driver;
   readonly persist: PersistQueue;
   readonly fsm: FsmCaller<Context>;
   readonly pending: PendingTasks<Context>;
   readonly requests = new PendingRequests(() => this.newRequestId());
   readonly reads: ReadRequests;
-  readonly snapshots: SnapshotExecutor<Context>;
+  readonly snapshots: SnapshotExecutor;
   readonly snapshotSchedule: SnapshotSchedule;
   readonly space: DiskSpace;
   readonly #scrubber: Scrubber | undefined;
   readonly messages: PeerMessages;
-  readonly limits: Limits;
   readonly problems: Problems;
   readonly #options: NodeOptions<Context>;
   readonly #group: string;
@@ -76,16 +79,16 @@ export class NodeEngine<Context> {
     this.#group = group;
     this.#options = options;
     const { storage, clock, stateMachine } = options;
-    this.limits = resolveLimits(options);
+    this.storage = storage;
+    const limits = resolveLimits(options);
     this.problems = options.problems ?? new Problems(clock);
     const { incarnation } = storage.identity.current();
     this.state = createState(coreOptionsOf(options, { peer, incarnation }), recovered);
     this.pending = new PendingTasks({
-      tasksMax: this.limits.pendingTasksMax,
-      bytesMax: this.limits.pendingBytesMax,
+      tasksMax: limits.pendingTasksMax,
+      bytesMax: limits.pendingBytesMax,
     });
     this.#commits = new CommitRecorder(this.state, storage.log);
-    this.messages = this.#createMessages();
     this.driver = new Driver({
       state: this.state,
       step: options.step ?? step,
@@ -119,6 +122,7 @@ export class NodeEngine<Context> {
         this.fail(error);
       },
     });
+    const context = this.#createContext();
     this.fsm = new FsmCaller(
       {
         stateMachine,
@@ -129,26 +133,31 @@ export class NodeEngine<Context> {
           this.driver.submit({ type: 'applied', index });
           this.reads.applied();
         },
-        onError: (error) => {
-          this.fail(error);
-        },
+        onError: context.fail,
       },
       this.state.appliedIndex,
     );
     this.reads = new ReadRequests({
       now: () => clock.now(),
       newRequestId: () => this.newRequestId(),
-      submit: (event) => {
-        this.driver.submit(event);
-      },
+      submit: context.submit,
       appliedIndex: () => this.fsm.appliedIndex(),
       isLeaseValid: () => isLeaseValid(this.state, clock.now()),
     });
-    this.snapshots = this.#createSnapshots();
-    this.space = this.#createSpace();
-    this.snapshotSchedule = this.#createSchedule();
-    this.#health = this.#createHealth();
-    this.#scrubber = this.#createScrubber();
+    this.messages = this.#createMessages(context);
+    this.snapshots = new SnapshotExecutor({ ...options, ...context, fsm: this.fsm });
+    const saver = {
+      snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
+      canSave: () => this.snapshots.activity() === 'idle',
+      save: () => this.#saveScheduledSnapshot(),
+    };
+    const compaction = new EarlyCompaction({ ...context, ...saver, space: storage.log.space });
+    this.space = new DiskSpace({ ...context, compaction, log: storage.log });
+    this.snapshotSchedule = new SnapshotSchedule({ ...saver, clock, limits });
+    this.#health = new HealthMonitor(context);
+    const scrubbing = { intervalMs: limits.scrubIntervalMs, save: () => this.snapshots.save() };
+    this.#scrubber =
+      storage.scrub && new Scrubber({ ...context, ...scrubbing, scrub: storage.scrub });
     this.#probes = new VoterProbes(this.state, this.driver);
   }
 
@@ -168,6 +177,16 @@ export class NodeEngine<Context> {
 
   now(): MonotonicMs {
     return this.#options.clock.now();
+  }
+
+  identity(): Identity {
+    return this.storage.identity.current();
+  }
+
+  /** Implements `Node.verifyDisk`. */
+  verifyDisk(): Promise<string> {
+    const entries = { first: this.state.log.firstIndex(), last: this.state.durableIndex };
+    return verifyDisk(this.storage, entries, this.#options.stateMachine);
   }
 
   newRequestId(): RequestId {
@@ -196,12 +215,12 @@ export class NodeEngine<Context> {
 
   /** The error for requests while the disk is closed, or undefined if it is open. */
   closedError(): RaftError | undefined {
-    const closedReason = closedReasonOf(this.#options.storage.identity.current());
+    const closedReason = closedReasonOf(this.identity());
     return closedReason === undefined ? undefined : closedError(closedReason);
   }
 
   #isClosedUntilRestart(): boolean {
-    const closedReason = closedReasonOf(this.#options.storage.identity.current());
+    const closedReason = closedReasonOf(this.identity());
     return closedReason?.type === 'superseded' || closedReason?.type === 'closed';
   }
 
@@ -275,7 +294,7 @@ export class NodeEngine<Context> {
     await this.#scrubber?.settled();
     // A snapshot that finished meanwhile may have queued a log compaction.
     await this.persist.drain();
-    const { identity } = this.#options.storage;
+    const { identity } = this.storage;
     const ranMs = this.now() - (this.#startedAt ?? this.now());
     await shortenPersistedLease(this.state.options, identity, ranMs);
   }
@@ -288,7 +307,7 @@ export class NodeEngine<Context> {
   }
 
   /** Saves a scheduled snapshot. Failures are at most logged, because the schedule retries. */
-  async saveScheduledSnapshot(): Promise<void> {
+  async #saveScheduledSnapshot(): Promise<void> {
     // A closed disk must stay as the recovery plan observed it.
     if (this.closedError() !== undefined) return;
     await this.snapshots.save().catch((error: unknown) => {
@@ -300,15 +319,32 @@ export class NodeEngine<Context> {
     });
   }
 
-  #createMessages(): PeerMessages {
-    const { storage, transport, logger } = this.#options;
-    return new PeerMessages({
+  #createContext(): NodeContext {
+    const { storage, stateMachine, clock, logger } = this.#options;
+    return {
       group: this.#group,
-      identity: storage.identity,
-      transport,
+      state: this.state,
+      clock,
       logger,
+      problems: this.problems,
+      storage,
+      stateMachine,
+      persist: this.persist,
+      submit: this.driver.submit.bind(this.driver),
+      fail: this.fail.bind(this),
+      mayWrite: () => this.closedError() === undefined,
+      transferLeadership: (target) => {
+        this.request({ type: 'transferLeadership', target }).catch(() => undefined);
+      },
+    };
+  }
+
+  #createMessages(context: NodeContext): PeerMessages {
+    return new PeerMessages({
+      ...context,
+      identity: this.storage.identity,
+      transport: this.#options.transport,
       isActive: () => this.#failure === undefined && !this.#stopping,
-      isMember: (peer) => membersOf(this.state.configurations.latest().configuration).has(peer),
       deliver: (message) => {
         if (this.#probes.takeResponse(message)) return;
         if (!this.space.admits(message)) return;
@@ -317,121 +353,6 @@ export class NodeEngine<Context> {
       },
       close: () => {
         this.close();
-      },
-      onFailure: (error) => {
-        this.fail({ type: 'stable', error: asRaftError(error) });
-      },
-    });
-  }
-
-  #createHealth(): HealthMonitor {
-    const { logger } = this.#options;
-    return new HealthMonitor({
-      group: this.#group,
-      state: this.state,
-      persist: this.persist,
-      problems: this.problems,
-      logger,
-      submit: (event) => {
-        this.driver.submit(event);
-      },
-      transferLeadership: () => {
-        this.request({ type: 'transferLeadership', target: undefined }).catch(() => undefined);
-      },
-    });
-  }
-
-  #createSchedule(): SnapshotSchedule {
-    const { clock, stateMachine } = this.#options;
-    return new SnapshotSchedule({
-      clock,
-      limits: this.limits,
-      snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
-      canSave: () => this.snapshots.activity() === 'idle',
-      save: () => {
-        void this.saveScheduledSnapshot();
-      },
-    });
-  }
-
-  #createSpace(): DiskSpace {
-    const { clock, storage, logger, stateMachine } = this.#options;
-    const submit = (event: Event): void => {
-      this.driver.submit(event);
-    };
-    const compaction = new EarlyCompaction({
-      clock,
-      state: this.state,
-      space: storage.log.space,
-      mayWrite: () => this.closedError() === undefined,
-      snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
-      canSave: () => this.snapshots.activity() === 'idle',
-      save: () => this.saveScheduledSnapshot(),
-      submit,
-    });
-    return new DiskSpace({
-      clock,
-      logger,
-      problems: this.problems,
-      compaction,
-      log: storage.log,
-      state: this.state,
-      requests: this.requests,
-      persist: this.persist,
-      submit,
-    });
-  }
-
-  #createScrubber(): Scrubber | undefined {
-    const { storage, stateMachine, clock, logger } = this.#options;
-    if (storage.scrub === undefined) return undefined;
-    return new Scrubber({
-      group: this.#group,
-      scrub: storage.scrub,
-      snapshots: storage.snapshots,
-      stateMachine,
-      state: this.state,
-      clock,
-      logger,
-      problems: this.problems,
-      intervalMs: this.limits.scrubIntervalMs,
-      mayWrite: () => this.closedError() === undefined,
-      save: () => this.snapshots.save(),
-      compact: (lastRemoved) => {
-        this.driver.submit({ type: 'compactLog', lastRemoved });
-        return this.persist.drain();
-      },
-      onFailure: (error) => {
-        this.fail(error);
-      },
-    });
-  }
-
-  #createSnapshots(): SnapshotExecutor<Context> {
-    const options = this.#options;
-    const { storage, stateMachine, clock, logger, transport } = options;
-    const { id: local } = this.state.options;
-    return new SnapshotExecutor({
-      snapshots: storage.snapshots,
-      isCorrupt: () => storage.scrub?.isSnapshotCorrupt() === true,
-      stateMachine,
-      fsm: this.fsm,
-      clock,
-      logger,
-      copySnapshot:
-        options.copySnapshot ??
-        (() => Promise.reject(new RaftError('EINVAL', 'this node cannot fetch snapshots'))),
-      newCopyId: options.newCopyId ?? (() => crypto.randomUUID().replaceAll('-', '')),
-      openCopy: ({ peer, copyId }) =>
-        transport.openCopy({ group: this.#group, local, peer, copyId }),
-      termAt: (index) => this.state.log.termAt(index),
-      configurationAt: (index) => this.state.configurations.at(index),
-      drained: () => this.persist.drain(),
-      submit: (event: Event) => {
-        this.driver.submit(event);
-      },
-      onError: (error) => {
-        this.fail(error);
       },
     });
   }
@@ -445,7 +366,7 @@ export class NodeEngine<Context> {
     if (recent !== undefined) return recent;
     // Past the durable index, the disk may still hold entries that are about to be truncated.
     const to = LogIndex(Math.min(limits.to, this.state.durableIndex));
-    return this.#options.storage.log.read({ ...limits, from, to });
+    return this.storage.log.read({ ...limits, from, to });
   }
 
   #execute(effect: Exclude<Effect, { type: 'send' }>): void {
@@ -618,17 +539,16 @@ export class NodeEngine<Context> {
   }
 
   #reportConflict(): void {
-    const { storage, logger } = this.#options;
-    const { conflict } = storage.identity.current();
+    const { conflict } = this.identity();
     if (conflict === undefined) return;
     const message = conflictMessage(conflict);
     this.problems.raise('HistoryConflict', message);
-    logger.error(message, { group: this.#group });
+    this.#options.logger.error(message, { group: this.#group });
   }
 
   /** Marks the disk as bound once a configuration lists its incarnation. */
   #bindDisk(): void {
-    const { identity } = this.#options.storage;
+    const { identity } = this.storage;
     const { id, incarnation } = this.state.options;
     const { configuration } = this.state.configurations.latest();
     if (identity.current().bound || configuration.incarnations.get(id) !== incarnation) return;

@@ -29,7 +29,7 @@ export type NodeOptions<Context> = {
   readonly initialState?: 'new' | 'existing';
   /** Downloads snapshots from other nodes. If absent, this node cannot install snapshots. */
   readonly copySnapshot?: CopySnapshot;
-  /** Generates unguessable IDs for snapshot downloads. Default: random UUIDs. */
+  /** Generates unguessable IDs for snapshot downloads. Default: 128 random bits. */
   readonly newCopyId?: () => string;
   /** Replaces the core's `step`, for tests that inject bugs. */
   readonly step?: typeof step;

@@ -12,7 +12,6 @@ import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
 import { commitPositionOf, lacksPosition } from './commit-position.ts';
 import { commitsWaitFor } from './fault-tolerance.ts';
-import type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node-api.ts';
 import { NodeEngine } from './node-engine.ts';
 import type { NodeOptions, Task } from './node-options.ts';
 import { recover } from './node-start.ts';
@@ -20,21 +19,32 @@ import type { LeaderLeaseStatus, NodeState, NodeStatus } from './node-status.ts'
 import { leaseStatus, nodeState, nodeStatus, type NodeFacts } from './node-view.ts';
 import { closedReasonOf, readOnlyError } from './closed-disk.ts';
 import { closeReset, reopenReset } from './reset/planned-reset-end.ts';
-import { commitReset, prepareReset, undoReset } from './reset/planned-reset.ts';
+import { commitReset, prepareReset, undoReset, type ResetPlan } from './reset/planned-reset.ts';
 import { ResetPreparation } from './reset/reset-preparation.ts';
 import { resetPeers } from './reset/reset-peers.ts';
-import { verifyDisk } from './verify-disk.ts';
 import type { NodeError } from './state-machine.ts';
 
 /** The size of one read while searching the log for a data entry. */
 const SCAN_BYTES_MAX = 262_144;
 
+/** The voters before and after a membership change. */
+export type MembershipResult = {
+  readonly oldVoters: readonly PeerId[];
+  readonly newVoters: readonly PeerId[];
+};
+
+/** Guards of a membership change (see MembershipChange). */
+export type ChangeGuard = Omit<MembershipChange, 'target'>;
+
+/** The methods of a running node that do not manage its lifecycle. */
+export type NodeApi<Context> = Omit<Node<Context>, 'init' | 'state' | 'failure' | 'fail'>;
+
 /**
- * One member of a Raft group (braft Node). Create one with `startNode`, or call `init` with your
- * own storage and transport. Every failure is a RaftError. `shutdown` may be called at any time,
- * also after a failed `init`. `NodeApi` documents the methods.
+ * One member of a Raft group: braft's Node with promises instead of closures. Create one with
+ * `startNode`, or call `init` with your own storage and transport. Every failure is a RaftError with
+ * one of braft's codes. `shutdown` may be called at any time, also after a failed `init`.
  */
-export class Node<Context = unknown> implements NodeApi<Context> {
+export class Node<Context = unknown> {
   readonly group: string;
   readonly peer: PeerId;
   #engine: NodeEngine<Context> | undefined;
@@ -64,16 +74,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     this.#options = options;
     const recovered = await recover({ group: this.group, peer: this.peer, options });
     const engine = new NodeEngine(this.group, this.peer, options, recovered);
-    if (recovered.snapshot !== undefined) await loadNewest(options, engine);
+    if (recovered.snapshot !== undefined) {
+      await engine.fsm.load(recovered.snapshot, async () => options.storage.snapshots?.open());
+    }
     this.#requireStarting();
     this.#engine = engine;
     this.#lifecycle = 'active';
-    const { incarnation } = options.storage.identity.current();
-    const announcement = {
-      incarnation,
-      formatVersionMin: engine.state.options.formatVersionMin,
-      formatVersionMax: engine.state.options.formatVersionMax,
-    };
+    const { incarnation, formatVersionMin, formatVersionMax } = engine.state.options;
+    const announcement = { incarnation, formatVersionMin, formatVersionMax };
     const local = { group: this.group, peer: this.peer, announcement };
     this.#unregister = options.transport.register(local, this.#receiver(engine));
     engine.start();
@@ -84,6 +92,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       await this.vote(engine.state.timing.electionTimeoutMs);
   }
 
+  /** braft node_id: `group:host:port:index:role`. */
   nodeId(): string {
     return `${this.group}:${this.peer}`;
   }
@@ -127,6 +136,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return leaseStatus(engine.state, engine.now());
   }
 
+  /** Stops the node. A leader first asks its most up-to-date follower to campaign. Idempotent. */
   shutdown(): Promise<void> {
     this.#stopping ??= this.#stop().finally(() => {
       this.#stopped.resolve(undefined);
@@ -134,10 +144,18 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return this.#stopping;
   }
 
+  /** Resolves when the node has stopped (braft join). */
   async join(): Promise<void> {
     await this.#stopped.promise;
   }
 
+  /**
+   * Replicates a task and resolves with its log ID once this node has applied it.
+   *
+   * @throws RaftError with the outcome `notProposed`: EPERM (not the leader, wrong `expectedTerm`,
+   * or stopped), EBUSY (transferring leadership, or too many pending tasks), EREADONLY, ENOSPC.
+   * With the outcome `unknown`: EPERM if leadership was lost after the proposal; ESTATEMACHINE.
+   */
   apply(task: Task<Context>): Promise<LogId> {
     const engine = this.#engine;
     if (engine === undefined || this.#lifecycle !== 'active') return rejectDown();
@@ -153,6 +171,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     });
   }
 
+  /**
+   * Resolves once the state machine reflects every entry committed before this call (ReadIndex,
+   * dissertation §6.4). With `lease`, a valid leader lease replaces the quorum round. With
+   * `member`, any member can serve the read.
+   *
+   * @throws RaftError EPERM if this node is not the leader, or with `member` if the leader is
+   * unknown or has changed.
+   */
   readIndex(options: { readonly consistency?: ReadConsistency } = {}): Promise<LogIndex> {
     const engine = this.#engine;
     if (engine === undefined || this.#lifecycle !== 'active') return rejectDown();
@@ -161,6 +187,11 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return engine.reads.read(options.consistency ?? 'linearizable');
   }
 
+  /**
+   * Returns the voters.
+   *
+   * @throws RaftError EPERM if this node is not the leader.
+   */
   listPeers(): readonly PeerId[] {
     const engine = this.#runningEngine();
     if (this.state() !== 'leader') {
@@ -169,6 +200,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return [...engine.state.configurations.latest().configuration.voters];
   }
 
+  /**
+   * Adds a voter after it has caught up. This and the other membership methods run on the leader,
+   * take addresses as `host:port[:index]`, and resolve when the change is committed.
+   *
+   * @throws RaftError EINVAL for an invalid address; EPERM if this node is not the leader; EBUSY
+   *   during another change or before a new leader's first commit; ECATCHUP; EINVAL if the peer
+   *   cannot read the group's format version.
+   */
   async addPeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'addVoter', peer: toPeerId(peer) } });
   }
@@ -197,46 +236,68 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return this.#change({ ...guard, target: { type: 'claimOperator' } });
   }
 
+  /** Sets this node's voters without consensus, to recover a group that lost its majority. */
   async resetPeers(voters: Iterable<string>): Promise<void> {
-    await resetPeers(this.#healthyEngine(), this.#optionsOf().storage.identity, toPeerIds(voters));
+    await resetPeers(this.#healthyEngine(), toPeerIds(voters));
   }
 
+  /** Phase one of a planned reset on this survivor. See planned-reset.ts for the errors. */
   async prepareReset(plan: ResetPlan): Promise<void> {
     const engine = this.#healthyEngine();
-    const options = this.#optionsOf();
-    await this.#preparation.run(plan.planHash, () => prepareReset(engine, options, plan));
+    await this.#preparation.run(plan.planHash, () => prepareReset(engine, plan));
   }
 
+  /**
+   * Phase two of a planned reset: switches the disk to the new lineage. The group serves reads as
+   * soon as it elects a leader.
+   *
+   * @throws RaftError ENOENT if the plan is not prepared on this member.
+   */
   async commitReset(planHash: string): Promise<void> {
     await this.#preparation.ended();
-    await commitReset(this.#healthyEngine(), this.#optionsOf().storage.identity, planHash);
+    await commitReset(this.#healthyEngine(), planHash);
   }
 
+  /** Makes a committed reset final and accepts writes. See planned-reset-end.ts for the errors. */
   async reopenReset(planHash: string): Promise<void> {
-    await reopenReset(this.#healthyEngine(), this.#optionsOf().storage.identity, planHash);
+    await reopenReset(this.#healthyEngine(), planHash);
   }
 
+  /** Isolates this member so that its committed reset can be undone. See planned-reset-end.ts. */
   async closeReset(planHash: string): Promise<void> {
-    await closeReset(this.#healthyEngine(), this.#optionsOf().storage.identity, planHash);
+    await closeReset(this.#healthyEngine(), planHash);
   }
 
+  /**
+   * Returns to the previous lineage, immediately (`undone`) or when the caller restarts the node
+   * (`atRestart`). See planned-reset.ts for the errors.
+   */
   async undoReset(planHash: string): Promise<'undone' | 'atRestart'> {
     await this.#preparation.ended();
-    return undoReset(this.#healthyEngine(), this.#optionsOf().storage, planHash);
+    return undoReset(this.#healthyEngine(), planHash);
   }
 
+  /**
+   * Verifies the log and the snapshot. Returns a description of the corruption, or ''.
+   *
+   * @throws RaftError EAGAIN if no file descriptor is free.
+   */
   async verifyDisk(): Promise<string> {
-    const { state } = this.#runningEngine();
-    const { storage, stateMachine } = this.#optionsOf();
-    const entries = { first: state.log.firstIndex(), last: state.durableIndex };
-    return verifyDisk(storage, entries, stateMachine);
+    return this.#runningEngine().verifyDisk();
   }
 
+  /**
+   * Makes an empty disk the only voter of a new group in the cluster `clusterId`, and resolves once
+   * that is committed. Idempotent; a retry completes an interrupted bootstrap.
+   *
+   * @throws RaftError EINVAL for an empty ID or if initial voters are set; EEXIST if the disk
+   * belongs to a group or to another cluster; EBUSY while a leader is adding the node.
+   */
   async bootstrap(clusterId: string): Promise<void> {
-    const { identity } = this.#optionsOf().storage;
-    await bootstrap(this.#servingEngine(), { clusterId, identity });
+    await bootstrap(this.#servingEngine(), clusterId);
   }
 
+  /** Saves a snapshot. Succeeds without saving if nothing was applied since the last one. */
   async snapshot(): Promise<void> {
     await this.#servingEngine().saveRequestedSnapshot();
   }
@@ -246,6 +307,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     await engine.request({ type: 'campaign', electionTimeoutMs });
   }
 
+  /** Sets the election timeout. Without `clockDriftMaxMs`, the sum of the two stays the same. */
   async resetElectionTimeoutMs(electionTimeoutMs: number, clockDriftMaxMs?: number): Promise<void> {
     const engine = this.#servingEngine();
     const { timing } = engine.state;
@@ -260,12 +322,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     await Promise.resolve();
   }
 
+  /** Resolves when the transfer has started. 'any' selects the most up-to-date follower. */
   async transferLeadershipTo(target: string): Promise<void> {
     const engine = this.#servingEngine();
     const to = target === 'any' ? undefined : toPeerId(target);
     await engine.request({ type: 'transferLeadership', target: to });
   }
 
+  /** Returns the first applied data entry at or after `index`. */
   async readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }> {
     const engine = this.#runningEngine();
     if (!Number.isSafeInteger(index) || index <= 0) {
@@ -288,7 +352,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   status(): NodeStatus {
     const engine = this.#runningEngine();
-    const { storage } = this.#optionsOf();
+    const { storage } = engine;
     return nodeStatus(engine.state, {
       lifecycle: this.#effectiveLifecycle(engine),
       identity: storage.identity.current(),
@@ -305,11 +369,19 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     });
   }
 
+  /**
+   * Returns the group's format version and the members that keep it below `desired`, which is this
+   * node's `formatVersionMax` by default.
+   */
   formatStatus(desired?: number): FormatStatus {
     if (this.#engine === undefined) throw new RaftError('EPERM', 'Node is down');
     return formatStatus(this.#engine.state, desired);
   }
 
+  /**
+   * Returns the cluster, lineage and incarnation of this disk. A superseded disk reports the
+   * lineage that replaced it, and its incarnation in `superseded`.
+   */
   origin(): Origin & { readonly incarnation: string; readonly superseded?: string } {
     const identity = this.#options?.storage.identity.current();
     if (identity === undefined) return { clusterId: '', lineage: '', incarnation: '' };
@@ -318,15 +390,23 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return { clusterId, lineage: supersededBy, incarnation: '', superseded: incarnation };
   }
 
+  /**
+   * Returns the last entry that this node knows to be committed. Undefined without a lineage, and
+   * while a planned reset can still be rolled back.
+   */
   commitPosition(): CommitPosition | undefined {
-    const state = this.#engine?.state;
-    return state && commitPositionOf(state, this.#optionsOf().storage.identity.current());
+    const engine = this.#engine;
+    return engine && commitPositionOf(engine.state, engine.identity());
   }
 
+  /**
+   * Whether `position` belongs to this node's lineage but is not among the entries that it knows to
+   * be committed. After `readIndex`, that means that the group has lost the entry. False if the
+   * entry is too old to tell.
+   */
   lacksPosition(position: CommitPosition): boolean {
-    const state = this.#engine?.state;
-    if (state === undefined) return true;
-    return lacksPosition(state, this.#optionsOf().storage.identity.current(), position);
+    const engine = this.#engine;
+    return engine === undefined || lacksPosition(engine.state, engine.identity(), position);
   }
 
   enterReadonlyMode(): Promise<void> {
@@ -387,7 +467,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   async #change(change: MembershipChange): Promise<MembershipResult> {
     const engine = this.#servingEngine();
-    const readOnly = readOnlyError(this.#optionsOf().storage.identity.current());
+    const readOnly = readOnlyError(engine.identity());
     if (readOnly !== undefined) throw readOnly;
     const { oldVoters = [], newVoters = [] } = await engine.request<Partial<MembershipResult>>({
       type: 'changeMembership',
@@ -431,8 +511,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       const advice = 'call apply({ data }) with a Uint8Array, such as Buffer.from(text)';
       return new RaftError('EINVAL', `the task's data is not bytes; ${advice}`);
     }
-    const closed =
-      unavailableError(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());
+    const closed = unavailableError(engine) ?? readOnlyError(engine.identity());
     if (closed !== undefined) return closed;
     if (!engine.pending.isFull(task.data.length)) return undefined;
     return new RaftError('EBUSY', 'too many tasks are waiting to be applied; try again later');
@@ -441,7 +520,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   #effectiveLifecycle(engine: NodeEngine<Context>): NodeFacts['lifecycle'] {
     if (this.#lifecycle === 'shutting' || this.#lifecycle === 'shutdown') return this.#lifecycle;
     if (engine.failure() !== undefined) return 'error';
-    const closedReason = closedReasonOf(this.#optionsOf().storage.identity.current());
+    const closedReason = closedReasonOf(engine.identity());
     return closedReason === undefined || closedReason.type === 'prepared'
       ? 'active'
       : closedReason.type;
@@ -475,20 +554,6 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     if (failure !== undefined) throw failedError(failure);
     return engine;
   }
-
-  #optionsOf(): NodeOptions<Context> {
-    if (this.#options === undefined) throw new RaftError('EPERM', 'Node is down');
-    return this.#options;
-  }
-}
-
-async function loadNewest<Context>(
-  { storage }: NodeOptions<Context>,
-  engine: NodeEngine<Context>,
-): Promise<void> {
-  const meta = storage.snapshots?.recovered;
-  if (meta === undefined) return;
-  await engine.fsm.load(meta, async () => storage.snapshots?.open());
 }
 
 function unavailableError<Context>(engine: NodeEngine<Context>): RaftError | undefined {

@@ -1,7 +1,7 @@
 import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
 import { supersedes } from '../../../proto/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
-import { RaftError } from '../../../proto/model/error.ts';
+import { asRaftError, RaftError } from '../../../proto/model/error.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import type {
   AddressedMessage,
@@ -10,8 +10,9 @@ import type {
   Transport,
 } from '../transport/transport.ts';
 import { closedReasonOf } from './closed-disk.ts';
-import type { Logger } from '../../../proto/model/logger.ts';
 import { checkMessage, type IdentityChange } from './peer-gate.ts';
+import type { NodeContext } from './node-context.ts';
+import { membersOf } from '../core/configuration.ts';
 
 /** The maximum number of messages buffered while an identity change is being synced. */
 const HELD_MESSAGES_MAX = 10_000;
@@ -19,18 +20,14 @@ const HELD_MESSAGES_MAX = 10_000;
 /** The maximum number of peers whose incarnation and formats are cached. Members are exempt. */
 const PEERS_REMEMBERED_MAX = 1_000;
 
-export type PeerMessagesDependencies = {
-  readonly group: string;
+type PeerMessagesDependencies = NodeContext & {
   readonly identity: IdentityStorage;
   readonly transport: Pick<Transport, 'send'>;
-  readonly logger: Logger;
   /** False once the node has failed or is stopping. */
   readonly isActive: () => boolean;
-  readonly isMember: (peer: PeerId) => boolean;
   readonly deliver: (message: Message) => void;
   /** Stops the node from serving requests. */
   readonly close: () => void;
-  readonly onFailure: (error: unknown) => void;
 };
 
 /** Validates incoming peer messages against the disk's identity and adds it to outgoing ones. */
@@ -93,7 +90,8 @@ export class PeerMessages {
 
   /** Bounds a cache of peers. Non-members can use any name and must not crowd out members. */
   mayRemember(peers: ReadonlyMap<PeerId, unknown>, peer: PeerId): boolean {
-    return peers.size < PEERS_REMEMBERED_MAX || peers.has(peer) || this.#deps.isMember(peer);
+    if (peers.size < PEERS_REMEMBERED_MAX || peers.has(peer)) return true;
+    return membersOf(this.#deps.state.configurations.latest().configuration).has(peer);
   }
 
   send(messages: readonly Message[], immediately: boolean): void {
@@ -125,7 +123,7 @@ export class PeerMessages {
       then?.();
       this.#releaseHeld();
     } catch (error) {
-      this.#deps.onFailure(error);
+      this.#deps.fail({ type: 'stable', error: asRaftError(error) });
       throw error;
     }
   }

@@ -1,7 +1,7 @@
 import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import { makeDurableDirectory } from './fs/durable-directory.ts';
-import type { FileHandle, FileSystem } from './fs/file-system.ts';
+import type { FileSystem } from './fs/file-system.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';
 import { replaceFile } from './meta/meta-file.ts';
 import { storageError } from './storage-error.ts';
@@ -173,31 +173,15 @@ async function copyFile(
   fileSystem: FileSystem,
   { from, to, size }: { readonly from: string; readonly to: string; readonly size: number },
 ): Promise<void> {
-  const source = await fileSystem.open(from, 'read');
-  try {
-    const target = await fileSystem.open(to, 'create');
-    try {
-      await copyBytes(source, target, Math.min(Math.max(size, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX));
-      await target.sync();
-    } finally {
-      await target.close();
-    }
-  } finally {
-    await source.close();
-  }
-}
-
-async function copyBytes(
-  source: FileHandle,
-  target: FileHandle,
-  chunkBytes: number,
-): Promise<void> {
-  const chunk = new Uint8Array(chunkBytes);
+  await using source = await fileSystem.open(from, 'read');
+  await using target = await fileSystem.open(to, 'create');
+  const chunk = new Uint8Array(Math.min(Math.max(size, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX));
   let position = 0;
   for (;;) {
     const length = await source.read(chunk, position);
-    if (length === 0) return;
+    if (length === 0) break;
     target.writeNow(chunk.subarray(0, length), position);
     position += length;
   }
+  await target.sync();
 }

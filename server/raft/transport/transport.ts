@@ -12,13 +12,15 @@ export type AddressedMessage = {
 };
 
 /** Why a node rejected a message. The reason is counted, logged and returned to the sender. */
-export type RejectionReason =
-  | 'unknownGroup'
-  | 'clusterMismatch'
-  | 'lineageMismatch'
-  | 'incarnationMismatch'
-  | 'notActive'
-  | 'superseded';
+export const REJECTION_REASONS = [
+  'unknownGroup',
+  'clusterMismatch',
+  'lineageMismatch',
+  'incarnationMismatch',
+  'notActive',
+  'superseded',
+] as const;
+export type RejectionReason = (typeof REJECTION_REASONS)[number];
 
 /** A node's rejection of a message. `lineage` is set for a lineage mismatch. */
 export type MessageRejection = {

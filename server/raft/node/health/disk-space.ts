@@ -1,6 +1,6 @@
 import { isVoter } from '../../core/configuration.ts';
 import { ENTRY_OVERHEAD_BYTES, entryBytes } from '../../core/entry.ts';
-import type { Event, Proposal } from '../../core/event.ts';
+import type { Proposal } from '../../core/event.ts';
 import type { Message } from '../../core/message.ts';
 import { followersOf } from '../../core/observe.ts';
 import type { Progress } from '../../core/progress.ts';
@@ -8,28 +8,17 @@ import { hasQuorum } from '../../core/quorum.ts';
 import { configurationOfState, type RaftState } from '../../core/state.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { LogStorage } from '../../storage/log/log-storage.ts';
-import type { Clock } from '../../clock/clock.ts';
 import type { EarlyCompaction } from './early-compaction.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
-import type { PendingRequests } from '../pending.ts';
-import type { PersistQueue } from '../persist-queue.ts';
-import type { Problems } from './problems.ts';
+import type { NodeContext } from '../node-context.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
 /** Failed checks before a transfer. By then the followers have reported their own free space. */
 const FAILED_CHECKS_MAX = 3;
 const REMEDY = 'expand the volume or remove other files from it, and writes resume automatically';
 
-export type DiskSpaceDependencies = {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly problems: Problems;
-  readonly log: Pick<LogStorage, 'hasSpace' | 'checkSpace' | 'updateDurableMark' | 'space'>;
-  readonly persist: Pick<PersistQueue, 'isFarBehind' | 'backlogBytes'>;
+type DiskSpaceDependencies = NodeContext & {
+  readonly log: LogStorage;
   readonly compaction: EarlyCompaction;
-  readonly state: RaftState;
-  readonly requests: Pick<PendingRequests, 'open'>;
-  readonly submit: (event: Event) => void;
 };
 
 /**
@@ -142,7 +131,7 @@ export class DiskSpace {
     const isStuck = persist.isFarBehind() && state.durableIndex === this.#durableIndex;
     this.#durableIndex = state.durableIndex;
     this.#failedChecks = state.hasSpace && !isStuck ? 0 : this.#failedChecks + 1;
-    if (this.#failedChecks >= FAILED_CHECKS_MAX) this.#transferLeadership();
+    if (this.#failedChecks >= FAILED_CHECKS_MAX) this.#handOver();
   }
 
   #report(): void {
@@ -161,15 +150,10 @@ export class DiskSpace {
     }
   }
 
-  #transferLeadership(): void {
-    const { state, clock, requests, submit } = this.#deps;
-    const transferee = transfereeOf(state);
-    if (transferee === undefined) return;
-    const { requestId, promise } = requests.open<unknown>();
-    promise.catch(() => {
-      // The transfer was rejected; the next check retries it.
-    });
-    submit({ type: 'transferLeadership', now: clock.now(), requestId, target: transferee.peer });
+  /** If the transfer is rejected, the next check retries it. */
+  #handOver(): void {
+    const transferee = transfereeOf(this.#deps.state);
+    if (transferee !== undefined) this.#deps.transferLeadership(transferee.peer);
   }
 }
 

@@ -1,9 +1,9 @@
-import type { Event } from '../../core/event.ts';
 import { followersOf } from '../../core/observe.ts';
 import type { RaftState } from '../../core/state.ts';
 import { LogIndex } from '../../../../proto/model/ids.ts';
 import type { LogSpace } from '../../storage/log/log-storage.ts';
-import type { Clock } from '../../clock/clock.ts';
+import type { NodeContext } from '../node-context.ts';
+import type { SnapshotSaver } from '../snapshot/schedule.ts';
 
 /** Space is short if the volume cannot hold this many segments and snapshots. */
 const SEGMENTS_FREE_MIN = 4;
@@ -11,20 +11,8 @@ const SNAPSHOTS_FREE_MIN = 2;
 /** How long to wait before repeating a failed snapshot, unless space is freed meanwhile. */
 const RETRY_INTERVAL_MS = 30_000;
 
-export type EarlyCompactionDependencies = {
-  readonly clock: Pick<Clock, 'now'>;
-  readonly state: RaftState;
-  readonly space: LogSpace | undefined;
-  /** False while the disk must not be modified. */
-  readonly mayWrite: () => boolean;
-  /** Estimates the size of a snapshot in bytes. */
-  readonly snapshotBytes: () => number;
-  /** False while another snapshot is being saved, downloaded or loaded. */
-  readonly canSave: () => boolean;
-  /** Saves a snapshot. Resolves when it has succeeded or failed. */
-  readonly save: () => Promise<void>;
-  readonly submit: (event: Event) => void;
-};
+type EarlyCompactionDependencies = NodeContext &
+  SnapshotSaver & { readonly space: LogSpace | undefined };
 
 /**
  * Frees log segments when the volume is short of space, whatever the snapshot schedule says. It

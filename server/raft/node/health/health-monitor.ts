@@ -1,12 +1,9 @@
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import type { LogRegressed } from '../../core/effect.ts';
-import type { Event } from '../../core/event.ts';
 import { isRegressed } from '../../core/progress.ts';
-import { stallTimeoutMs, type RaftState } from '../../core/state.ts';
+import { stallTimeoutMs } from '../../core/state.ts';
 import { followersCanTakeOver } from '../../core/transfer.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
-import type { PersistQueue } from '../persist-queue.ts';
-import type { Problems } from './problems.ts';
+import type { NodeContext } from '../node-context.ts';
 
 /** One observation of a queue of work. */
 type Sample = {
@@ -37,23 +34,12 @@ class StallTimer {
   }
 }
 
-export type HealthDependencies = {
-  readonly group: string;
-  readonly state: RaftState;
-  readonly persist: Pick<PersistQueue, 'progress'>;
-  readonly problems: Problems;
-  readonly logger: Logger;
-  readonly submit: (event: Event) => void;
-  /** Starts a transfer to the best follower. A rejection is ignored. */
-  readonly transferLeadership: () => void;
-};
-
 /**
  * Watches whether this member can acknowledge and apply entries, and reports SyncStalled and
  * LogRegressed. A leader whose sync is stalled transfers leadership.
  */
 export class HealthMonitor {
-  readonly #deps: HealthDependencies;
+  readonly #deps: NodeContext;
   readonly #sync = new StallTimer();
   readonly #apply = new StallTimer();
   /** The members, possibly including this one, whose regressed logs are being repaired. */
@@ -62,7 +48,7 @@ export class HealthMonitor {
   #checkedAt: number;
   #nextTransferAt = 0;
 
-  constructor(deps: HealthDependencies) {
+  constructor(deps: NodeContext) {
     this.#deps = deps;
     this.#checkedAt = deps.state.now;
   }

@@ -1,13 +1,9 @@
 import { asRaftError, RaftError } from '../../../../proto/model/error.ts';
 import type { LogIndex } from '../../../../proto/model/ids.ts';
-import type { RaftState } from '../../core/state.ts';
-import type { SnapshotReader, SnapshotStorage } from '../../storage/snapshot/snapshot-storage.ts';
+import type { SnapshotReader } from '../../storage/snapshot/snapshot-storage.ts';
 import type { LogCorruption, Pace, StorageScrub } from '../../storage/storage-scrub.ts';
-import type { Clock } from '../../clock/clock.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
-import type { Problems } from './problems.ts';
-import type { NodeError, StateMachine } from '../state-machine.ts';
 import { verifySnapshot } from '../verify-disk.ts';
+import type { NodeContext } from '../node-context.ts';
 
 /** The read rate of a periodic pass: about 8 MiB per second. */
 const BYTES_PER_MS = 8_192;
@@ -18,24 +14,12 @@ const RETRY_MAX_MS = 30_000;
 /** A follower whose download keeps failing gets a new offer after every election timeout. */
 const OFFER_CHECK_INTERVAL_MS = 5_000;
 
-export type ScrubberDependencies = {
-  readonly group: string;
+type ScrubberDependencies = NodeContext & {
   readonly scrub: StorageScrub;
-  readonly snapshots: Pick<SnapshotStorage, 'open' | 'lastIndex'> | undefined;
-  readonly stateMachine: Pick<StateMachine, 'validateSnapshot'>;
-  readonly state: RaftState;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly problems: Problems;
   /** The pause between two passes; 0 disables periodic passes. */
   readonly intervalMs: number;
-  /** False while the disk must not be modified. */
-  readonly mayWrite: () => boolean;
   /** Saves a snapshot from memory. */
   readonly save: () => Promise<void>;
-  /** Removes the entries up to `last`, as far as the snapshot covers them. */
-  readonly compact: (last: LogIndex) => Promise<void>;
-  readonly onFailure: (error: NodeError) => void;
 };
 
 /**
@@ -163,7 +147,7 @@ export class Scrubber {
       this.#isPassClean = false;
       if (this.#finding === undefined || this.#stopped) return;
       // Failed reads are findings, so this is a failed write, which is never retried.
-      if (error.code === 'EIO') this.#deps.onFailure({ type: 'stable', error });
+      if (error.code === 'EIO') this.#deps.fail({ type: 'stable', error });
       const failure = `the repair has failed and is retried: ${error.message}`;
       this.#deps.problems.raise('StorageCorrupt', `${this.#finding}; ${failure}`);
     }
@@ -176,8 +160,8 @@ export class Scrubber {
   }
 
   async #scrubSnapshot(pace: Pace): Promise<void> {
-    const { scrub, snapshots, save } = this.#deps;
-    const reader = scrub.isSnapshotCorrupt() ? undefined : await snapshots?.open();
+    const { scrub, storage, save } = this.#deps;
+    const reader = scrub.isSnapshotCorrupt() ? undefined : await storage.snapshots?.open();
     if (reader !== undefined) {
       const corruption = await this.#verify(reader, pace);
       if (corruption !== '' && scrub.markCorrupt(reader)) this.#found(corruption);
@@ -189,9 +173,10 @@ export class Scrubber {
 
   /** Closes `reader`. Returns a description of the corruption, or ''. */
   async #verify(reader: SnapshotReader, pace: Pace): Promise<string> {
-    const { scrub, snapshots, stateMachine } = this.#deps;
+    const { scrub, storage, stateMachine } = this.#deps;
     const interruptions: RaftError[] = [];
-    const isReplaced = (): boolean => snapshots?.lastIndex() !== reader.meta.lastIncluded.index;
+    const isReplaced = (): boolean =>
+      storage.snapshots?.lastIndex() !== reader.meta.lastIncluded.index;
     const read: SnapshotReader['read'] = async (...range) => {
       // The open reader keeps the files on the volume, whose space the next snapshot may need.
       if (isReplaced()) throw new RaftError('ESTALE', 'a newer snapshot has replaced this one');
@@ -213,7 +198,7 @@ export class Scrubber {
   }
 
   async #scrubLog(pace: Pace): Promise<void> {
-    const { scrub, snapshots, state, save, compact } = this.#deps;
+    const { scrub, storage, state, save, submit, persist } = this.#deps;
     if ((this.#unreadable?.index ?? 0) < state.log.firstIndex()) this.#unreadable = undefined;
     const corruption = this.#unreadable ?? (await scrub.verifyLog(pace));
     if (corruption === undefined) return;
@@ -221,10 +206,11 @@ export class Scrubber {
     this.#checkRunning();
     const last = await scrub.retireSegment(corruption.index);
     this.#checkRunning();
-    if (last > (snapshots?.lastIndex() ?? 0) || scrub.isSnapshotCorrupt()) await save();
+    if (last > (storage.snapshots?.lastIndex() ?? 0) || scrub.isSnapshotCorrupt()) await save();
     this.#checkRunning();
     // A segment with entries that are not applied yet remains, and a later pass finds it again.
-    await compact(last);
+    submit({ type: 'compactLog', lastRemoved: last });
+    await persist.drain();
   }
 
   #found(description: string): void {

@@ -1,5 +1,5 @@
 import { RaftError } from '../../../../proto/model/error.ts';
-import type { Identity, IdentityStorage, ResetPhase } from '../../storage/meta/identity-storage.ts';
+import type { Identity, ResetPhase } from '../../storage/meta/identity-storage.ts';
 import type { NodeEngine } from '../node-engine.ts';
 
 /**
@@ -10,10 +10,9 @@ import type { NodeEngine } from '../node-engine.ts';
  */
 export async function reopenReset<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   planHash: string,
 ): Promise<void> {
-  const phase = phaseOf(identity.current(), planHash);
+  const phase = phaseOf(engine.identity(), planHash);
   if (phase === 'reopened') return;
   if (phase !== 'committed') {
     throw new RaftError(
@@ -21,7 +20,7 @@ export async function reopenReset<Context>(
       `cannot reopen plan ${planHash}: it is being rolled back on this member`,
     );
   }
-  await setPhase(engine, identity, 'reopened');
+  await setPhase(engine, 'reopened');
 }
 
 /**
@@ -32,15 +31,14 @@ export async function reopenReset<Context>(
  */
 export async function closeReset<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   planHash: string,
 ): Promise<void> {
-  const phase = phaseOf(identity.current(), planHash);
+  const phase = phaseOf(engine.identity(), planHash);
   if (phase === 'closed' || phase === 'undoing') return;
   if (phase === 'reopened') {
     throw new RaftError('EPERM', `plan ${planHash} was reopened and can no longer be rolled back`);
   }
-  await setPhase(engine, identity, 'closed', () => {
+  await setPhase(engine, 'closed', () => {
     engine.close();
   });
 }
@@ -53,11 +51,10 @@ function phaseOf({ reset }: Identity, planHash: string): ResetPhase {
 
 export async function setPhase<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   phase: ResetPhase,
   then?: () => void,
 ): Promise<void> {
-  const { reset } = identity.current();
+  const { reset } = engine.identity();
   if (reset?.planned === undefined) return;
   const planned = { ...reset.planned, phase };
   await engine.messages.changeIdentity({ reset: { ...reset, planned } }, then);

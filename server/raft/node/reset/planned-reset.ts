@@ -1,4 +1,10 @@
-import { compareLogIds, type Lineage, type LogId } from '../../../../proto/model/ids.ts';
+import {
+  type Incarnation,
+  type PeerId,
+  compareLogIds,
+  type Lineage,
+  type LogId,
+} from '../../../../proto/model/ids.ts';
 import { peersText } from '../../../../proto/model/peer-id.ts';
 import type { RaftState } from '../../core/state.ts';
 import {
@@ -7,17 +13,22 @@ import {
   PLAN_HASH_PATTERN,
 } from '../../../../proto/model/lineage-path.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
-import type { Identity, IdentityStorage } from '../../storage/meta/identity-storage.ts';
-import type { NodeStorage } from '../../storage/node-storage.ts';
+import type { Identity, ResetOrder } from '../../storage/meta/identity-storage.ts';
 import { closedError, closedReasonOf } from '../closed-disk.ts';
-import type { ResetPlan } from '../node-api.ts';
 import type { NodeEngine } from '../node-engine.ts';
-import type { NodeOptions } from '../node-options.ts';
 import { setPhase } from './planned-reset-end.ts';
 import { switchLineage } from './switch-lineage.ts';
-import { verifyDisk } from '../verify-disk.ts';
 
-type DiskOwner<Context> = Pick<NodeOptions<Context>, 'storage' | 'stateMachine'>;
+/** A planned reset for one member, with the state that the plan observed on its disk. */
+export type ResetPlan = Omit<ResetOrder, 'voters'> & {
+  readonly voters: ReadonlySet<PeerId>;
+  /** The disk must still have this state, or the plan is stale. */
+  readonly expected: {
+    readonly incarnation: Incarnation;
+    readonly lineage: Lineage;
+    readonly lastLog: LogId;
+  };
+};
 
 /**
  * Phase one of a planned reset, run on each survivor. Checks that the disk is still as the plan
@@ -31,21 +42,20 @@ type DiskOwner<Context> = Pick<NodeOptions<Context>, 'storage' | 'stateMachine'>
  */
 export async function prepareReset<Context>(
   engine: NodeEngine<Context>,
-  options: DiskOwner<Context>,
   plan: ResetPlan,
 ): Promise<void> {
-  const { identity, safetyCopy, dropSafetyCopy } = options.storage;
-  const disk = identity.current();
+  const { safetyCopy, dropSafetyCopy } = engine.storage;
+  const disk = engine.identity();
   const { planHash, lineage, voters, term, lastLog } = plan;
   if (isCommitted(disk, planHash)) return;
   if (disk.prepared?.planHash !== planHash) {
     checkPreconditions(plan, disk, engine.state);
-    await checkDiskIntact(options, engine.state);
+    await checkDiskIntact(engine);
     // A snapshot from a leader of the old lineage would replace the log.
     engine.snapshots.abandonDownload();
     await dropSafetyCopy?.(planHash);
     // Check again: the state may have changed during the awaits above.
-    checkPreconditions(plan, identity.current(), engine.state);
+    checkPreconditions(plan, engine.identity(), engine.state);
     const prepared = { planHash, lineage, voters: [...voters], term, lastLog };
     await engine.messages.changeIdentity({ prepared });
   }
@@ -62,10 +72,9 @@ export async function prepareReset<Context>(
  */
 export async function commitReset<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   planHash: string,
 ): Promise<void> {
-  const disk = identity.current();
+  const disk = engine.identity();
   if (isCommitted(disk, planHash)) return;
   const { prepared, lineage: from } = disk;
   if (prepared?.planHash !== planHash || from === undefined) {
@@ -76,7 +85,7 @@ export async function commitReset<Context>(
   }
   const { lineage, voters, term, lastLog } = prepared;
   const planned = { planHash, from, lastLog, phase: 'committed' as const };
-  await switchLineage(engine, identity, { lineage, reset: { voters, term, planned }, lastLog });
+  await switchLineage(engine, { lineage, reset: { voters, term, planned }, lastLog });
 }
 
 /**
@@ -89,13 +98,12 @@ export async function commitReset<Context>(
  */
 export async function undoReset<Context>(
   engine: NodeEngine<Context>,
-  { identity, dropSafetyCopy }: NodeStorage,
   planHash: string,
 ): Promise<'undone' | 'atRestart'> {
-  const disk = identity.current();
+  const disk = engine.identity();
   if (disk.prepared?.planHash === planHash) {
     // Remove the copy even if a crash left it incomplete, because it takes disk space.
-    await dropSafetyCopy?.(planHash);
+    await engine.storage.dropSafetyCopy?.(planHash);
     await engine.messages.changeIdentity({ prepared: undefined });
     return 'undone';
   }
@@ -108,16 +116,15 @@ export async function undoReset<Context>(
   if (!isCommitted(disk, planHash)) {
     throw new RaftError('ENOENT', `there is nothing to undo for plan ${planHash} on this member`);
   }
-  return undoCommitted(engine, identity, disk.reset?.planned);
+  return undoCommitted(engine, disk.reset?.planned);
 }
 
 async function undoCommitted<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   { phase, from }: Partial<NonNullable<NonNullable<Identity['reset']>['planned']>> = {},
 ): Promise<'undone' | 'atRestart'> {
   // Durably records that the next start must restore the previous lineage (safety-copy.ts).
-  if (phase === 'closed') await setPhase(engine, identity, 'undoing');
+  if (phase === 'closed') await setPhase(engine, 'undoing');
   if (phase === 'closed' || phase === 'undoing') return 'atRestart';
   engine.messages.checkNoIdentityChange();
   if (phase === 'reopened' || !engine.state.configurations.isOverridden()) {
@@ -156,12 +163,8 @@ function checkPreconditions(plan: ResetPlan, disk: Identity, state: RaftState): 
 }
 
 /** Verifies the disk again, because it may have become corrupt since the plan was created. */
-async function checkDiskIntact<Context>(
-  { storage, stateMachine }: DiskOwner<Context>,
-  { log, durableIndex }: RaftState,
-): Promise<void> {
-  const entries = { first: log.firstIndex(), last: durableIndex };
-  const corruption = await verifyDisk(storage, entries, stateMachine);
+async function checkDiskIntact<Context>(engine: NodeEngine<Context>): Promise<void> {
+  const corruption = await engine.verifyDisk();
   if (corruption === '') return;
   throw new RaftError('EIO', `this disk is corrupt: ${corruption}; nothing was changed`);
 }

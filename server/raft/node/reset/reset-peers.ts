@@ -1,7 +1,6 @@
 import { Term, type Lineage, type PeerId } from '../../../../proto/model/ids.ts';
 import { peersText } from '../../../../proto/model/peer-id.ts';
 import type { RaftState } from '../../core/state.ts';
-import type { IdentityStorage } from '../../storage/meta/identity-storage.ts';
 import { beganWithReset, lineageAfterReset } from '../lineage.ts';
 import { closedReasonOf, readOnlyError } from '../closed-disk.ts';
 import type { NodeEngine } from '../node-engine.ts';
@@ -14,11 +13,10 @@ import { switchLineage } from './switch-lineage.ts';
  */
 export async function resetPeers<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   voters: ReadonlySet<PeerId>,
 ): Promise<void> {
   const { state } = engine;
-  const disk = identity.current();
+  const disk = engine.identity();
   // A reset to other voters ends a conflict: this member's history continues as a new lineage.
   const endsConflict = closedReasonOf(disk)?.type === 'conflict' && willReset(state, voters);
   const rejection = endsConflict ? undefined : (engine.closedError() ?? readOnlyError(disk));
@@ -32,7 +30,7 @@ export async function resetPeers<Context>(
     await engine.request({ type: 'resetPeers', voters, term });
     return;
   }
-  await switchLineage(engine, identity, {
+  await switchLineage(engine, {
     lineage: lineageAfterReset(lineage, voters),
     reset: { voters: [...voters], term },
   });

@@ -1,5 +1,5 @@
 import type { Lineage, LogId } from '../../../../proto/model/ids.ts';
-import type { Identity, IdentityStorage } from '../../storage/meta/identity-storage.ts';
+import type { Identity } from '../../storage/meta/identity-storage.ts';
 import type { NodeEngine } from '../node-engine.ts';
 
 export type LineageSwitch = {
@@ -22,10 +22,9 @@ export type LineageSwitch = {
  */
 export async function switchLineage<Context>(
   engine: NodeEngine<Context>,
-  identity: IdentityStorage,
   { lineage, reset, lastLog }: LineageSwitch,
 ): Promise<void> {
-  const before = identity.current();
+  const before = engine.identity();
   // A snapshot from a leader of the old lineage would replace the log.
   engine.snapshots.abandonDownload();
   let completed: Promise<unknown> = Promise.resolve();

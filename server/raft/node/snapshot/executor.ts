@@ -1,6 +1,5 @@
 import type { Event } from '../../core/event.ts';
 import type { LogIndex, PeerId } from '../../../../proto/model/ids.ts';
-import type { ConfigurationRecord, IndexedConfiguration } from '../../core/membership.ts';
 import type {
   InstallSnapshotRequest,
   InstallSnapshotResponse,
@@ -9,13 +8,16 @@ import type {
 import { asRaftError, RaftError, messageOf } from '../../../../proto/model/error.ts';
 import type { SnapshotStorage } from '../../storage/snapshot/snapshot-storage.ts';
 import { isOutOfSpace } from '../../storage/storage-error.ts';
-import type { SnapshotCopySource, SnapshotCopyClient } from '../../transport/transport.ts';
+import type {
+  SnapshotCopySource,
+  SnapshotCopyClient,
+  Transport,
+} from '../../transport/transport.ts';
 import type { Clock } from '../../clock/clock.ts';
 import type { FsmCaller } from '../fsm-caller.ts';
-import type { Logger } from '../../../../proto/model/logger.ts';
 import type { NodeStatus } from '../node-status.ts';
 import { SnapshotOffers } from './offers.ts';
-import type { NodeError, StateMachine } from '../state-machine.ts';
+import type { NodeContext } from '../node-context.ts';
 
 /** Downloads a snapshot into the storage. Implemented in `transport/snapshot/copier.ts`. */
 export type CopySnapshot = (copy: {
@@ -26,26 +28,11 @@ export type CopySnapshot = (copy: {
   readonly signal: AbortSignal;
 }) => Promise<void>;
 
-export type SnapshotDependencies<Context> = {
-  readonly snapshots: SnapshotStorage | undefined;
-  /** Whether the newest snapshot is known to be corrupt. */
-  readonly isCorrupt: () => boolean;
-  readonly stateMachine: StateMachine<Context>;
-  readonly fsm: FsmCaller<Context>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly copySnapshot: CopySnapshot;
-  readonly newCopyId: () => string;
-  readonly openCopy: (from: {
-    readonly peer: PeerId;
-    readonly copyId: string;
-  }) => SnapshotCopyClient;
-  readonly termAt: (index: LogIndex) => SnapshotMeta['lastIncluded']['term'] | undefined;
-  readonly configurationAt: (index: LogIndex) => IndexedConfiguration;
-  /** Resolves when all writes queued so far are durable. */
-  readonly drained: () => Promise<void>;
-  readonly submit: (event: Event) => void;
-  readonly onError: (error: NodeError) => void;
+type SnapshotDependencies = NodeContext & {
+  readonly fsm: Pick<FsmCaller<unknown>, 'appliedIndex' | 'save' | 'load'>;
+  readonly transport: Transport;
+  readonly copySnapshot?: CopySnapshot;
+  readonly newCopyId?: () => string;
 };
 
 /** A snapshot that a leader offered to this node for download. */
@@ -58,8 +45,8 @@ type SnapshotOffer = {
 type SnapshotActivity = NodeStatus['snapshotActivity'];
 
 /** Saves, offers and fetches snapshots (braft SnapshotExecutor). */
-export class SnapshotExecutor<Context> {
-  readonly #deps: SnapshotDependencies<Context>;
+export class SnapshotExecutor {
+  readonly #deps: SnapshotDependencies;
   readonly #offers: SnapshotOffers;
   #last: SnapshotMeta['lastIncluded'] | undefined;
   #activity: SnapshotActivity = 'idle';
@@ -69,10 +56,10 @@ export class SnapshotExecutor<Context> {
   #saving: Promise<void> = Promise.resolve();
   #stopped = false;
 
-  constructor(deps: SnapshotDependencies<Context>) {
+  constructor(deps: SnapshotDependencies) {
     this.#deps = deps;
     this.#offers = new SnapshotOffers(deps.clock, deps.newCopyId);
-    this.#last = deps.snapshots?.recovered?.lastIncluded;
+    this.#last = deps.storage.snapshots?.recovered?.lastIncluded;
   }
 
   activity(): SnapshotActivity {
@@ -87,9 +74,10 @@ export class SnapshotExecutor<Context> {
    * loading; or the error from the state machine or the disk.
    */
   async save(): Promise<void> {
-    const { fsm } = this.#deps;
+    const { fsm, storage } = this.#deps;
     const snapshots = this.#storageToSaveTo();
-    if (fsm.appliedIndex() <= (this.#last?.index ?? 0) && !this.#deps.isCorrupt()) return;
+    const isCorrupt = storage.scrub?.isSnapshotCorrupt() === true;
+    if (fsm.appliedIndex() <= (this.#last?.index ?? 0) && !isCorrupt) return;
     this.#activity = 'saving';
     const saving = fsm.save((applied, captured) => this.#saveAt(snapshots, applied, captured));
     this.#saving = saving.catch(() => undefined);
@@ -110,7 +98,7 @@ export class SnapshotExecutor<Context> {
     message: Omit<InstallSnapshotRequest, 'meta' | 'copyId' | 'type'>,
     send: (request: InstallSnapshotRequest) => void,
   ): Promise<void> {
-    const reader = this.#stopped ? undefined : await this.#deps.snapshots?.open();
+    const reader = this.#stopped ? undefined : await this.#deps.storage.snapshots?.open();
     if (reader === undefined) {
       this.#deps.submit({ type: 'snapshotSendFailed', peer: message.to });
       return;
@@ -138,18 +126,18 @@ export class SnapshotExecutor<Context> {
 
   /** Downloads an offered snapshot and reports the result to the core. */
   download(offer: SnapshotOffer): Promise<void> {
-    const { snapshots, submit } = this.#deps;
+    const { snapshots } = this.#deps.storage;
     this.#download?.controller.abort();
     const controller = new AbortController();
     const download = { offer, controller };
     this.#download = download;
     if (snapshots === undefined || this.#stopped) {
-      submit(failedDownload(offer));
+      this.#deps.submit(failedDownload(offer));
       return Promise.resolve();
     }
     const { signal } = controller;
     // Wait for the previous download and its installation, which use the same directory.
-    this.#fetching = Promise.all([this.#fetching, this.#deps.drained()])
+    this.#fetching = Promise.all([this.#fetching, this.#deps.persist.drain()])
       .then(() => this.#fetch(snapshots, offer, signal))
       .finally(() => {
         if (this.#download === download) this.#download = undefined;
@@ -167,13 +155,13 @@ export class SnapshotExecutor<Context> {
 
   /** Loads an installed snapshot into the state machine, once it is durable. */
   async load(meta: SnapshotMeta, durable: Promise<unknown>): Promise<void> {
-    const { snapshots, fsm } = this.#deps;
+    const { storage, fsm } = this.#deps;
     this.#last = meta.lastIncluded;
     this.#activity = 'loading';
     try {
       await fsm.load(meta, async () => {
         await durable;
-        return snapshots?.open();
+        return storage.snapshots?.open();
       });
     } catch (error) {
       this.#reportUnlessStopped(asRaftError(error));
@@ -190,8 +178,8 @@ export class SnapshotExecutor<Context> {
   }
 
   #storageToSaveTo(): SnapshotStorage {
-    const { snapshots, stateMachine } = this.#deps;
-    if (snapshots === undefined || stateMachine.onSnapshotSave === undefined) {
+    const { snapshots } = this.#deps.storage;
+    if (snapshots === undefined || this.#deps.stateMachine.onSnapshotSave === undefined) {
       throw new RaftError('EINVAL', 'Snapshot is not supported');
     }
     if (this.#stopped) throw new RaftError('EPERM', 'Is stopped');
@@ -201,7 +189,7 @@ export class SnapshotExecutor<Context> {
   }
 
   #reportUnlessStopped(error: RaftError): void {
-    if (!this.#stopped) this.#deps.onError({ type: 'snapshot', error });
+    if (!this.#stopped) this.#deps.fail({ type: 'snapshot', error });
   }
 
   /** Resolves when the download and the save in progress have succeeded or failed. */
@@ -214,11 +202,10 @@ export class SnapshotExecutor<Context> {
     applied: LogIndex,
     captured: () => void,
   ): Promise<void> {
-    const { stateMachine, termAt, configurationAt, submit } = this.#deps;
-    const term = termAt(applied);
+    const { stateMachine, state, submit } = this.#deps;
+    const term = state.log.termAt(applied);
     if (term === undefined) throw new RaftError('ESTALE', 'the log moved past the snapshot');
-    const { index: configurationIndex, ...indexed } = configurationAt(applied);
-    const configuration: ConfigurationRecord = indexed;
+    const { index: configurationIndex, ...configuration } = state.configurations.at(applied);
     const lastIncluded = { index: applied, term };
     const meta = { lastIncluded, configuration, configurationIndex };
     const callback: { failure?: { readonly error: unknown } } = {};
@@ -250,11 +237,12 @@ export class SnapshotExecutor<Context> {
   ): Promise<void> {
     const aborted = (): boolean => signal.aborted;
     if (aborted()) return;
-    const { submit, clock, logger, openCopy, copySnapshot } = this.#deps;
+    const { group, state, submit, clock, logger, transport, copySnapshot } = this.#deps;
     const { meta, from: peer, copyId } = offer;
     if (this.#activity === 'idle') this.#activity = 'downloading';
-    const client = openCopy({ peer, copyId });
+    const client = transport.openCopy({ group, local: state.options.id, peer, copyId });
     try {
+      if (!copySnapshot) throw new RaftError('EINVAL', 'this node cannot fetch snapshots');
       await copySnapshot({ client, meta, snapshots, clock, signal });
       await this.#validateReceived(snapshots, meta, signal);
       if (!aborted()) submit({ type: 'snapshotDownloaded', meta, copyId });

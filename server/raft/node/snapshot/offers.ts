@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import type { LogIndex, PeerId } from '../../../../proto/model/ids.ts';
 import type { SnapshotReader } from '../../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource } from '../../transport/transport.ts';
@@ -17,15 +18,20 @@ type Offer = {
   cancelExpiry: () => void;
 };
 
+/** Returns an unguessable ID for an offered snapshot: 128 random bits in hex. */
+export function newCopyId(): string {
+  return randomBytes(16).toString('hex');
+}
+
 /** The snapshots that followers may download for a limited time, under unguessable IDs. */
 export class SnapshotOffers {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #newCopyId: () => string;
   readonly #offers = new Map<string, Offer>();
 
-  constructor(clock: Pick<Clock, 'after'>, newCopyId: () => string) {
+  constructor(clock: Pick<Clock, 'after'>, newId = newCopyId) {
     this.#clock = clock;
-    this.#newCopyId = newCopyId;
+    this.#newCopyId = newId;
   }
 
   /** Takes ownership of `reader` and resolves with the ID under which it is offered. */

@@ -2,14 +2,19 @@ import type { Prng } from '../../core/prng.ts';
 import type { Clock } from '../../clock/clock.ts';
 import type { Limits } from '../defaults.ts';
 
-type ScheduleDependencies = {
-  readonly clock: Clock;
-  readonly limits: Pick<Limits, 'snapshotIntervalMs' | 'snapshotLogBytes'>;
+/** What a component needs to trigger a snapshot. */
+export type SnapshotSaver = {
   /** Estimates the size of a snapshot in bytes. */
   readonly snapshotBytes: () => number;
   /** False while another snapshot is being saved, downloaded or loaded. */
   readonly canSave: () => boolean;
-  readonly save: () => void;
+  /** Saves a snapshot. A returned promise resolves when it has succeeded or failed. */
+  readonly save: () => unknown;
+};
+
+type ScheduleDependencies = SnapshotSaver & {
+  readonly clock: Clock;
+  readonly limits: Pick<Limits, 'snapshotIntervalMs' | 'snapshotLogBytes'>;
 };
 
 /**

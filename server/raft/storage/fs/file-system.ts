@@ -25,7 +25,8 @@ export type FileSystem = {
   freeBytes(path: string): number;
 };
 
-export type FileHandle = {
+/** An open file. Disposing of it closes it. */
+export type FileHandle = AsyncDisposable & {
   readonly size: () => Promise<number>;
   /** Fills `target` from `position`; returns how many bytes were read (fewer at the end). */
   read(target: Uint8Array, position: number): Promise<number>;

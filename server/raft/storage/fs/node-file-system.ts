@@ -1,5 +1,4 @@
-import { constants, fdatasync, fstat, ftruncate, readSync, statfsSync, writeSync } from 'node:fs';
-import { read as readCallback } from 'node:fs';
+import { constants, fdatasync, readSync, statfsSync, writeSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -8,10 +7,7 @@ import { systemErrorCode } from '../../../../proto/model/error.ts';
 import { DIRECTORY_MODE, FILE_MODE } from '../../../../proto/model/file-modes.ts';
 import { lacksDescriptors } from '../storage-error.ts';
 
-const readAt = promisify(readCallback);
 const syncData = promisify(fdatasync);
-const statOf = promisify(fstat);
-const truncateTo = promisify(ftruncate);
 
 const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC } = constants;
 
@@ -68,12 +64,8 @@ export const nodeFileSystem: FileSystem = {
   link: (from, to) => fs.link(from, to),
   remove: (path) => withDescriptor(() => fs.rm(path, { recursive: true, force: true })),
   async syncDirectory(path) {
-    const handle = await withDescriptor(() => fs.open(path, 'r'));
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await using handle = await withDescriptor(() => fs.open(path, 'r'));
+    await handle.sync();
   },
   freeBytes(path) {
     try {
@@ -97,14 +89,14 @@ class NodeFile implements FileHandle {
   }
 
   async size(): Promise<number> {
-    return (await statOf(this.#handle.fd)).size;
+    return (await this.#handle.stat()).size;
   }
 
   async read(target: Uint8Array, position: number): Promise<number> {
     let done = 0;
     while (done < target.length) {
       const rest = target.length - done;
-      const { bytesRead } = await readAt(this.#handle.fd, target, done, rest, position + done);
+      const { bytesRead } = await this.#handle.read(target, done, rest, position + done);
       if (bytesRead === 0) break;
       done += bytesRead;
     }
@@ -133,10 +125,14 @@ class NodeFile implements FileHandle {
   }
 
   truncate(size: number): Promise<void> {
-    return truncateTo(this.#handle.fd, size);
+    return this.#handle.truncate(size);
   }
 
-  async close(): Promise<void> {
-    await this.#handle.close();
+  close(): Promise<void> {
+    return this.#handle.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }

@@ -10,7 +10,6 @@ import {
   loadFirstIndex,
   saveFirstIndex,
   segmentsAmong,
-  type SegmentName,
 } from './log-files.ts';
 import { recoverSegment, scanSegment, type Scan, type SegmentFile } from './segment-recovery.ts';
 import { SPARE_NAME } from './segment-factory.ts';
@@ -118,7 +117,10 @@ export async function readLog(
     firstIndex = known ?? found[0]?.first ?? firstIndex;
     const used = found.filter((segment) => !isCompacted(segment, firstIndex));
     const { index: durableIndex, committed } = await readDurableMark(fileSystem, directory);
-    for (const segment of used) await scanFile(fileSystem, segment, { durableIndex, scan });
+    for (const segment of used) {
+      await using file = await fileSystem.open(segment.path, 'read');
+      await scanSegment({ ...segment, file }, durableIndex, scan);
+    }
     // Thrown only after the scan, so that the result still reports the log's last index.
     if (savedFirstIndex.status === 'rejected') throw savedFirstIndex.reason;
     checkSequence(used, firstIndex);
@@ -128,19 +130,6 @@ export async function readLog(
   } catch (error) {
     const { message } = storageError(`cannot read the log in ${directory}`, error);
     return { log: recoveredLog(scan, firstIndex), corruption: message };
-  }
-}
-
-async function scanFile(
-  fileSystem: FileSystem,
-  segment: SegmentName,
-  { durableIndex, scan }: { readonly durableIndex: LogIndex; readonly scan: Scan },
-): Promise<void> {
-  const file = await fileSystem.open(segment.path, 'read');
-  try {
-    await scanSegment({ ...segment, file }, durableIndex, scan);
-  } finally {
-    await file.close();
   }
 }
 

@@ -125,14 +125,10 @@ export class SegmentFactory {
       const found = await this.#fileSystem.stat(this.#path);
       const bytes = this.#sizeFor(found?.size ?? 0);
       const mode = found === undefined ? 'create' : 'write';
-      const file = await this.#fileSystem.open(this.#path, mode);
-      try {
-        if (found !== undefined && found.size > bytes) await file.truncate(bytes);
-        await fillWithZeros(file, bytes);
-        await file.sync();
-      } finally {
-        await file.close();
-      }
+      await using file = await this.#fileSystem.open(this.#path, mode);
+      if (found !== undefined && found.size > bytes) await file.truncate(bytes);
+      await fillWithZeros(file, bytes);
+      await file.sync();
       this.#spareBytes = bytes;
       this.#hasFailed = false;
     } catch (error) {

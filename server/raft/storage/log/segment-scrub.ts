@@ -50,15 +50,11 @@ async function verifyChunk(
   const { start, length, last } = segment.extent(from, CHUNK_BYTES);
   const endsFile = isClosed === true && last === segment.lastIndex();
   const intact = await isIntact(path, async () => {
-    const file = await fileSystem.open(path, 'read');
-    try {
-      const bytes = new Uint8Array(length);
-      if ((await file.read(bytes, start)) < length) return false;
-      if (countIntactRecords(bytes) !== last - from + 1) return false;
-      return !endsFile || (await endsWithZeros(file, start + length));
-    } finally {
-      await file.close();
-    }
+    await using file = await fileSystem.open(path, 'read');
+    const bytes = new Uint8Array(length);
+    if ((await file.read(bytes, start)) < length) return false;
+    if (countIntactRecords(bytes) !== last - from + 1) return false;
+    return !endsFile || (await endsWithZeros(file, start + length));
   });
   return intact ? undefined : `${path} is missing, or corrupt within entries ${from} to ${last}`;
 }

@@ -33,9 +33,7 @@ const RESERVE_BYTES = 65_536;
 
 type Operation =
   | { readonly type: 'write'; readonly write: LogWrite }
-  | { readonly type: 'truncatePrefix'; readonly firstKept: LogIndex }
-  | { readonly type: 'task'; readonly run: () => Promise<void> }
-  | { readonly type: 'reset'; readonly next: LogIndex };
+  | { readonly type: 'task'; readonly run: () => Promise<void> };
 type Waiter = Operation & { readonly resolve: () => void; readonly reject: (e: RaftError) => void };
 
 /**
@@ -126,11 +124,11 @@ export class SegmentedLog implements LogStorage {
   }
 
   truncatePrefix(firstKept: LogIndex): Promise<void> {
-    return this.#enqueue({ type: 'truncatePrefix', firstKept });
+    return this.#enqueue({ type: 'task', run: () => this.#dropBefore(firstKept) });
   }
 
   reset(next: LogIndex): Promise<void> {
-    return this.#enqueue({ type: 'reset', next });
+    return this.#enqueue({ type: 'task', run: () => this.#restart(next) });
   }
 
   async read(range: LogRange): Promise<readonly LogEntry[] | undefined> {
@@ -314,9 +312,7 @@ export class SegmentedLog implements LogStorage {
 
   /** Performs an operation. Returns a promise only if it has to wait for the disk. */
   #perform(operation: Operation): Promise<void> | undefined {
-    if (operation.type === 'truncatePrefix') return this.#dropBefore(operation.firstKept);
     if (operation.type === 'task') return operation.run();
-    if (operation.type === 'reset') return this.#restart(operation.next);
     const { truncateFrom, entries } = operation.write;
     if (truncateFrom !== undefined) return this.#truncateThenAppend(truncateFrom, entries);
     return this.#append(entries);

@@ -39,7 +39,9 @@ export async function replaceFile(
   const temporary = `${path}.tmp`;
   try {
     try {
-      await createSynced(fileSystem, temporary, bytes);
+      await using file = await fileSystem.open(temporary, 'create');
+      file.writeNow(bytes, 0);
+      await file.sync();
     } catch (error) {
       if (isOutOfSpace(error) && (await replaceFromReserve(fileSystem, path, bytes))) return;
       throw error;
@@ -48,20 +50,6 @@ export async function replaceFile(
     await fileSystem.syncDirectory(dirname(path));
   } catch (error) {
     throw storageError(`cannot save ${path}`, error);
-  }
-}
-
-async function createSynced(
-  fileSystem: FileSystem,
-  path: string,
-  bytes: Uint8Array,
-): Promise<void> {
-  const file = await fileSystem.open(path, 'create');
-  try {
-    file.writeNow(bytes, 0);
-    await file.sync();
-  } finally {
-    await file.close();
   }
 }
 

@@ -18,13 +18,9 @@ const previousOf = (path: string): string => `${path}.previous`;
 export async function keepReserve(fileSystem: FileSystem, path: string): Promise<void> {
   try {
     if (((await fileSystem.stat(reserveOf(path)))?.size ?? 0) > 0) return;
-    const file = await fileSystem.open(reserveOf(path), 'create');
-    try {
-      file.writeNow(PLACEHOLDER, 0);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await using file = await fileSystem.open(reserveOf(path), 'create');
+    file.writeNow(PLACEHOLDER, 0);
+    await file.sync();
     await fileSystem.syncDirectory(dirname(path));
   } catch (error) {
     if (!isOutOfSpace(error)) throw storageError(`cannot reserve space for ${path}`, error);
@@ -43,14 +39,10 @@ export async function replaceFromReserve(
   bytes: Uint8Array,
 ): Promise<boolean> {
   if ((await fileSystem.stat(reserveOf(path))) === undefined) return false;
-  const file = await fileSystem.open(reserveOf(path), 'write');
-  try {
-    file.writeNow(bytes, 0);
-    await file.truncate(bytes.length);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = await fileSystem.open(reserveOf(path), 'write');
+  file.writeNow(bytes, 0);
+  await file.truncate(bytes.length);
+  await file.sync();
   if ((await fileSystem.stat(path)) !== undefined) {
     // A link keeps the name valid throughout, but tmpfs needs a free inode for it.
     await fileSystem

@@ -61,14 +61,10 @@ export function snapshotFiles(
       throw new RaftError('EPERM', `${name} is not a file of this snapshot`);
     }
     try {
-      const file = await fileSystem.open(`${path}/${name}`, 'read');
-      try {
-        const length = Math.min(Math.max(0, (await file.size()) - offset), bytesMax);
-        const bytes = buffer?.subarray(0, length) ?? new Uint8Array(length);
-        return bytes.subarray(0, await file.read(bytes, offset));
-      } finally {
-        await file.close();
-      }
+      await using file = await fileSystem.open(`${path}/${name}`, 'read');
+      const length = Math.min(Math.max(0, (await file.size()) - offset), bytesMax);
+      const bytes = buffer?.subarray(0, length) ?? new Uint8Array(length);
+      return bytes.subarray(0, await file.read(bytes, offset));
     } catch (error) {
       throw storageError(`cannot read ${path}/${name}`, error);
     }
@@ -111,20 +107,15 @@ export async function checkFiles(
     if (size !== undefined && size !== found.size) {
       throw corruptFile(`${path}/${name}`, 'its size differs from the snapshot metadata');
     }
-    if (checksum !== '') await verify(fileSystem, `${path}/${name}`, checksum);
+    if (checksum !== '') {
+      await using file = await fileSystem.open(`${path}/${name}`, 'read');
+      if ((await snapshotChecksum(file)).checksum !== checksum) {
+        throw corruptFile(`${path}/${name}`, 'its checksum does not match');
+      }
+    }
     listed.push({ name, size: found.size, checksum });
   }
   return listed;
-}
-
-async function verify(fileSystem: FileSystem, path: string, checksum: string): Promise<void> {
-  const file = await fileSystem.open(path, 'read');
-  try {
-    if ((await snapshotChecksum(file)).checksum === checksum) return;
-  } finally {
-    await file.close();
-  }
-  throw corruptFile(path, 'its checksum does not match');
 }
 
 /**

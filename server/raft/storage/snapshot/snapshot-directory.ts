@@ -176,14 +176,10 @@ export class SnapshotDirectory implements SnapshotStorage {
   }
 
   async #sealFile(path: string, name: string): Promise<SnapshotFile> {
-    const file = await this.#fileSystem.open(`${path}/${name}`, 'write');
-    try {
-      const found = await snapshotChecksum(file);
-      await file.sync();
-      return { name, ...found };
-    } finally {
-      await file.close();
-    }
+    await using file = await this.#fileSystem.open(`${path}/${name}`, 'write');
+    const found = await snapshotChecksum(file);
+    await file.sync();
+    return { name, ...found };
   }
 
   #publish(from: string, meta: SnapshotMeta, files: readonly SnapshotFile[]): Promise<void> {

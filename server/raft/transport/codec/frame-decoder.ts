@@ -2,7 +2,7 @@ import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import * as wire from '../../../../proto/gen/raft/v1/raft.ts';
 import { messageOf } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
-import type { AddressedMessage, RejectionReason } from '../transport.ts';
+import { REJECTION_REASONS, type AddressedMessage } from '../transport.ts';
 import type { Hello, ReceivedBatch, ReceivedFrame, RejectionNotice } from './wire-frame.ts';
 import { WireError, envelopeFromWire, messageFromWire, name, peer } from './wire.ts';
 
@@ -16,14 +16,6 @@ const EMPTY_FRAME = wire.PeerFrame.create();
 const FIELDS_MAX = 131_072;
 /** After this many errors, the rest of a frame is dropped. */
 const ERRORS_MAX = 64;
-const REASONS: readonly string[] = [
-  'unknownGroup',
-  'clusterMismatch',
-  'lineageMismatch',
-  'incarnationMismatch',
-  'notActive',
-  'superseded',
-] satisfies readonly RejectionReason[];
 
 /**
  * Decodes a `raft.v1.PeerFrame`. Never throws: invalid parts are dropped and described in
@@ -71,15 +63,11 @@ function helloFrom({ formatVersionMin, formatVersionMax, nodes }: wire.Hello): H
 
 /** Ignores a rejection with an unknown reason, which a newer version may send. */
 function noticesFrom(notice: wire.Rejection): RejectionNotice[] {
-  const { reason } = notice;
-  if (!isRejectionReason(reason)) return [];
+  const reason = REJECTION_REASONS.find((known) => known === notice.reason);
+  if (reason === undefined) return [];
   const { lineage } = notice;
   const about = { group: name(notice.group, 'group'), peer: peer(notice.peer), reason };
   return [{ ...about, ...(lineage !== undefined && { lineage: Lineage(lineage) }) }];
-}
-
-function isRejectionReason(reason: string): reason is RejectionReason {
-  return REASONS.includes(reason);
 }
 
 /**

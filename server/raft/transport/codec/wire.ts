@@ -1,4 +1,3 @@
-import type { SnapshotMeta as WireSnapshotMeta } from '../../../../proto/gen/braft/storage.ts';
 import type * as wire from '../../../../proto/gen/raft/v1/raft.ts';
 import { unreachable } from '../../core/assert.ts';
 import type { LogEntry } from '../../core/entry.ts';
@@ -304,16 +303,12 @@ function installSnapshot({ meta, copyId }: wire.InstallSnapshotRequest) {
   if (copyId === '' || copyId.length > COPY_ID_LENGTH_MAX) {
     throw new WireError('an install-snapshot request has an invalid copy ID');
   }
-  return { meta: snapshotMetaFromMessage(required(meta, 'snapshot meta')), copyId };
+  if (meta === undefined) throw new WireError('the snapshot meta is missing');
+  return { meta: snapshotMetaFromMessage(meta), copyId };
 }
 
 function readIndexFields({ requestId, epoch }: wire.ReadIndexRequest) {
   return { requestId: counter(requestId), epoch: counter(epoch) };
-}
-
-function required(meta: WireSnapshotMeta | undefined, what: string): WireSnapshotMeta {
-  if (meta === undefined) throw new WireError(`the ${what} is missing`);
-  return meta;
 }
 
 function disruptedLeader({ leader, term }: wire.DisruptedLeader): DisruptedLeader {

@@ -5,7 +5,7 @@ import type {
   SnapshotFile,
   SnapshotReceiver,
 } from '../../../../../server/raft/storage/snapshot/snapshot-storage.ts';
-import { newCopyId } from '../../../../../server/raft/transport/snapshot/copy-id.ts';
+import { newCopyId } from '../../../../../server/raft/node/snapshot/offers.ts';
 import type { CopyLimits } from '../../../../../server/raft/transport/snapshot/copier.ts';
 import {
   copySnapshot,

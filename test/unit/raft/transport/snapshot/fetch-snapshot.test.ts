@@ -7,7 +7,7 @@ import type { SnapshotMeta } from '../../../../../server/raft/core/message.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { nodeFileSystem } from '../../../../../server/raft/storage/fs/node-file-system.ts';
 import { SnapshotDirectory } from '../../../../../server/raft/storage/snapshot/snapshot-directory.ts';
-import { newCopyId } from '../../../../../server/raft/transport/snapshot/copy-id.ts';
+import { newCopyId } from '../../../../../server/raft/node/snapshot/offers.ts';
 import { fetchSnapshot } from '../../../../../server/raft/transport/snapshot/copier.ts';
 import type { SnapshotCopySource } from '../../../../../server/raft/transport/transport.ts';
 import { TransportHost } from '../../../../support/transport-host.ts';
