@@ -1,5 +1,5 @@
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
-import type { LatencySummary, ActivitySample } from '../ports/http/view.ts';
+import type { LatencySummary, ActivitySample } from '../../proto/gen/atomic/v1/monitoring.ts';
 
 export type ActivitySource = {
   /** Monotonic milliseconds. */
@@ -52,7 +52,7 @@ export class ActivityLog {
     const applied = this.#source.appliedOperations();
     this.#intervals.push({
       endedAt,
-      intervalMs: endedAt - this.#startedAt,
+      intervalMs: Math.round(endedAt - this.#startedAt),
       appliedOperations: Math.max(0, applied - this.#appliedBefore),
       writes: summarize(this.#writes),
       reads: summarize(this.#reads),
@@ -66,10 +66,13 @@ export class ActivityLog {
   }
 
   /** Returns up to `samplesMax` of the newest samples, oldest first. */
-  samples(samplesMax: number): readonly ActivitySample[] {
+  samples(samplesMax: number): ActivitySample[] {
     const now = this.#source.now();
     const newest = samplesMax <= 0 ? [] : this.#intervals.slice(-samplesMax);
-    return newest.map(({ endedAt, ...interval }) => ({ ...interval, ageMs: now - endedAt }));
+    return newest.map(({ endedAt, ...interval }) => ({
+      ...interval,
+      ageMs: Math.round(now - endedAt),
+    }));
   }
 }
 

@@ -1,11 +1,14 @@
-import type { MonitoringServiceServer } from '../../proto/gen/atomic/v1/monitoring.ts';
+import type {
+  GetActivityResponse,
+  MonitoringServiceServer,
+} from '../../proto/gen/atomic/v1/monitoring.ts';
 import { joinHostPort } from '../../proto/model/host-port.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
 import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cluster-view.ts';
 import type { ServerMetrics, GroupMeasurements } from '../ports/http/metrics.ts';
 import type { MonitoringSource } from '../ports/http/routes.ts';
-import type { ClusterView, MemberActivityView } from '../ports/http/view.ts';
+import type { ClusterView } from '../ports/http/view.ts';
 import { statusFrom, type PeerObserver } from './peer-observer.ts';
 import { peerFields, raftStat, type PeerId } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';
@@ -18,8 +21,6 @@ export type Monitored = {
   readonly version: string;
   readonly stopping: () => boolean;
 };
-
-const SAMPLES_MAX = 600;
 
 /** Builds the data source of the HTTP port from this server's groups. */
 export function monitoringSource(
@@ -66,8 +67,7 @@ export function monitoringService(server: Monitored): MonitoringServiceServer {
         respond({ code: grpcStatus.NOT_FOUND, details });
         return;
       }
-      const activity = activityOf(server, found, Math.min(request.samplesMax, SAMPLES_MAX));
-      respond(null, { ...activity, samples: activity.samples.map(wholeNumbers) });
+      respond(null, activityOf(server, found, request.samplesMax));
     },
   };
 }
@@ -133,7 +133,7 @@ function activityOf(
   { options, version }: Monitored,
   { stateMachine, activity }: GroupServer,
   samplesMax: number,
-): MemberActivityView {
+): GetActivityResponse {
   return {
     version,
     uptimeMs: Math.round(process.uptime() * 1_000),
@@ -144,16 +144,6 @@ function activityOf(
     keyBytes: stateMachine.state.usage().keyBytes,
     memoryBudgetBytes: stateMachine.state.settings?.memoryBudgetBytes ?? 0,
     samples: activity.samples(samplesMax),
-  };
-}
-
-function wholeNumbers<Sample extends { ageMs: number; intervalMs: number }>(
-  sample: Sample,
-): Sample {
-  return {
-    ...sample,
-    ageMs: Math.round(sample.ageMs),
-    intervalMs: Math.round(sample.intervalMs),
   };
 }
 

@@ -1,13 +1,10 @@
 import { Client, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
-import {
-  MonitoringServiceService,
-  type GetActivityResponse,
-} from '../../proto/gen/atomic/v1/monitoring.ts';
+import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { ChannelPool } from '../../proto/grpc/channel-pool.ts';
 import { unaryCall } from '../../proto/grpc/unary-call.ts';
 import type { MemberResponse } from '../ports/http/cluster-view.ts';
-import type { MemberActivityView, MemberStatusView } from '../ports/http/view.ts';
+import type { MemberStatusView } from '../ports/http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
 import { metadataWith, type SharedSecret } from '../raft/transport/shared-secret.ts';
 import { messageOf } from '../../proto/model/error.ts';
@@ -50,7 +47,7 @@ export class PeerObserver {
       const activity = await unaryCall(client, getActivity, { group, samplesMax }, options).catch(
         () => undefined,
       );
-      return { status: statusFrom(status), activity: activityFrom(activity) };
+      return { status: statusFrom(status), activity };
     } catch (error) {
       return { error: messageOf(error) };
     }
@@ -78,15 +75,4 @@ export function statusFrom(status: GetStatusResponse): MemberStatusView {
     problems: status.problems,
     unavailableVoters: status.unavailableVoters,
   };
-}
-
-function activityFrom(activity: GetActivityResponse | undefined): MemberActivityView | undefined {
-  if (activity === undefined) return undefined;
-  const none = { count: 0, p50Ms: 0, p99Ms: 0 };
-  const samples = activity.samples.map(({ writes = none, reads = none, ...sample }) => ({
-    ...sample,
-    writes,
-    reads,
-  }));
-  return { ...activity, samples };
 }

@@ -1,4 +1,4 @@
-import { createReadStream } from 'node:fs';
+import { existsSync, createReadStream } from 'node:fs';
 import { access, constants, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { FILE_MODE } from '../../../proto/model/file-modes.ts';
@@ -217,11 +217,7 @@ function prepareDirectory(folder: string): Promise<string[]> {
 }
 
 async function createDirectory(path: string): Promise<void> {
-  const exists = await access(path).then(
-    () => true,
-    () => false,
-  );
-  if (exists) return;
+  if (existsSync(path)) return;
   await createDirectory(dirname(path));
   await nodeFileSystem.makeDirectory(path);
   await nodeFileSystem.syncDirectory(dirname(path));

@@ -30,24 +30,18 @@ import { listBackupsCommand } from './list-backups.ts';
 import { moveAsideCommand } from './move-aside.ts';
 import { restoreCommand } from './restore.ts';
 
-type AdminFlags = TlsFlags & {
-  readonly group?: string;
-  readonly conf?: string;
-  readonly peer?: string;
-  readonly newPeers?: string;
-  readonly allowEmpty?: boolean;
-  readonly timeoutMs: number;
-  readonly maxRetry: number;
-  readonly mode?: string;
-  readonly json?: boolean;
-  readonly authSecretFile: string;
-  readonly clusterId?: string;
-  readonly incarnation?: string;
-  readonly discardHistory?: boolean;
-};
-
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
-type Required = Readonly<Record<FlagName, string>>;
+
+/** A command may read only the flags of `FlagName` that it needs. */
+type AdminFlags = TlsFlags &
+  Readonly<Record<FlagName, string>> & {
+    readonly allowEmpty?: boolean;
+    readonly timeoutMs: number;
+    readonly maxRetry: number;
+    readonly json?: boolean;
+    readonly authSecretFile: string;
+    readonly discardHistory?: boolean;
+  };
 
 /** An admin command with its required flags. */
 type AdminCommand = {
@@ -56,7 +50,7 @@ type AdminCommand = {
   /** Optional flags without a value, as usage and description. */
   readonly switches?: readonly (readonly [string, string])[];
   /** Runs the command and returns its output as JSON and, optionally, as text. */
-  readonly run: (client: MembershipClient, flags: Required, all: AdminFlags) => Promise<Report>;
+  readonly run: (client: MembershipClient, flags: AdminFlags) => Promise<Report>;
 };
 
 type Report = { readonly text?: string; readonly warning?: string; readonly json: object };
@@ -116,7 +110,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
     switches: [['--allow-empty', 'also reset an empty disk, which may start a group without data']],
-    run: async (client, { peer, newPeers }, { allowEmpty = false }) => {
+    run: async (client, { peer, newPeers, allowEmpty = false }) => {
       await client.resetPeer(peer, newPeers, { allowEmpty });
       return resetReport(peer, newPeers);
     },
@@ -130,8 +124,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     description:
       'Transfer leadership to --peer and wait until it leads; 0.0.0.0:0 lets the leader choose.',
     needs: ['group', 'peer', 'conf'],
-    run: (client, { peer }, all) =>
-      transferAndConfirm(client, peer, clientOptionsOf(all)).then(silent),
+    run: (client, flags) =>
+      transferAndConfirm(client, flags.peer, clientOptionsOf(flags)).then(silent),
   },
   get_leader: {
     description: 'Print the leader.',
@@ -202,14 +196,14 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     switches: [
       ['--discard-history', 'give up the writes that only this disk holds after a HistoryConflict'],
     ],
-    run: (client, { peer, incarnation }, { discardHistory = false }) =>
+    run: (client, { peer, incarnation, discardHistory = false }) =>
       client.joinFresh(peer, incarnation, { discardHistory }).then(silent),
   },
   vote: {
     description:
       'Make one member start an election now, even if the leader is healthy; waits until it leads.',
     needs: ['group', 'peer'],
-    run: (client, { peer }, all) => voteAndConfirm(client, peer, clientOptionsOf(all)).then(silent),
+    run: (client, flags) => voteAndConfirm(client, flags.peer, clientOptionsOf(flags)).then(silent),
   },
   readonly: {
     description: 'Make one member reject (--mode on) or accept (--mode off) new log entries.',
@@ -278,9 +272,9 @@ function commandOf(
   if (name.includes('_')) command.alias(name.replaceAll('_', '-'));
   return command.action(async () => {
     const flags = command.opts<AdminFlags>();
-    const required = requiredOf(name, needs, flags);
+    checkRequired(name, needs, flags);
     await using client = new MembershipClient(clientOptionsOf(flags));
-    const report = await withCommandError(name, () => run(client, required, flags));
+    const report = await withCommandError(name, () => run(client, flags));
     if (report.warning !== undefined) terminal.warn(`atomic: warning: ${report.warning}`);
     if (flags.json === true) terminal.print(jsonOf(report.json));
     else if (report.text !== undefined) terminal.print(report.text);
@@ -288,20 +282,17 @@ function commandOf(
 }
 
 function clientOptionsOf(flags: AdminFlags): MembershipClientOptions {
-  const { group = '', conf = '' } = flags;
-  return { ...flags, group, conf, tls: tlsOf(flags) };
+  const { conf = '' }: Partial<AdminFlags> = flags;
+  return { ...flags, conf, tls: tlsOf(flags) };
 }
 
-function requiredOf(name: string, needs: readonly FlagName[], flags: AdminFlags): Required {
+function checkRequired(name: string, needs: readonly FlagName[], flags: Partial<AdminFlags>): void {
   for (const flag of needs) {
     if ((flags[flag] ?? '') !== '') continue;
     const text = flag.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
     const hint = flag === 'incarnation' ? ', which get_replica prints in its disk line' : '';
     throw new CommandError(`${name} requires --${text}${hint}`, EXIT.braftFailure);
   }
-  const { group = '', conf = '', peer = '', newPeers = '', mode = '' } = flags;
-  const { clusterId = '', incarnation = '' } = flags;
-  return { group, conf, peer, newPeers, mode, clusterId, incarnation };
 }
 
 function valueText(value: unknown): string {

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { Command } from 'commander';
 import type { InspectedGroup } from '../../data-dir/inspect-disk.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { replicaText } from './replica-text.ts';
 
@@ -30,14 +30,11 @@ export function inspectCommand(terminal: Terminal, inspect = inspectDataPath): C
     );
   return command.action(async (dataPath: string) => {
     const { json = false, terminationLog } = command.opts<InspectFlags>();
-    try {
+    await withCommandError('inspect', async () => {
       const groups = await inspect(dataPath);
       if (terminationLog !== undefined) await writeFile(terminationLog, terminationMessage(groups));
       terminal.print(json ? jsonOf(groups) : groups.map(textOf).join('\n\n'));
-    } catch (error) {
-      if (!(error instanceof Error)) throw error;
-      throw new CommandError(`Fail to inspect : ${error.message}`, EXIT.braftFailure);
-    }
+    });
   });
 }
 

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Command, Option } from 'commander';
-import { access, readFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   RESTORE_ID_PATTERN,
@@ -205,15 +206,9 @@ function checkRestoreId(restoreId: string | undefined): asserts restoreId is str
  */
 async function previousRestore(dataPath: string): Promise<RestoreRequest | undefined> {
   // In this order, because a starting server renames the request to the record.
-  return (await requestIn(dataPath, RESTORE_REQUEST_FILE)) ?? executedRestore(dataPath);
-}
-
-async function executedRestore(dataPath: string): Promise<RestoreRequest | undefined> {
-  const hasData = await access(join(dataPath, 'identity.json')).then(
-    () => true,
-    () => false,
-  );
-  return hasData ? requestIn(dataPath, RESTORE_RECORD_FILE) : undefined;
+  const staged = await requestIn(dataPath, RESTORE_REQUEST_FILE);
+  if (staged !== undefined || !existsSync(join(dataPath, 'identity.json'))) return staged;
+  return requestIn(dataPath, RESTORE_RECORD_FILE);
 }
 
 async function requestIn(dataPath: string, name: string): Promise<RestoreRequest | undefined> {

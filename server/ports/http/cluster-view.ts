@@ -1,9 +1,10 @@
 import type { NodeStatus, PeerId } from '../../raft/index.ts';
-import type { ClusterView, MemberActivityView, MemberStatusView, MemberView } from './view.ts';
+import type { ClusterView, MemberStatusView, MemberView } from './view.ts';
+import type { GetActivityResponse } from '../../../proto/gen/atomic/v1/monitoring.ts';
 
 /** The status that a member reported, or the error from querying it. */
 export type MemberResponse =
-  | { readonly status: MemberStatusView; readonly activity: MemberActivityView | undefined }
+  | { readonly status: MemberStatusView; readonly activity: GetActivityResponse | undefined }
   | { readonly error: string };
 
 /** This server's own status and the responses of the members. */
