@@ -34,7 +34,7 @@ function rememberSample({ appliedOperations, intervalMs, writes }, { at, self })
   const second = seconds.get(at) ?? {};
   if (self) second.rate = (appliedOperations * 1000) / Math.max(intervalMs, 1);
   // Only the leader measures writes. During a leader change, use the member with more writes.
-  if (writes.count > (second.writes?.count ?? 0)) second.writes = writes;
+  if (writes?.count > (second.writes?.count ?? 0)) second.writes = writes;
   seconds.set(at, second);
 }
 
