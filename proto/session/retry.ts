@@ -19,7 +19,7 @@ export type FailedAttempt = {
 /** `renumber` is a retry within a new session. Retries always end at the caller's deadline. */
 export type Decision = 'retry' | 'renumber' | 'fail';
 
-const TRANSIENT: ReadonlySet<FailureCode> = new Set(['unavailable', 'timeout', 'unknown']);
+const TRANSIENT: ReadonlySet<FailureCode> = new Set(['unavailable', 'unknown']);
 
 const BACKOFF_FIRST_MS = 2;
 const BACKOFF_MAX_MS = 100;
@@ -49,6 +49,8 @@ function isTransient({ isPatient, hasRequestId }: FailedAttempt, failure: Failur
   const { code, reason } = failure;
   // The request table frees space only as IDs expire, and a backoff would delay other calls.
   if (code === 'exhausted') return reason !== 'ENOSPC' || (isPatient && !hasRequestId);
+  // A member's service also reports a call that its caller has cancelled as timed out.
+  if (code === 'timeout') return isPatient;
   if (code !== 'precondition') return TRANSIENT.has(code);
   if (!isPatient) return reason === 'EPERM';
   return reason !== 'UPGRADE_PENDING' && reason !== 'WINDOW_EXCEEDED';

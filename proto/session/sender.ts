@@ -85,8 +85,9 @@ export class Sender implements CounterService {
   readonly #lanes = new Map<Path, Lane>();
   /** All batches that are not done. */
   readonly #batches = new LinkedList<Batch>();
-  /** Includes batches that are no longer held. */
+  /** Includes batches that have ended since the last tick. */
   #held: Batch[] = [];
+  #isHeldSorted = true;
   readonly #operations: Record<BatchState, number> = { forming: 0, held: 0, sent: 0, done: 0 };
   #bytes = 0;
   #resent = 0;
@@ -274,7 +275,7 @@ export class Sender implements CounterService {
   /** Writes keep their order, so a new one waits behind the held batches. */
   #start(batch: Batch): void {
     const mustQueue = this.#operations.held > 0 && !batch.isRead;
-    if (mustQueue || !this.#send(batch)) this.#hold(batch);
+    if (mustQueue || this.#send(batch) !== 'ok') this.#hold(batch);
   }
 
   #hold(batch: Batch): void {
@@ -283,37 +284,42 @@ export class Sender implements CounterService {
     this.#held.push(batch);
   }
 
+  /** Stops at the first batch without a link, so that a long queue is not scanned for each result. */
   #sendHeld(): void {
+    const held = this.#held;
     const retryAt = this.#retryAt;
-    if (this.#held.length === 0 || this.#options.clock.now() < retryAt) return;
-    const held = this.#held.sort((first, second) => first.arrival - second.arrival);
-    this.#held = [];
-    let areWritesHeld = false;
+    if (held.length === 0 || this.#options.clock.now() < retryAt) return;
+    if (!this.#isHeldSorted) held.sort((first, second) => first.arrival - second.arrival);
+    this.#isHeldSorted = true;
+    let kept = 0;
+    let visited = 0;
     for (const batch of held) {
-      if (batch.state !== 'held') continue;
-      // A synchronous failure may have started another backoff. And small batches must not keep a
-      // large one, or a barrier, out of the window.
-      const mustWait = this.#retryAt > retryAt || (areWritesHeld && batch.isUnnumbered);
-      if (!mustWait && this.#send(batch)) continue;
-      areWritesHeld ||= batch.isUnnumbered;
-      this.#held.push(batch);
+      // Small batches must not keep a large one, or a barrier, out of the window.
+      const result = kept > 0 && batch.isUnnumbered ? 'noNumbers' : this.#send(batch);
+      if (result === 'noLink') break;
+      if (result === 'noNumbers') held[kept++] = batch;
+      visited++;
+      // A synchronous failure has started another backoff.
+      if (this.#retryAt > retryAt) break;
     }
+    held.splice(kept, visited - kept);
   }
 
-  /** Makes an attempt. Returns false if the batch must be held. */
-  #send(batch: Batch): boolean {
+  /** Makes an attempt, unless the batch is done. Otherwise returns why the batch must be held. */
+  #send(batch: Batch): 'ok' | 'noNumbers' | 'noLink' {
+    if (batch.state === 'done') return 'ok';
     if (!batch.mayBeApplied) {
       batch.dropSettled();
       if (batch.numbers?.numbering !== this.#numbering) batch.releaseNumbers();
     }
     const needsNumbers = batch.isUnnumbered && this.#options.window !== undefined;
-    if (needsNumbers && !this.#canNumber(batch)) return false;
-    if (!this.#encode(batch)) return true;
+    if (needsNumbers && !this.#canNumber(batch)) return 'noNumbers';
+    if (!this.#encode(batch)) return 'ok';
     const link = this.#options.route.linkFor(batch);
-    if (link === undefined) return false;
+    if (link === undefined) return 'noLink';
     if (needsNumbers) batch.numbers = this.#numbering?.take(batch.operations);
     this.#attempt(batch, link);
-    return true;
+    return 'ok';
   }
 
   /** Only a bug in a port can make this fail. Nothing has been sent, so the process continues. */
@@ -411,8 +417,9 @@ export class Sender implements CounterService {
   }
 
   #retry(batch: Batch, isPrompt: boolean): void {
-    if (batch.state === 'done' || (isPrompt && batch.isRead && this.#send(batch))) return;
+    if (batch.state === 'done' || (isPrompt && batch.isRead && this.#send(batch) === 'ok')) return;
     this.#held.push(batch);
+    this.#isHeldSorted = false;
     const now = this.#options.clock.now();
     if (isPrompt) this.wake();
     // The cause also affects the other held batches. Failures during one backoff count once.
@@ -430,6 +437,7 @@ export class Sender implements CounterService {
     }
     this.#dropLoneRegistration();
     route.tick();
+    this.#held = this.#held.filter(({ state }) => state === 'held');
     this.#sendHeld();
     this.#cancelTick = this.isIdle ? undefined : clock.after(TICK_MS, this.#tick);
   };

@@ -23,7 +23,7 @@ import { parseBatch } from './batch.ts';
 import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
 import { checkPosition } from './origin.ts';
-import { STOPPING, invalid, type Failure } from '../../../../proto/counters/failure.ts';
+import { STOPPING, exhausted, invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
@@ -49,6 +49,12 @@ const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: 
  * clients that send little learn at once that the server is busy.
  */
 export const REJECTIONS_BEFORE_PAUSE = 8_192;
+/** A page costs an event loop turn and a session's change a log entry, but each takes a few bytes. */
+export const OTHER_BATCHES_MAX = 64;
+const TOO_MANY_OTHERS = exhausted(
+  'EBUSY',
+  `kind: a stream may have ${OTHER_BATCHES_MAX} pending batches without operations; try again later`,
+);
 
 /**
  * Serves one `Session` stream of a client or of a member. Results that complete together are sent in one message, in
@@ -65,6 +71,8 @@ export class ReceiverStream {
   /** The highest position of `#results`. */
   #position: CommitPosition | undefined;
   #waiting = 0;
+  /** The waiting batches that have no operations. */
+  #others = 0;
   /** Operations rejected as busy since the stream last waited for capacity. */
   #rejected = 0;
   /** The events that must occur before reading resumes. */
@@ -147,7 +155,9 @@ export class ReceiverStream {
     }
     try {
       if (batch.kind === Kind.KIND_UNSPECIFIED) this.#runOperations(batch, seen);
-      else this.#runOther(batch, seen);
+      else if (this.#source === 'member' || this.#others < OTHER_BATCHES_MAX)
+        this.#runOther(batch, seen);
+      else this.#fail(batch.number, TOO_MANY_OTHERS);
     } catch (error) {
       if (!(error instanceof ArgumentError || error instanceof RowError)) throw error;
       this.#fail(batch.number, invalid(error.message));
@@ -177,16 +187,24 @@ export class ReceiverStream {
 
   #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
     const { number, kind, sessionId, list = ListRequest.create() } = batch;
-    const callOf = <Value>(fieldsOf: (value: Value) => Partial<BatchResult>): Call<Value> => ({
-      deadline: this.#core.deadlineAfter(batch.timeoutMs),
-      seen,
-      succeeded: (value, position) => {
-        this.#finish({ ...NO_COLUMNS, number, sessionId: 0, ...fieldsOf(value) }, position);
-      },
-      failed: (failure) => {
-        this.#fail(number, failure);
-      },
-    });
+    const deadline = this.#core.deadlineAfter(batch.timeoutMs);
+    const query = listQueryOf(list);
+    // These callbacks must not refer to `batch`, whose unused fields no limit counts.
+    const callOf = <Value>(fieldsOf: (value: Value) => Partial<BatchResult>): Call<Value> => {
+      this.#others++;
+      return {
+        deadline,
+        seen,
+        succeeded: (value, position) => {
+          this.#others--;
+          this.#finish({ ...NO_COLUMNS, number, sessionId: 0, ...fieldsOf(value) }, position);
+        },
+        failed: (failure) => {
+          this.#others--;
+          this.#fail(number, failure);
+        },
+      };
+    };
     if (batch.operations.length > 0)
       throw new ArgumentError('operations: must be empty for this kind');
     const isMember = kind === Kind.KIND_REGISTER_MEMBER;
@@ -201,7 +219,7 @@ export class ReceiverStream {
         return;
       case Kind.KIND_LIST: {
         const call = callOf((page: CounterPage) => ({ page: listResponseOf(page) }));
-        this.#service.list({ ...call, ...listQueryOf(list), signal: this.#cancelled.signal });
+        this.#service.list({ ...call, ...query, signal: this.#cancelled.signal });
         return;
       }
       case Kind.KIND_PING:

@@ -14,7 +14,12 @@ import {
   failureOfWrite,
   notLeader,
 } from '../../../../server/atomic/service/failures.ts';
-import { STOPPING, exhausted, type Failure } from '../../../../proto/counters/failure.ts';
+import {
+  DEADLINE_PASSED,
+  STOPPING,
+  exhausted,
+  type Failure,
+} from '../../../../proto/counters/failure.ts';
 import type { Call } from '../../../../proto/counters/service.ts';
 import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
 import { RaftError, type PeerId } from '../../../../server/raft/index.ts';
@@ -535,6 +540,18 @@ describe('reads', () => {
     });
     member.next('list').failed(notLeader(undefined));
     expect(member.next('list').at).toBe(A);
+  });
+
+  it.each([SELF, A])('of a cancelled page are not repeated and delay no write', async (leader) => {
+    const member = await Member.registered();
+    member.leader = leader;
+    const list = member.call((call) => {
+      member.router.sender.list({ ...call, prefix: '', position: 0, pageSize: 1 });
+    });
+    member.next('list').failed(DEADLINE_PASSED);
+    member.write();
+    expect(list.result).toEqual(DEADLINE_PASSED);
+    expect(member.received.map(({ method }) => method)).toEqual(['write']);
   });
 
   it('go to the leader at once while the member is behind', () => {

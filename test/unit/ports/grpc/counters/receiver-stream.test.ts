@@ -3,7 +3,10 @@ import { OriginMetadata } from '../../../../../server/ports/grpc/counters/origin
 import type { Metadata } from '@grpc/grpc-js';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import {
+  OperationBatch_Kind as Kind,
   OutcomeDetail,
   OutcomeDetail_Outcome,
   SessionRequest,
@@ -11,12 +14,14 @@ import {
 import type { AtomicServiceCore } from '../../../../../server/atomic/service/service-core.ts';
 import { OUTCOME_TRAILER } from '../../../../../proto/grpc/failure.ts';
 import {
+  OTHER_BATCHES_MAX,
   ReceiverStream,
   type SessionCall,
 } from '../../../../../server/ports/grpc/counters/receiver-stream.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/definition.ts';
 import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
-import type { WriteCall } from '../../../../../proto/counters/service.ts';
+import { STOPPING } from '../../../../../proto/counters/failure.ts';
+import type { Call, WriteCall } from '../../../../../proto/counters/service.ts';
 
 const operations = encodeRows([{ type: 'exchange', key: 0n, value: 0n }]).bytes;
 const write = (count: number): SessionRequest =>
@@ -27,10 +32,15 @@ const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
  * Creates a stream on a service that executes writes immediately. Results are sent on the next
  * tick.
  */
-function stream() {
+function stream(source: 'client' | 'member' = 'client') {
   const origin = new OriginMetadata(() => ({ clusterId: '', lineage: '', incarnation: '' }));
   const seen = { executed: 0, sent: 0, outcomes: [] as OutcomeDetail_Outcome[] };
+  const pending: Call<never>[] = [];
+  const keep = (call: Call<never>) => pending.push(call);
   const core = {
+    list: keep,
+    registerSession: keep,
+    closeSession: keep,
     onClose: () => () => undefined,
     checkMessage: () => undefined,
     deadlineAfter: () => 1_000,
@@ -48,8 +58,8 @@ function stream() {
     seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
   });
   const service = core as unknown as AtomicServiceCore;
-  new ReceiverStream(call as unknown as SessionCall, { core: service, service, origin }, 'client');
-  return { call, seen };
+  new ReceiverStream(call as unknown as SessionCall, { core: service, service, origin }, source);
+  return { call, seen, pending };
 }
 
 describe('a session stream that is ended by a message with too many batches', () => {
@@ -74,5 +84,42 @@ describe('a session stream that is ended by a message with too many batches', ()
       sent: 0,
       outcomes: [OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED],
     });
+  });
+});
+
+describe('batches without operations', () => {
+  const many = (kind: Kind): SessionRequest =>
+    SessionRequest.create({ batches: Array.from({ length: 1_000 }, () => ({ kind })) });
+
+  it.each([Kind.KIND_LIST, Kind.KIND_REGISTER_SESSION, Kind.KIND_CLOSE_SESSION])(
+    "of kind %i are limited on a client's stream",
+    (kind) => {
+      const { call, pending } = stream();
+      call.emit('data', many(kind));
+      expect(pending).toHaveLength(OTHER_BATCHES_MAX);
+      for (const { failed } of pending.splice(0, 3)) failed(STOPPING);
+      call.emit('data', many(kind));
+      expect(pending).toHaveLength(OTHER_BATCHES_MAX);
+    },
+  );
+
+  it("are not limited on a member's stream, which carries those of many callers", () => {
+    const { call, pending } = stream('member');
+    call.emit('data', many(Kind.KIND_LIST));
+    expect(pending).toHaveLength(1_000);
+  });
+
+  it('do not stay in memory while they wait, because their unused fields can be large', async () => {
+    const { call, pending } = stream();
+    const send = (): WeakRef<object>[] => {
+      const request = SessionRequest.create({ batches: [{ kind: Kind.KIND_LIST }] });
+      call.emit('data', request);
+      return request.batches.map((batch) => new WeakRef(batch));
+    };
+    const sent = send();
+    await setImmediate();
+    setFlagsFromString('--expose-gc');
+    (runInNewContext('gc') as () => void)();
+    expect([pending.length, sent.map((batch) => batch.deref())]).toEqual([1, [undefined]]);
   });
 });
