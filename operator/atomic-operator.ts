@@ -21,7 +21,7 @@ import { LeaderElection } from './controller/leader-election.ts';
 import { Manager } from './controller/manager.ts';
 import { createControllerMetrics, type ControllerMetrics } from './controller/metrics.ts';
 import type { Change, ObjectStore } from './controller/object-store.ts';
-import { Reflector } from './controller/reflector.ts';
+import { Reflector, type ReflectorOptions } from './controller/reflector.ts';
 import { WorkQueue } from './controller/work-queue.ts';
 import type { OperatorOptions } from './flags.ts';
 import { GuardCheck } from './recovery/guard-check.ts';
@@ -168,36 +168,29 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
   const reflect = (
     type: ResourceType,
     store: ObjectStore<KubernetesObject>,
-    scope: {
-      readonly namespace?: string;
-      readonly labelSelector?: string;
-      readonly onChange?: (key: string, change: Change<KubernetesObject>) => void;
-    },
+    scope: Pick<ReflectorOptions<KubernetesObject>, 'namespace' | 'labelSelector' | 'onChange'>,
   ): Reflector<KubernetesObject> => {
-    const { onChange, ...where } = scope;
-    return new Reflector({
+    const deps = {
       api,
-      type,
-      store,
       clock,
       random: Math.random,
       logger,
-      ...where,
-      handlers: onChange === undefined ? [] : [onChange],
       metrics: metrics.reflector(type.plural),
-    });
+    };
+    return new Reflector({ ...deps, type, store, ...scope });
   };
   const inNamespace = namespace === '' ? {} : { namespace };
-  const enqueueOwner = (_: string, { old, current }: Change<KubernetesObject>): void => {
-    const object = current ?? old;
-    const key = object === undefined ? undefined : clusterKeyOf(object);
+  const enqueueOwner = (_: string, { old, current = old }: Change<KubernetesObject>): void => {
+    const key = current && clusterKeyOf(current);
     if (key !== undefined) queue.add(key);
   };
-  const onPodChange = (key: string, change: Change<KubernetesObject>): void => {
-    const { old, current } = change;
+  const onPodChange = (_: string, { old, current }: Change<KubernetesObject>): void => {
     if (old !== undefined && old.metadata.uid !== current?.metadata.uid) stores.podDeleted(old);
-    enqueueOwner(key, change);
-    enqueueBackupsOfPod(components, change);
+    const pod = current ?? old;
+    const key = pod && clusterKeyOf(pod);
+    if (key === undefined) return;
+    queue.add(key);
+    if (pod?.metadata.labels?.[LABELS.job] !== undefined) backupQueue.add(key);
   };
   return [
     reflect(ATOMIC_CLUSTER, stores.clusters, {
@@ -219,8 +212,12 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
     }),
     reflect(ATOMIC_BACKUP, stores.backups, {
       ...inNamespace,
-      onChange: (_, change) => {
-        enqueueBackup(components, change);
+      onChange: (_, { old, current = old }) => {
+        const key = current && clusterKeyOfBackup(current);
+        if (key === undefined) return;
+        backupQueue.add(key);
+        // The cluster's status summarizes its backups.
+        queue.add(key);
       },
     }),
     ...stores.owned().map(({ type, store }) =>
@@ -236,26 +233,6 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
 
 function hasBackups(stores: ClusterStores, key: string): boolean {
   return stores.clusters.get(key)?.spec?.backup !== undefined || stores.backupsOf(key).length > 0;
-}
-
-function enqueueBackup(
-  { queue, backupQueue }: Components,
-  { old, current = old }: Change<KubernetesObject>,
-): void {
-  const key = current && clusterKeyOfBackup(current);
-  if (key === undefined) return;
-  backupQueue.add(key);
-  // The cluster's status summarizes its backups.
-  queue.add(key);
-}
-
-function enqueueBackupsOfPod(
-  { backupQueue }: Components,
-  { old, current = old }: Change<KubernetesObject>,
-): void {
-  const key =
-    current?.metadata.labels?.[LABELS.job] === undefined ? undefined : clusterKeyOf(current);
-  if (key !== undefined) backupQueue.add(key);
 }
 
 /** Returns whether a change needs reconciling. The operator's own status updates do not. */
@@ -291,14 +268,8 @@ function controllersOf(components: Components): readonly Controller[] {
   ];
 }
 
-function electionOf({
-  api,
-  clock,
-  options,
-  metrics,
-  logger,
-  instance,
-}: Components): LeaderElection {
+function electionOf(components: Components): LeaderElection {
+  const { api, clock, options, metrics, logger, instance } = components;
   return new LeaderElection({
     api,
     clock,

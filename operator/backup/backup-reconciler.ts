@@ -10,7 +10,7 @@ import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
 import type { ReconcileContext, ReconcileResult } from '../controller/controller.ts';
 import type { EventRecorder } from '../controller/event-recorder.ts';
-import { byAge, apiVersionOf } from '../controller/kubernetes-object.ts';
+import { byAge, apiVersionOf, referenceTo } from '../controller/kubernetes-object.ts';
 import type { ObjectStore } from '../controller/object-store.ts';
 import { writeStatus } from '../controller/status-writer.ts';
 import { observeJob } from '../observation/job-outcome.ts';
@@ -156,7 +156,7 @@ export class BackupReconciler {
     }
     try {
       const job = await api.create(JOBS, desired);
-      return progressOf(backup, { job, outcome: { type: 'running' } }, nowMs);
+      return progressOf(backup, { job, pods: [], outcome: { type: 'running' } }, nowMs);
     } catch (error) {
       if (!(error instanceof ApiError) || !REJECTION_CODES.includes(error.code)) throw error;
       const remedy = 'remove the cause, then create another backup';
@@ -257,13 +257,7 @@ function jobFor(
   const { clusterID: clusterId = '', destination = {} } = backup.status ?? {};
   if (members === undefined || image === undefined) return undefined;
   const { namespace = '', name } = cluster.metadata;
-  const owner = {
-    apiVersion: apiVersionOf(ATOMIC_BACKUP),
-    kind: ATOMIC_BACKUP.kind,
-    name: backup.metadata.name,
-    uid: backup.metadata.uid ?? '',
-    controller: true,
-  };
+  const owner = { ...referenceTo(ATOMIC_BACKUP, backup.metadata), controller: true };
   return backupJob(
     { namespace, name, spec: cluster.spec, template: { spec: members } },
     {

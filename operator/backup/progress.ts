@@ -1,9 +1,9 @@
 // Derives the next state of a running backup from its Job.
 import type { JobResult } from '../../proto/backup/job-result.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
-import { byAge, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
-import type { JobObject, JobOutcome } from '../observation/job-outcome.ts';
+import type { JobObject, ObservedJob } from '../observation/job-outcome.ts';
 import { locationText, reportedLocation } from '../resources/backup-location.ts';
 import { integrityProblemOf } from './admission.ts';
 import { completionOf } from './backup-object.ts';
@@ -16,16 +16,14 @@ const ANOTHER = 'create another backup';
 /** Only a result tells what a Job has changed. The next one marks the deleted backups as Expired. */
 const UNKNOWN_EFFECT = `it may have stored a backup and deleted older ones: ${ANOTHER}`;
 
-type ObservedJob = { readonly job: JobObject; readonly outcome: JobOutcome };
-
 /** Returns the state of a backup whose Job exists. `nowMs` is in milliseconds since the epoch. */
 export function progressOf(
   backup: AtomicBackupObject,
-  { job, outcome }: ObservedJob,
+  observed: ObservedJob,
   nowMs: number,
 ): Transition {
-  const next = transitionOf(backup, { job, outcome }, nowMs);
-  return { ...next, fields: { ...next.fields, jobName: job.metadata.name } };
+  const next = transitionOf(backup, observed, nowMs);
+  return { ...next, fields: { ...next.fields, jobName: observed.job.metadata.name } };
 }
 
 /**
@@ -34,7 +32,7 @@ export function progressOf(
  */
 export function mustAbandon(
   backup: AtomicBackupObject,
-  { job, pods, outcome }: ObservedJob & { readonly pods: readonly KubernetesObject[] },
+  { job, pods, outcome }: ObservedJob,
   nowMs: number,
 ): boolean {
   const attempt = pods.toSorted(byAge).at(-1) ?? job;

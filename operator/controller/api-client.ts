@@ -1,6 +1,7 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { Agent, request as requestHttps, type RequestOptions } from 'node:https';
+import { messageOf } from '../../proto/model/error.ts';
 import { ApiError } from './api-error.ts';
 import {
   apiVersionOf,
@@ -40,11 +41,6 @@ export type ListOptions = {
 /** A dry run passes validation and admission, but stores nothing. */
 export type CreateOptions = { readonly dryRun?: boolean };
 
-type ApplyOptions = {
-  readonly fieldManager: string;
-  readonly force?: boolean;
-  readonly dryRun?: boolean;
-};
 type Patch = {
   readonly body: unknown;
   readonly subresource?: string;
@@ -61,41 +57,7 @@ type WatchOptions = Omit<ListOptions, 'fieldSelector'> & {
 };
 
 /** The API server operations that controllers use. Tests have an in-memory implementation. */
-export type KubernetesApi = {
-  /** Returns the object, or undefined if it does not exist. */
-  get<T extends KubernetesObject>(type: ResourceType, key: ObjectKey): Promise<T | undefined>;
-  /** Returns all matching objects, fetched page by page. */
-  list<T extends KubernetesObject>(
-    type: ResourceType,
-    options?: ListOptions,
-  ): Promise<ObjectList<T>>;
-  create<T extends KubernetesObject>(
-    type: ResourceType,
-    object: T,
-    options?: CreateOptions,
-  ): Promise<T>;
-  /** Server-side apply: `object` holds only what this field manager owns. */
-  apply<T extends KubernetesObject>(
-    type: ResourceType,
-    object: KubernetesObject,
-    options: ApplyOptions,
-  ): Promise<T>;
-  /** Applies a JSON merge patch to an object or to a subresource such as `status`. */
-  patch<T extends KubernetesObject>(type: ResourceType, key: ObjectKey, patch: Patch): Promise<T>;
-  /** Deletes an object; succeeds if it is already gone. A failed precondition is a conflict. */
-  delete(type: ResourceType, key: ObjectKey, options?: DeleteOptions): Promise<void>;
-  /** Evicts a pod. Status 429 means that a disruption budget currently forbids the eviction. */
-  evict(
-    pod: ObjectKey,
-    options: { readonly uid: string; readonly dryRun?: boolean },
-  ): Promise<void>;
-  /**
-   * Yields watch events until the server closes the watch or `signal` is aborted.
-   *
-   * @throws ApiError if the watch cannot be opened or is interrupted.
-   */
-  watch(type: ResourceType, options: WatchOptions): AsyncIterable<WatchEvent>;
-};
+export type KubernetesApi = Omit<ApiClient, 'request'>;
 
 export type WatchEvent = {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK' | 'ERROR';
@@ -109,7 +71,7 @@ export type RequestObserver = (request: ApiRequest, code: number) => void;
  * An API server client that passes objects through as raw JSON. Typed clients drop fields that they
  * do not know, which would lose data when an object is written back.
  */
-export class ApiClient implements KubernetesApi {
+export class ApiClient {
   readonly #config: KubeConfig;
   readonly #observe: RequestObserver;
   /** A keep-alive agent for each agent that the kubeconfig creates. */
@@ -120,6 +82,7 @@ export class ApiClient implements KubernetesApi {
     this.#observe = observe;
   }
 
+  /** Returns the object, or undefined if it does not exist. */
   async get<T extends KubernetesObject>(
     type: ResourceType,
     key: ObjectKey,
@@ -133,6 +96,7 @@ export class ApiClient implements KubernetesApi {
     }
   }
 
+  /** Returns all matching objects, fetched page by page. */
   async list<T extends KubernetesObject>(
     type: ResourceType,
     { namespace, labelSelector, fieldSelector }: ListOptions = {},
@@ -173,21 +137,23 @@ export class ApiClient implements KubernetesApi {
     });
   }
 
+  /** Server-side apply: `object` holds only what this field manager owns. */
   apply<T extends KubernetesObject>(
     type: ResourceType,
     object: KubernetesObject,
-    { fieldManager, force = true, dryRun = false }: ApplyOptions,
+    { fieldManager }: { readonly fieldManager: string },
   ): Promise<T> {
     const { namespace, name } = object.metadata;
     return this.request({
       method: 'PATCH',
       path: pathOf(type, namespace, name),
-      query: { fieldManager, force: String(force), dryRun: dryRun ? 'All' : undefined },
+      query: { fieldManager, force: 'true' },
       contentType: 'application/apply-patch+yaml',
       body: { ...object, apiVersion: apiVersionOf(type), kind: type.kind },
     });
   }
 
+  /** Applies a JSON merge patch to an object or to a subresource such as `status`. */
   patch<T extends KubernetesObject>(
     type: ResourceType,
     key: ObjectKey,
@@ -203,6 +169,7 @@ export class ApiClient implements KubernetesApi {
     });
   }
 
+  /** Deletes an object; succeeds if it is already gone. A failed precondition is a conflict. */
   async delete(type: ResourceType, key: ObjectKey, options: DeleteOptions = {}): Promise<void> {
     try {
       await this.request({
@@ -215,15 +182,12 @@ export class ApiClient implements KubernetesApi {
     }
   }
 
-  async evict(
-    pod: ObjectKey,
-    { uid, dryRun = false }: { readonly uid: string; readonly dryRun?: boolean },
-  ): Promise<void> {
+  /** Evicts a pod. Status 429 means that a disruption budget currently forbids the eviction. */
+  async evict(pod: ObjectKey, { uid }: { readonly uid: string }): Promise<void> {
     const pods = { group: '', version: 'v1', plural: 'pods', kind: 'Pod' };
     await this.request({
       method: 'POST',
       path: `${pathOf(pods, pod.namespace, pod.name)}/eviction`,
-      query: { dryRun: dryRun ? 'All' : undefined },
       body: {
         apiVersion: 'policy/v1',
         kind: 'Eviction',
@@ -233,6 +197,11 @@ export class ApiClient implements KubernetesApi {
     });
   }
 
+  /**
+   * Yields watch events until the server closes the watch or `signal` is aborted.
+   *
+   * @throws ApiError if the watch cannot be opened or is interrupted.
+   */
   async *watch(type: ResourceType, options: WatchOptions): AsyncIterable<WatchEvent> {
     const { namespace, labelSelector, resourceVersion, timeoutSeconds, signal } = options;
     const query = {
@@ -285,7 +254,7 @@ export class ApiClient implements KubernetesApi {
     try {
       await this.#config.applyToHTTPSOptions(options);
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : String(cause);
+      const why = messageOf(cause);
       throw new ApiError(`cannot get credentials from the kubeconfig: ${why}`, { code: 0, cause });
     }
     return options;

@@ -10,6 +10,7 @@ const NOTE_BYTES_MAX = 1024;
 const INSTANCE_LENGTH_MAX = 128;
 const NAME_LENGTH_MAX = 253;
 const SERIES_MS = 10 * 60_000;
+/** Maximum burst of events per object. */
 const BURST = 25;
 /** Interval at which an object's budget grows by one event. */
 const REFILL_MS = 5 * 60_000;
@@ -72,8 +73,6 @@ export type EventRecorderOptions = {
   readonly reportingInstance: string;
   /** Generates the suffix that makes the names of one object's events unique. */
   readonly newSuffix: () => string;
-  /** Maximum burst of events per object. Default 25. */
-  readonly burst?: number;
   readonly metrics?: EventMetrics;
 };
 
@@ -127,15 +126,14 @@ export class EventRecorder {
 
   /** Takes a token from the object's bucket. Returns false if the bucket is empty. */
   #takeToken({ metadata }: KubernetesObject): boolean {
-    const { clock, burst = BURST } = this.#options;
-    const now = clock.now();
+    const now = this.#options.clock.now();
     const key = metadata.uid ?? keyText(metadata);
-    const bucket = this.#buckets.get(key) ?? { tokens: burst, at: now };
+    const bucket = this.#buckets.get(key) ?? { tokens: BURST, at: now };
     const refilled = Math.floor((now - bucket.at) / REFILL_MS);
-    const tokens = Math.min(burst, bucket.tokens + refilled);
+    const tokens = Math.min(BURST, bucket.tokens + refilled);
     const isAllowed = tokens > 0;
     // Keep the progress towards the next token.
-    const at = tokens === burst ? now : bucket.at + refilled * REFILL_MS;
+    const at = tokens === BURST ? now : bucket.at + refilled * REFILL_MS;
     remember(this.#buckets, key, { tokens: isAllowed ? tokens - 1 : 0, at });
     return isAllowed;
   }
@@ -215,9 +213,6 @@ function truncate(text: string, bytesMax: number): string {
 function remember<V>(map: Map<string, V>, key: string, value: V): void {
   map.delete(key);
   map.set(key, value);
-  if (map.size <= REMEMBERED_MAX) return;
-  for (const oldest of map.keys()) {
-    map.delete(oldest);
-    return;
-  }
+  const [oldest] = map.keys();
+  if (map.size > REMEMBERED_MAX && oldest !== undefined) map.delete(oldest);
 }

@@ -69,3 +69,8 @@ export function byAge(a: KubernetesObject, b: KubernetesObject): number {
 export function controllerOf({ metadata }: KubernetesObject): OwnerReference | undefined {
   return metadata.ownerReferences?.find((one) => one.controller === true);
 }
+
+/** Returns a reference that makes Kubernetes delete an object together with `owner`. */
+export function referenceTo(type: ResourceType, { name, uid = '' }: ObjectMeta): OwnerReference {
+  return { apiVersion: apiVersionOf(type), kind: type.kind, name, uid };
+}

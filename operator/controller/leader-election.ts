@@ -10,7 +10,9 @@ import {
 } from './kubernetes-object.ts';
 import { microTime } from './kubernetes-time.ts';
 
+/** How long candidates wait for a holder that does not renew. */
 const LEASE_DURATION_MS = 15_000;
+/** How long the holder keeps leading without a renewal; less than the duration. */
 const RENEW_DEADLINE_MS = 10_000;
 const RETRY_PERIOD_MS = 2_000;
 /** Candidates add up to this multiple of the retry period, so that they do not retry together. */
@@ -43,14 +45,6 @@ export type LeaderElectionOptions = {
   readonly lease: ObjectKey;
   /** Unique ID of this process, never reused: the pod name and a random suffix. */
   readonly identity: string;
-  /** How long candidates wait for a holder that does not renew. Default 15,000. */
-  readonly leaseDurationMs?: number;
-  /**
-   * How long the holder keeps leading without a renewal; less than the duration. Default 10,000.
-   */
-  readonly renewDeadlineMs?: number;
-  /** Delay between attempts. Default 2,000. */
-  readonly retryPeriodMs?: number;
   readonly clock: Clock;
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
@@ -74,28 +68,13 @@ export class LeaderElection {
   readonly #options: LeaderElectionOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #leaseDurationMs: number;
-  readonly #renewDeadlineMs: number;
-  readonly #retryPeriodMs: number;
   /** The last observed content of the Lease, and when it was first observed. */
   #observed = { record: '', at: 0 };
 
-  /** @throws RangeError unless retry period < renew deadline < lease duration. */
   constructor(options: LeaderElectionOptions) {
     this.#options = options;
     this.#clock = options.clock;
     this.#logger = options.logger;
-    this.#leaseDurationMs = options.leaseDurationMs ?? LEASE_DURATION_MS;
-    this.#renewDeadlineMs = options.renewDeadlineMs ?? RENEW_DEADLINE_MS;
-    this.#retryPeriodMs = options.retryPeriodMs ?? RETRY_PERIOD_MS;
-    const isOrdered =
-      this.#retryPeriodMs < this.#renewDeadlineMs && this.#renewDeadlineMs < this.#leaseDurationMs;
-    if (!isOrdered) {
-      throw new RangeError(
-        'leader election needs: retry period < renew deadline < lease duration; ' +
-          `got ${this.#retryPeriodMs}, ${this.#renewDeadlineMs}, ${this.#leaseDurationMs} ms`,
-      );
-    }
   }
 
   /**
@@ -111,7 +90,7 @@ export class LeaderElection {
     if (acquired === undefined) return;
     this.#logger.info('leading', this.#fields());
     this.#options.metrics?.leading(true);
-    const tenure = new Tenure(this.#clock, this.#renewDeadlineMs, acquired);
+    const tenure = new Tenure(this.#clock, acquired);
     const renewing = this.#renew(tenure);
     try {
       if (!signal.aborted) await Promise.race([onLeading(tenure.lost), tenure.failed]);
@@ -148,14 +127,14 @@ export class LeaderElection {
         });
       }
       const jitter = 1 + RETRY_JITTER * this.#options.random();
-      await delay(this.#clock, this.#retryPeriodMs * jitter, signal);
+      await delay(this.#clock, RETRY_PERIOD_MS * jitter, signal);
     }
     return undefined;
   }
 
   async #renew(tenure: Tenure): Promise<void> {
     for (;;) {
-      await delay(this.#clock, this.#retryPeriodMs, tenure.ending);
+      await delay(this.#clock, RETRY_PERIOD_MS, tenure.ending);
       if (tenure.ending.aborted) return;
       const attempt = await this.#attempt();
       if (attempt.type === 'held') tenure.extend(attempt.startedAt);
@@ -169,11 +148,11 @@ export class LeaderElection {
     const failed = { type: 'failed' } as const;
     const abandoned = Promise.withResolvers<Attempt>();
     // Time out early, so that one lost response leaves time for another attempt.
-    const cancel = this.#clock.after(this.#renewDeadlineMs / 2, () => {
+    const cancel = this.#clock.after(RENEW_DEADLINE_MS / 2, () => {
       this.#logger.warn('the Lease request timed out, retrying', this.#fields());
       abandoned.resolve(failed);
     });
-    const isLate = (): boolean => this.#clock.now() - startedAt >= this.#renewDeadlineMs;
+    const isLate = (): boolean => this.#clock.now() - startedAt >= RENEW_DEADLINE_MS;
     try {
       const holder = await Promise.race([this.#takeUnlessHeld(), abandoned.promise]);
       if (typeof holder === 'object') return holder;
@@ -209,7 +188,7 @@ export class LeaderElection {
     const record = JSON.stringify([lease.metadata.uid, lease.spec]);
     if (record !== this.#observed.record) this.#observed = { record, at: now };
     const seconds = lease.spec?.leaseDurationSeconds;
-    const durationMs = seconds === undefined ? this.#leaseDurationMs : seconds * 1000;
+    const durationMs = seconds === undefined ? LEASE_DURATION_MS : seconds * 1000;
     return now - this.#observed.at >= durationMs;
   }
 
@@ -220,7 +199,7 @@ export class LeaderElection {
     const transitions = previous?.spec?.leaseTransitions ?? 0;
     return {
       holderIdentity: identity,
-      leaseDurationSeconds: Math.ceil(this.#leaseDurationMs / 1000),
+      leaseDurationSeconds: Math.ceil(LEASE_DURATION_MS / 1000),
       acquireTime: isRenewal ? (previous.spec.acquireTime ?? renewTime) : renewTime,
       renewTime,
       leaseTransitions: previous === undefined || isRenewal ? transitions : transitions + 1,
@@ -245,7 +224,7 @@ export class LeaderElection {
     };
     const waiting = new AbortController();
     try {
-      await Promise.race([release(), delay(this.#clock, this.#renewDeadlineMs, waiting.signal)]);
+      await Promise.race([release(), delay(this.#clock, RENEW_DEADLINE_MS, waiting.signal)]);
     } catch (error) {
       const fields = { ...this.#fields(), error: String(error) };
       this.#logger.warn('cannot release the Lease, it will expire', fields);
@@ -268,14 +247,12 @@ class Tenure {
   /** Aborted when the tenure is over or lost. */
   readonly ending: AbortSignal;
   readonly #clock: Clock;
-  readonly #deadlineMs: number;
   readonly #lost = new AbortController();
   readonly #failed = Promise.withResolvers<never>();
   #disarm: () => void = () => undefined;
 
-  constructor(clock: Clock, deadlineMs: number, renewedAt: number) {
+  constructor(clock: Clock, renewedAt: number) {
     this.#clock = clock;
-    this.#deadlineMs = deadlineMs;
     this.failed = this.#failed.promise;
     this.failed.catch(() => undefined);
     this.ending = AbortSignal.any([this.over.signal, this.#lost.signal]);
@@ -289,9 +266,9 @@ class Tenure {
   /** @param renewedAt when the renewal was sent. Other processes start their timers later. */
   extend(renewedAt: number): void {
     this.#disarm();
-    const leftMs = renewedAt + this.#deadlineMs - this.#clock.now();
+    const leftMs = renewedAt + RENEW_DEADLINE_MS - this.#clock.now();
     this.#disarm = this.#clock.after(Math.max(0, leftMs), () => {
-      this.lose(`no renewal for ${this.#deadlineMs} ms`);
+      this.lose(`no renewal for ${RENEW_DEADLINE_MS} ms`);
     });
   }
 

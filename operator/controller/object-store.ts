@@ -1,26 +1,23 @@
 import { keyText, type KubernetesObject } from './kubernetes-object.ts';
 
-/** Returns the values under which an object is indexed. */
-export type Index<T> = (object: T) => readonly string[];
-
 /** A change to one object. `current` is undefined if the object was deleted. */
 export type Change<T> = { readonly old: T | undefined; readonly current: T | undefined };
 
 export type KeyedChange<T> = Change<T> & { readonly key: string };
 
 /**
- * Stores objects of one kind by `namespace/name` and by secondary indexes. Drops
+ * Stores objects of one kind by `namespace/name` and by one secondary index. Drops
  * `metadata.managedFields`, which makes up most of an object's size and is never read.
  */
 export class ObjectStore<T extends KubernetesObject> {
   readonly #objects = new Map<string, T>();
-  readonly #indexes: ReadonlyMap<string, Index<T>>;
-  /** Object keys by index name, then by indexed value. */
-  readonly #keys: ReadonlyMap<string, Map<string, Set<string>>>;
+  readonly #indexOf: (object: T) => string | undefined;
+  /** Object keys by indexed value. */
+  readonly #keys = new Map<string | undefined, Set<string>>();
 
-  constructor(indexes: Readonly<Record<string, Index<T>>> = {}) {
-    this.#indexes = new Map(Object.entries(indexes));
-    this.#keys = new Map(Object.keys(indexes).map((name) => [name, new Map()]));
+  /** `indexOf` returns the value under which `byIndex` finds an object, if any. */
+  constructor(indexOf: (object: T) => string | undefined = () => undefined) {
+    this.#indexOf = indexOf;
   }
 
   get(key: string): T | undefined {
@@ -31,11 +28,8 @@ export class ObjectStore<T extends KubernetesObject> {
     return [...this.#objects.values()];
   }
 
-  /** Returns the objects with this value in an index. @throws RangeError for an unknown index. */
-  byIndex(name: string, value: string): readonly T[] {
-    const index = this.#keys.get(name);
-    if (index === undefined) throw new RangeError(`the store has no index named ${name}`);
-    return [...(index.get(value) ?? [])].flatMap((key) => this.#objects.get(key) ?? []);
+  byIndex(value: string): readonly T[] {
+    return [...(this.#keys.get(value) ?? [])].flatMap((key) => this.#objects.get(key) ?? []);
   }
 
   /** Inserts or replaces an object. */
@@ -44,11 +38,8 @@ export class ObjectStore<T extends KubernetesObject> {
     const current = withoutManagedFields(object);
     const old = this.delete(key);
     this.#objects.set(key, current);
-    for (const [name, values] of this.#keys) {
-      for (const value of this.#indexes.get(name)?.(current) ?? []) {
-        values.set(value, (values.get(value) ?? new Set<string>()).add(key));
-      }
-    }
+    const value = this.#indexOf(current);
+    if (value !== undefined) this.#keys.set(value, (this.#keys.get(value) ?? new Set()).add(key));
     return { key, old, current };
   }
 
@@ -57,13 +48,10 @@ export class ObjectStore<T extends KubernetesObject> {
     const old = this.#objects.get(key);
     if (old === undefined) return undefined;
     this.#objects.delete(key);
-    for (const [name, values] of this.#keys) {
-      for (const value of this.#indexes.get(name)?.(old) ?? []) {
-        const keys = values.get(value);
-        keys?.delete(key);
-        if (keys?.size === 0) values.delete(value);
-      }
-    }
+    const value = this.#indexOf(old);
+    const keys = this.#keys.get(value);
+    keys?.delete(key);
+    if (keys?.size === 0) this.#keys.delete(value);
     return old;
   }
 

@@ -14,9 +14,6 @@ const SHORT_WATCH_MS = 1_000;
 const STALL_FACTOR = 1.5;
 const SILENCE_FACTOR = 3;
 
-/** Called for every change after the store is updated. It should only add keys to queues. */
-export type ChangeHandler<T> = (key: string, change: Change<T>) => void;
-
 export type ReflectorMetrics = {
   listed(): void;
   /** A list or a watch failed. */
@@ -28,7 +25,8 @@ export type ReflectorOptions<T extends KubernetesObject> = ListOptions & {
   readonly api: Pick<KubernetesApi, 'list' | 'watch'>;
   readonly type: ResourceType;
   readonly store: ObjectStore<T>;
-  readonly handlers?: readonly ChangeHandler<T>[];
+  /** Called for every change after the store is updated. It should only add keys to queues. */
+  readonly onChange?: (key: string, change: Change<T>) => void;
   readonly clock: Clock;
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
@@ -43,7 +41,7 @@ export type ReflectorOptions<T extends KubernetesObject> = ListOptions & {
 export class Reflector<T extends KubernetesObject> {
   readonly name: string;
   readonly store: ObjectStore<T>;
-  /** Resolves when the first list is in the store and the handlers have been notified. */
+  /** Resolves when the first list is in the store and `onChange` has been called for it. */
   readonly synced: Promise<void>;
   readonly #options: ReflectorOptions<T>;
   readonly #clock: Clock;
@@ -120,22 +118,27 @@ export class Reflector<T extends KubernetesObject> {
     const timeoutSeconds = WATCH_SECONDS_MIN + Math.floor(random() * range);
     this.#watchTimeoutMs = timeoutSeconds * 1000;
     const startedAt = this.#clock.now();
-    const stall = new StallTimer(this.#clock, STALL_FACTOR * this.#watchTimeoutMs);
+    const stall = new AbortController();
+    const startStallTimer = (): (() => void) =>
+      this.#clock.after(STALL_FACTOR * this.#watchTimeoutMs, () => {
+        stall.abort();
+      });
+    let stopStallTimer = startStallTimer();
     const signal = AbortSignal.any([outer, stall.signal]);
-    const selection = { namespace, labelSelector };
     let events = 0;
     try {
-      const watch = { ...selection, resourceVersion, timeoutSeconds, signal };
+      const watch = { namespace, labelSelector, resourceVersion, timeoutSeconds, signal };
       for await (const event of api.watch(type, watch)) {
         events++;
-        stall.restart();
+        stopStallTimer();
+        stopStallTimer = startStallTimer();
         this.#handleEvent(event);
       }
     } catch (error) {
       if (stall.signal.aborted) throw new Error('the watch stalled', { cause: error });
       throw error;
     } finally {
-      stall.stop();
+      stopStallTimer();
     }
     if (outer.aborted) return;
     if (stall.signal.aborted) throw new Error('the watch stalled');
@@ -163,18 +166,16 @@ export class Reflector<T extends KubernetesObject> {
   }
 
   #notify({ key, old, current }: KeyedChange<T>): void {
-    const { handlers = [], logger, metrics } = this.#options;
-    for (const handler of handlers) {
-      try {
-        handler(key, { old, current });
-      } catch (error) {
-        metrics?.handlerFailed();
-        logger.error('a change handler failed', {
-          resource: this.name,
-          object: key,
-          error: String(error),
-        });
-      }
+    const { onChange, logger, metrics } = this.#options;
+    try {
+      onChange?.(key, { old, current });
+    } catch (error) {
+      metrics?.handlerFailed();
+      logger.error('a change handler failed', {
+        resource: this.name,
+        object: key,
+        error: String(error),
+      });
     }
   }
 
@@ -206,36 +207,3 @@ type StatusObject = {
   readonly reason?: string;
   readonly message?: string;
 };
-
-/** Aborts its signal if `restart` is not called for `durationMs`. */
-class StallTimer {
-  readonly #clock: Clock;
-  readonly #durationMs: number;
-  readonly #controller = new AbortController();
-  #cancel: () => void;
-
-  constructor(clock: Clock, durationMs: number) {
-    this.#clock = clock;
-    this.#durationMs = durationMs;
-    this.#cancel = this.#start();
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  restart(): void {
-    this.#cancel();
-    this.#cancel = this.#start();
-  }
-
-  stop(): void {
-    this.#cancel();
-  }
-
-  #start(): () => void {
-    return this.#clock.after(this.#durationMs, () => {
-      this.#controller.abort();
-    });
-  }
-}

@@ -49,13 +49,12 @@ export async function writeStatus<T extends KubernetesObject & { readonly status
   const desired = plain(status);
   const present = plain(object.status ?? {});
   if (isDeepStrictEqual(present, desired)) return object;
-  const { name, namespace, uid, resourceVersion } = object.metadata;
-  const key = { name, ...(namespace !== undefined && { namespace }) };
+  const { uid, resourceVersion } = object.metadata;
   const body = {
     metadata: { uid, resourceVersion },
     status: replacementPatch(desired, present),
   };
-  return api.patch<T>(type, key, { body, subresource: 'status', fieldManager });
+  return api.patch<T>(type, object.metadata, { body, subresource: 'status', fieldManager });
 }
 
 /** Returns a value as the server receives it, without undefined fields. */

@@ -1,11 +1,17 @@
 import { z } from 'zod';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import { byAge, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import { byAge, type KubernetesObject, type ObjectKey } from '../controller/kubernetes-object.ts';
 import { CONTAINERS, LABELS } from '../api/names.ts';
 import { JOBS, PODS } from '../resources/resource-types.ts';
 import { isOutOfMemory, waitOf } from './container-problems.ts';
-import { containerStatusOf, type ContainerExit, type PodObject } from './kubernetes-objects.ts';
+import {
+  containerStatusOf,
+  type ContainerExit,
+  type PodObject,
+  podConditionOf,
+  type ObjectCondition,
+} from './kubernetes-objects.ts';
 import { latestWarning } from './warning-events.ts';
 
 const OUT_OF_MEMORY =
@@ -17,12 +23,7 @@ export type JobObject = KubernetesObject & {
   readonly status?: {
     /** Number of pods that have failed. */
     readonly failed?: number;
-    readonly conditions?: readonly {
-      readonly type: string;
-      readonly status: string;
-      readonly reason?: string;
-      readonly message?: string;
-    }[];
+    readonly conditions?: readonly ObjectCondition[];
   };
 };
 
@@ -37,6 +38,12 @@ export type JobOutcome =
   /** The Job ended without a result from the command. */
   | { readonly type: 'killed'; readonly message: string };
 
+export type ObservedJob = {
+  readonly job: JobObject;
+  readonly pods: readonly PodObject[];
+  readonly outcome: JobOutcome;
+};
+
 /**
  * Reads a Job and its pods from the API server; returns undefined if the Job does not exist. Caches
  * would not do: they can show a finished Job before the pod that holds its result.
@@ -45,11 +52,8 @@ export type JobOutcome =
  */
 export async function observeJob(
   api: KubernetesApi,
-  { namespace, name }: { readonly namespace: string; readonly name: string },
-): Promise<
-  | { readonly job: JobObject; readonly pods: readonly PodObject[]; readonly outcome: JobOutcome }
-  | undefined
-> {
+  { namespace, name }: Required<ObjectKey>,
+): Promise<ObservedJob | undefined> {
   const job = await api.get<JobObject>(JOBS, { namespace, name });
   if (job === undefined) return undefined;
   const labelSelector = `${LABELS.job}=${name}`;
@@ -85,7 +89,7 @@ function outcomeOf(job: JobObject, pods: readonly PodObject[]): JobOutcome {
 }
 
 function finalOutcome(
-  { type, reason, message }: { type: string; reason?: string; message?: string },
+  { type, reason, message }: ObjectCondition,
   last: PodObject | undefined,
 ): JobOutcome {
   if (reason === 'DeadlineExceeded') {
@@ -148,7 +152,7 @@ function exitText(exit: ContainerExit | undefined): string {
 }
 
 function startProblemOf(pod: PodObject): string | undefined {
-  const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
+  const scheduled = podConditionOf(pod, 'PodScheduled');
   if (scheduled?.status === 'False') {
     return `the pod cannot be scheduled: ${scheduled.message ?? 'no reason given'}`;
   }

@@ -41,6 +41,15 @@ type Container = {
   readonly resources?: { readonly limits?: { readonly memory?: string } };
 };
 
+/** A condition of a pod, a node or a Job. */
+export type ObjectCondition = {
+  readonly type: string;
+  readonly status: string;
+  readonly reason?: string;
+  readonly message?: string;
+  readonly lastTransitionTime?: string;
+};
+
 export type PodObject = KubernetesObject & {
   readonly spec?: PodSpec;
   readonly status?: {
@@ -49,13 +58,7 @@ export type PodObject = KubernetesObject & {
     readonly reason?: string;
     readonly message?: string;
     readonly podIP?: string;
-    readonly conditions?: readonly {
-      readonly type: string;
-      readonly status: string;
-      readonly reason?: string;
-      readonly message?: string;
-      readonly lastTransitionTime?: string;
-    }[];
+    readonly conditions?: readonly ObjectCondition[];
     readonly initContainerStatuses?: readonly ContainerStatus[];
     readonly containerStatuses?: readonly ContainerStatus[];
   };
@@ -113,15 +116,17 @@ export type NodeObject = KubernetesObject & {
   readonly spec?: {
     readonly taints?: readonly { readonly key: string; readonly effect: string }[];
   };
-  readonly status?: {
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
-  };
+  readonly status?: { readonly conditions?: readonly ObjectCondition[] };
 };
 
 /** Returns whether a pod or node has the condition Ready. False if the object does not exist. */
 export function isReady(object: PodObject | NodeObject | undefined): boolean {
   const conditions = object?.status?.conditions ?? [];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+}
+
+export function podConditionOf({ status }: PodObject, type: string): ObjectCondition | undefined {
+  return status?.conditions?.find((condition) => condition.type === type);
 }
 
 /** Returns the server container of a pod or a pod template. */

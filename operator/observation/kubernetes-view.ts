@@ -11,6 +11,7 @@ import {
   type PodObject,
   type StatefulSetObject,
   type VolumeObject,
+  podConditionOf,
 } from './kubernetes-objects.ts';
 import { idSchema } from './member-reports.ts';
 import type { ClaimView, PodView, StatefulSetView } from './observed.ts';
@@ -39,13 +40,9 @@ export function statefulSetView(
     replicas: spec?.replicas ?? 1,
     templateHash: metadata.annotations?.[ANNOTATIONS.template] ?? '',
     updateRevision: current ? status?.updateRevision : undefined,
-    claimSize: claimSizeOf(object),
+    claimSize: sizeOf(spec?.volumeClaimTemplates?.[0]),
     deleting: metadata.deletionTimestamp !== undefined,
   };
-}
-
-function claimSizeOf({ spec }: StatefulSetObject): string | undefined {
-  return sizeOf(spec?.volumeClaimTemplates?.[0]);
 }
 
 /** Returns the Kubernetes part of a pod's view, or undefined if the pod is not a member's. */
@@ -78,12 +75,12 @@ function isCreating(pod: PodObject): boolean {
 
 /** The node controller resets only the condition Ready, whereas a kubelet updates both. */
 function isNodeUnreachable(pod: PodObject): boolean {
-  const containers = pod.status?.conditions?.find(({ type }) => type === 'ContainersReady');
+  const containers = podConditionOf(pod, 'ContainersReady');
   return containers?.status === 'True' && !isReady(pod);
 }
 
-function lacksRoom({ status }: PodObject): boolean {
-  const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
+function lacksRoom(pod: PodObject): boolean {
+  const scheduled = podConditionOf(pod, 'PodScheduled');
   return scheduled?.status === 'False' && NO_ROOM.test(scheduled.message ?? '');
 }
 
@@ -123,28 +120,17 @@ function originOf({ metadata }: ClaimObject): Pick<ClaimView, 'isOriginal' | 'co
  * Returns why a pod does not run, as the scheduler or kubelet reports it, or does not terminate.
  */
 function problemOf(pod: PodObject, now: Date): string | undefined {
-  const { conditions } = pod.status ?? {};
   const { deletionTimestamp } = pod.metadata;
   // The deletion timestamp is the end of the pod's grace period.
   if (deletionTimestamp !== undefined) {
     const lateMs = now.getTime() - Date.parse(deletionTimestamp);
     return lateMs < TERMINATION_MARGIN_MS ? undefined : TERMINATION_OVERDUE;
   }
-  const scheduled = conditions?.find(({ type }) => type === 'PodScheduled');
+  const scheduled = podConditionOf(pod, 'PodScheduled');
   if (scheduled?.status === 'False') {
     return `it cannot be scheduled: ${scheduled.message ?? 'no reason given'}`;
   }
   return waitOf(containerStatusOf(pod, CONTAINERS.server));
-}
-
-function sizesOf(
-  claim: ClaimObject,
-): Pick<ClaimView, 'requestedBytes' | 'capacityBytes' | 'growth'> {
-  return {
-    requestedBytes: bytesOf(sizeOf(claim)),
-    capacityBytes: bytesOf(claim.status?.capacity?.storage),
-    growth: growthOf(claim),
-  };
 }
 
 function sizeOf(claim: Pick<ClaimObject, 'spec'> | undefined): string | undefined {
@@ -188,4 +174,14 @@ function isOnLostNode({ spec }: VolumeObject, nodes: HostNames): boolean {
     hosts.length > 0 &&
     hosts.every((host) => host?.values !== undefined && !host.values.some((one) => nodes.has(one)))
   );
+}
+
+function sizesOf(
+  claim: ClaimObject,
+): Pick<ClaimView, 'requestedBytes' | 'capacityBytes' | 'growth'> {
+  return {
+    requestedBytes: bytesOf(sizeOf(claim)),
+    capacityBytes: bytesOf(claim.status?.capacity?.storage),
+    growth: growthOf(claim),
+  };
 }

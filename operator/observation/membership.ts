@@ -35,10 +35,7 @@ export function hasQuorumWithout(
 export function mostUpToDate(
   voters: readonly { readonly ordinal: number; readonly matchIndex: number }[],
 ): number | undefined {
-  const [first, ...others] = voters;
-  if (first === undefined) return undefined;
-  return others.reduce((best, one) => (one.matchIndex > best.matchIndex ? one : best), first)
-    .ordinal;
+  return voters.toSorted((a, b) => b.matchIndex - a.matchIndex)[0]?.ordinal;
 }
 
 export function podOf({ pods }: Observed, ordinal: number): PodView | undefined {

@@ -6,6 +6,7 @@ import {
   type ClusterObjects,
   type ContainerStatus,
   type PodObject,
+  podConditionOf,
 } from './kubernetes-objects.ts';
 import type { PodView } from './observed.ts';
 
@@ -70,7 +71,7 @@ function formatProblem(message: string): string | undefined {
 }
 
 function spreadRemedy(pod: PodObject, { disruption }: AtomicClusterSpec): string | undefined {
-  const { message = '' } = conditionOf(pod, 'PodScheduled') ?? {};
+  const { message = '' } = podConditionOf(pod, 'PodScheduled') ?? {};
   const { hosts, zones } = disruption.spread;
   if (hosts === 'Required' && message.includes('anti-affinity')) {
     return (
@@ -151,10 +152,6 @@ function lastExitOf(container: ContainerStatus | undefined) {
 }
 
 function disruptionOf(pod: PodObject) {
-  const condition = conditionOf(pod, 'DisruptionTarget');
+  const condition = podConditionOf(pod, 'DisruptionTarget');
   return condition?.status === 'True' ? condition : undefined;
-}
-
-function conditionOf({ status }: PodObject, type: string) {
-  return status?.conditions?.find((condition) => condition.type === type);
 }

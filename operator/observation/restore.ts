@@ -1,7 +1,6 @@
-import { ATOMIC_BACKUP, type BackupStatus } from '../api/atomic-backup.ts';
+import { ATOMIC_BACKUP, type AtomicBackupObject } from '../api/atomic-backup.ts';
 import type { RestoreSource } from '../api/backup-spec.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { CLAIMS } from '../resources/resource-types.ts';
 import type { ClaimObject, ClusterObjects } from './kubernetes-objects.ts';
 import { claimView } from './kubernetes-view.ts';
@@ -36,20 +35,14 @@ export async function observeRestore(
       .flatMap((claim) => claimView(objects, claim, owner) ?? [])
       .sort((a, b) => a.ordinal - b.ordinal);
   const { volumes, backupName } = source;
+  const backup =
+    backupName === undefined
+      ? undefined
+      : await api.get<AtomicBackupObject>(ATOMIC_BACKUP, { namespace, name: backupName });
   return {
     claims: claimsOf(name),
     copies: volumes === undefined ? [] : claimsOf(volumes.clusterName ?? name),
-    backup: backupName === undefined ? undefined : await backupOf(api, namespace, backupName),
+    backup: backup && (backup.status ?? {}),
     jobs: await observeRestoreJobs(api, cluster),
   };
-}
-
-async function backupOf(
-  api: KubernetesApi,
-  namespace: string,
-  name: string,
-): Promise<BackupStatus | undefined> {
-  type Backup = KubernetesObject & { readonly status?: BackupStatus };
-  const backup = await api.get<Backup>(ATOMIC_BACKUP, { namespace, name });
-  return backup && (backup.status ?? {});
 }

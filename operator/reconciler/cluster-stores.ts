@@ -26,7 +26,6 @@ import type {
   AtomicClusterObject,
   ClaimObject,
   ClusterObjects,
-  HostNames,
   NodeObject,
   PodObject,
   StatefulSetObject,
@@ -34,9 +33,6 @@ import type {
 } from '../observation/kubernetes-objects.ts';
 import { isPodOf } from '../observation/cluster-pod.ts';
 import { terminationOf } from '../observation/pod-causes.ts';
-
-const BY_CLUSTER = 'cluster';
-const BY_HOST = 'host';
 
 type TypedStore = { readonly type: ResourceType; readonly store: ObjectStore<KubernetesObject> };
 
@@ -46,26 +42,8 @@ export function clusterKeyOf({ metadata }: KubernetesObject): string | undefined
   return name === undefined ? undefined : keyText({ ...metadata, name });
 }
 
-function byCluster<T extends KubernetesObject>(
-  keyOf: (object: T) => string | undefined = clusterKeyOf,
-): ObjectStore<T> {
-  const index = (object: T): readonly string[] => {
-    const key = keyOf(object);
-    return key === undefined ? [] : [key];
-  };
-  return new ObjectStore<T>({ [BY_CLUSTER]: index });
-}
-
-function hostsOf({ metadata }: KubernetesObject): readonly string[] {
-  return [hostOf(metadata)];
-}
-
 function isSchedulable({ spec }: NodeObject): boolean {
   return (spec?.taints ?? []).every(({ effect }) => effect === 'PreferNoSchedule');
-}
-
-function hostNames(nodes: ObjectStore<KubernetesObject>): HostNames {
-  return { has: (host) => nodes.byIndex(BY_HOST, host).length > 0 };
 }
 
 /** Returns `namespace/name` of the cluster that a recovery refers to. */
@@ -76,22 +54,24 @@ export function clusterKeyOfRecovery({ metadata, spec }: RecoveryObject): string
 /** The operator's caches of Kubernetes objects. Reflectors keep them up to date. */
 export class ClusterStores {
   readonly clusters = new ObjectStore<AtomicClusterObject>();
-  readonly recoveries = byCluster(clusterKeyOfRecovery);
-  readonly backups = byCluster(clusterKeyOfBackup);
-  readonly statefulSets = byCluster<StatefulSetObject>();
-  readonly pods = byCluster<PodObject>();
-  readonly #terminatedPods = byCluster<PodObject>();
-  readonly claims = byCluster<ClaimObject>();
+  readonly recoveries = new ObjectStore(clusterKeyOfRecovery);
+  readonly backups = new ObjectStore(clusterKeyOfBackup);
+  readonly statefulSets = new ObjectStore<StatefulSetObject>(clusterKeyOf);
+  readonly pods = new ObjectStore<PodObject>(clusterKeyOf);
+  readonly #terminatedPods = new ObjectStore<PodObject>(clusterKeyOf);
+  readonly claims = new ObjectStore<ClaimObject>(clusterKeyOf);
   /** Undefined in a single-namespace installation, which may not read cluster-scoped objects. */
   readonly nodes: ObjectStore<KubernetesObject> | undefined;
   readonly volumes: ObjectStore<VolumeObject> | undefined;
-  /** Stores of the kinds that are derived from the spec alone, by plural name. */
-  readonly others: ReadonlyMap<string, ObjectStore<KubernetesObject>>;
+  /** Stores of the kinds that are derived from the spec alone. */
+  readonly derived: readonly TypedStore[] = DERIVED_TYPES.map((type) => ({
+    type,
+    store: new ObjectStore(clusterKeyOf),
+  }));
 
   constructor({ clusterWide }: { readonly clusterWide: boolean }) {
-    this.nodes = clusterWide ? new ObjectStore({ [BY_HOST]: hostsOf }) : undefined;
+    this.nodes = clusterWide ? new ObjectStore(({ metadata }) => hostOf(metadata)) : undefined;
     this.volumes = clusterWide ? new ObjectStore() : undefined;
-    this.others = new Map(DERIVED_TYPES.map(({ plural }) => [plural, byCluster()]));
   }
 
   /** Returns the namespaced kinds that belong to clusters, each with its store. */
@@ -100,10 +80,7 @@ export class ClusterStores {
       { type: STATEFUL_SETS, store: this.statefulSets },
       { type: PODS, store: this.pods },
       { type: CLAIMS, store: this.claims },
-      ...DERIVED_TYPES.flatMap((type) => {
-        const store = this.others.get(type.plural);
-        return store === undefined ? [] : [{ type, store }];
-      }),
+      ...this.derived,
     ];
   }
 
@@ -111,9 +88,7 @@ export class ClusterStores {
   clusterWide(): readonly TypedStore[] {
     return [
       ...(this.nodes === undefined ? [] : [{ type: NODES, store: this.nodes }]),
-      ...(this.volumes === undefined
-        ? []
-        : [{ type: VOLUMES, store: this.volumes as ObjectStore<KubernetesObject> }]),
+      ...(this.volumes === undefined ? [] : [{ type: VOLUMES, store: this.volumes }]),
     ];
   }
 
@@ -121,15 +96,16 @@ export class ClusterStores {
   objectsOf(cluster: AtomicClusterObject): ClusterObjects {
     const key = keyText(cluster.metadata);
     const { name } = cluster.metadata;
+    const { nodes } = this;
     return {
       cluster,
       statefulSet: this.statefulSets.get(key),
-      pods: this.pods.byIndex(BY_CLUSTER, key).filter((pod) => isPodOf(name, pod)),
-      terminatedPods: this.#terminatedPods.byIndex(BY_CLUSTER, key),
-      claims: this.claims.byIndex(BY_CLUSTER, key),
-      nodes: this.nodes && hostNames(this.nodes),
-      countSchedulableNodes: () => this.nodes?.list().filter(isSchedulable).length ?? 0,
-      nodesByName: this.nodes,
+      pods: this.pods.byIndex(key).filter((pod) => isPodOf(name, pod)),
+      terminatedPods: this.#terminatedPods.byIndex(key),
+      claims: this.claims.byIndex(key),
+      nodes: nodes && { has: (host) => nodes.byIndex(host).length > 0 },
+      countSchedulableNodes: () => nodes?.list().filter(isSchedulable).length ?? 0,
+      nodesByName: nodes,
       volumes: this.volumes,
     };
   }
@@ -145,7 +121,7 @@ export class ClusterStores {
   }
 
   clusterDeleted(key: string): void {
-    for (const { metadata } of this.#terminatedPods.byIndex(BY_CLUSTER, key)) {
+    for (const { metadata } of this.#terminatedPods.byIndex(key)) {
       this.#terminatedPods.delete(keyText(metadata));
     }
   }
@@ -155,27 +131,13 @@ export class ClusterStores {
     const isOwn = (owner: OwnerReference): boolean =>
       owner.kind !== ATOMIC_CLUSTER.kind || owner.uid === metadata.uid;
     return this.recoveries
-      .byIndex(BY_CLUSTER, keyText(metadata))
+      .byIndex(keyText(metadata))
       .filter((one) => one.metadata.ownerReferences?.every(isOwn) ?? true);
   }
 
   /** Returns the backups that refer to the cluster `namespace/name`, which may not exist. */
   backupsOf(clusterKey: string): readonly AtomicBackupObject[] {
-    return this.backups.byIndex(BY_CLUSTER, clusterKey);
-  }
-
-  /** Returns the cluster's objects that are derived from its spec alone. */
-  derivedObjectsOf(cluster: AtomicClusterObject): readonly {
-    readonly type: ResourceType;
-    readonly object: KubernetesObject;
-  }[] {
-    const key = keyText(cluster.metadata);
-    return DERIVED_TYPES.flatMap((type) =>
-      (this.others.get(type.plural)?.byIndex(BY_CLUSTER, key) ?? []).map((object) => ({
-        type,
-        object,
-      })),
-    );
+    return this.backups.byIndex(clusterKey);
   }
 }
 

@@ -68,7 +68,9 @@ async function applyDesired(
   const { stores, owner, attempts } = deps;
   for (const one of desired) {
     const { type, object } = one;
-    const cached = stores.others.get(type.plural)?.get(keyText(object.metadata));
+    const cached = stores.derived
+      .find((kind) => kind.type === type)
+      ?.store.get(keyText(object.metadata));
     if (isUpToDate(one, cached, owner)) continue;
     await attempts.write(nameOf(type, object), () => ensureObject(one, cached, deps));
   }
@@ -79,7 +81,11 @@ async function deleteObsolete(
   desired: readonly DesiredObject[],
   { api, stores, objects, owner, attempts }: MaintenanceDependencies,
 ): Promise<void> {
-  for (const { type, object } of stores.derivedObjectsOf(objects.cluster)) {
+  const key = keyText(objects.cluster.metadata);
+  const existing = stores.derived.flatMap(({ type, store }) =>
+    store.byIndex(key).map((object) => ({ type, object })),
+  );
+  for (const { type, object } of existing) {
     const isDesired = desired.some(
       (one) => one.type === type && one.object.metadata.name === object.metadata.name,
     );

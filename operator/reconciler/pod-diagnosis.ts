@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { bytesOf } from '../api/quantity.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
-import { apiVersionOf, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import { type KubernetesObject, referenceTo } from '../controller/kubernetes-object.ts';
 import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
@@ -176,13 +176,7 @@ function podFrom(
   ordinal: number,
 ): KubernetesObject & { readonly spec: object } {
   const pod = podName(name, ordinal);
-  const owner = {
-    apiVersion: apiVersionOf(STATEFUL_SETS),
-    kind: STATEFUL_SETS.kind,
-    name,
-    uid: statefulSet?.uid ?? '',
-    controller: true,
-  };
+  const owner = referenceTo(STATEFUL_SETS, { name, uid: statefulSet?.uid ?? '' });
   const { labels }: { readonly labels?: object } = template.metadata ?? {};
   const { volumes = [] }: { readonly volumes?: readonly object[] } = template.spec ?? {};
   const data = { name: 'data', persistentVolumeClaim: { claimName: claimName(name, ordinal) } };
@@ -196,7 +190,7 @@ function podFrom(
         'statefulset.kubernetes.io/pod-name': pod,
         'apps.kubernetes.io/pod-index': String(ordinal),
       },
-      ownerReferences: [owner],
+      ownerReferences: [{ ...owner, controller: true }],
     },
     spec: {
       ...template.spec,

@@ -180,9 +180,7 @@ export class ClusterReconciler {
       return { requeueAfterMs: RETRY_MS };
     }
     const reconciliation = { memory, objects, owner, context, attempts };
-    await this.#readSecret(reconciliation);
-    await this.#readCertificate(reconciliation);
-    await this.#checkPassword(reconciliation);
+    await this.#readSecrets(reconciliation);
     const undiagnosed = await observe(objects, {
       replicas: memory.replicas,
       fence: memory.fence,
@@ -267,27 +265,20 @@ export class ClusterReconciler {
     return withWriteFailures(next, attempts.failures);
   }
 
-  async #readSecret({ memory, objects, attempts }: Reconciliation): Promise<void> {
+  /** Reads the Secrets with the shared secret, the certificate and the password. */
+  async #readSecrets({ memory, objects, attempts }: Reconciliation): Promise<void> {
     const { api, clock } = this.#options;
-    if (objects.statefulSet === undefined) return;
-    const what = `Secret ${authSecretName(objects.cluster.metadata.name)}`;
-    await attempts.write(what, () => memory.secret.read(api, clock.now()));
-  }
-
-  async #readCertificate({ memory, objects, attempts }: Reconciliation): Promise<void> {
-    const { api, clock } = this.#options;
-    const { cluster, pods } = objects;
-    const secretName = cluster.spec?.tls?.secretName;
-    if (secretName !== undefined) {
-      const read = () => memory.certificate.read(api, secretName, clock.now());
-      await attempts.write(`Secret ${secretName}`, read);
+    const { cluster, statefulSet, pods } = objects;
+    const { tls, resp } = atomicClusterSpecSchema.parse(cluster.spec ?? {});
+    if (statefulSet !== undefined) {
+      const what = `Secret ${authSecretName(cluster.metadata.name)}`;
+      await attempts.write(what, () => memory.secret.read(api, clock.now()));
+    }
+    if (tls !== undefined) {
+      const read = () => memory.certificate.read(api, tls.secretName, clock.now());
+      await attempts.write(`Secret ${tls.secretName}`, read);
     }
     await memory.certificate.compare(pods, memory.replicas);
-  }
-
-  async #checkPassword({ memory, objects, attempts }: Reconciliation): Promise<void> {
-    const { api, clock } = this.#options;
-    const { resp } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
     const source = passwordSecretOf(resp);
     const read = () => memory.password.read(api, source, clock.now());
     await attempts.write(`Secret ${source?.name ?? ''}`, read);
@@ -429,7 +420,7 @@ export class ClusterReconciler {
       nowMs: Date.parse(observed.now),
     });
     const status = { ...statusOf({ ...observed, backup }, next), version, imageDigest };
-    await this.#write(cluster, status, observed.generation);
+    await this.#write(cluster, status);
   }
 
   /** Returns true if the spec cannot be parsed, after saying so in the status and in an event. */
@@ -437,11 +428,7 @@ export class ClusterReconciler {
     const { error } = atomicClusterSpecSchema.safeParse(cluster.spec ?? {});
     if (error === undefined) return false;
     const { generation = 0 } = cluster.metadata;
-    await this.#write(
-      cluster,
-      invalidSpecStatus(cluster.status ?? {}, generation, error),
-      generation,
-    );
+    await this.#write(cluster, invalidSpecStatus(cluster.status ?? {}, generation, error));
     const note = invalidSpecText(error);
     this.#record(cluster, { type: 'Warning', reason: 'SpecInvalid', action: 'Validate', note });
     return true;
@@ -449,10 +436,8 @@ export class ClusterReconciler {
 
   /** Sets the conditions to Unknown when reconciliation fails. */
   async #reportUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
-    const message = messageOf(error);
-    const { generation = 0 } = cluster.metadata;
     try {
-      await this.#write(cluster, unobservedStatus(cluster.status ?? {}, message), generation);
+      await this.#write(cluster, unobservedStatus(cluster.status ?? {}, messageOf(error)));
     } catch {
       // Ignore this failure; the caller reports the original error.
     }
@@ -461,8 +446,8 @@ export class ClusterReconciler {
   async #write(
     cluster: AtomicClusterObject,
     status: Omit<ComputedStatus, 'conditions'> & { readonly conditions: readonly NewCondition[] },
-    generation: number,
   ): Promise<void> {
+    const { generation = 0 } = cluster.metadata;
     const now = timestamp(this.#options.clock.wallTime());
     const current = status.conditions.map((one) => ({ observedGeneration: generation, ...one }));
     const conditions = mergeConditions(cluster.status?.conditions ?? [], current, now);

@@ -16,26 +16,20 @@ type GuardState =
   /** `since` is the API server's ISO 8601 timestamp of the guard's last change. */
   | { readonly type: 'guarded'; readonly since: string };
 
+type GuardCheckOptions = {
+  readonly api: KubernetesApi;
+  readonly clock: Clock;
+  /** Skips the check, because the administrator enforces approval permissions by other means. */
+  readonly guardedElsewhere: boolean;
+};
+
 /** Checks that the admission policy which enforces approval permissions is installed. */
 export class GuardCheck {
-  readonly #api: KubernetesApi;
-  readonly #clock: Clock;
-  readonly #guardedElsewhere: boolean;
+  readonly #options: GuardCheckOptions;
   #cached: { readonly guard: GuardState; readonly atMs: number } | undefined;
 
-  constructor({
-    api,
-    clock,
-    guardedElsewhere,
-  }: {
-    readonly api: KubernetesApi;
-    readonly clock: Clock;
-    /** Skips the check, because the administrator enforces approval permissions by other means. */
-    readonly guardedElsewhere: boolean;
-  }) {
-    this.#api = api;
-    this.#clock = clock;
-    this.#guardedElsewhere = guardedElsewhere;
+  constructor(options: GuardCheckOptions) {
+    this.#options = options;
   }
 
   /**
@@ -46,7 +40,7 @@ export class GuardCheck {
    * @throws ApiError if the request to the API server fails.
    */
   async unguarded({ metadata }: Pick<KubernetesObject, 'metadata'>): Promise<string | undefined> {
-    if (this.#guardedElsewhere) return undefined;
+    if (this.#options.guardedElsewhere) return undefined;
     const guard = await this.#check(CACHE_TTL_MS);
     if (guard.type === 'unguarded') return guard.why;
     const { name, creationTimestamp = '' } = metadata;
@@ -66,18 +60,18 @@ export class GuardCheck {
    * @throws ApiError if the request to the API server fails.
    */
   async problem(maxAgeMs: number): Promise<string | undefined> {
-    if (this.#guardedElsewhere) return undefined;
+    if (this.#options.guardedElsewhere) return undefined;
     const guard = await this.#check(maxAgeMs);
     return guard.type === 'unguarded' ? guard.why : undefined;
   }
 
   async #check(maxAgeMs: number): Promise<GuardState> {
     // The age of a result counts from the request, not from the response.
-    const atMs = this.#clock.now();
+    const atMs = this.#options.clock.now();
     if (this.#cached !== undefined && atMs - this.#cached.atMs < maxAgeMs) {
       return this.#cached.guard;
     }
-    const guard = await checkGuard(this.#api);
+    const guard = await checkGuard(this.#options.api);
     this.#cached = { guard, atMs };
     return guard;
   }

@@ -4,9 +4,9 @@ import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
 import type { RecoveryView } from '../observation/observed.ts';
 import {
   byAge,
-  apiVersionOf,
   type KubernetesObject,
   type OwnerReference,
+  referenceTo,
 } from '../controller/kubernetes-object.ts';
 import { commonLabels } from '../api/names.ts';
 import { isFinal } from './phases/step-of.ts';
@@ -42,9 +42,7 @@ export function newRecovery(
 
 /** Returns an owner reference, so that an object is garbage-collected with the cluster. */
 export function ownerOf({ metadata }: KubernetesObject): OwnerReference {
-  const { kind } = ATOMIC_CLUSTER;
-  const { name, uid = '' } = metadata;
-  return { apiVersion: apiVersionOf(ATOMIC_CLUSTER), kind, name, uid };
+  return referenceTo(ATOMIC_CLUSTER, metadata);
 }
 
 /** Returns NAME-recovery-N, where N is higher than in any existing recovery. */

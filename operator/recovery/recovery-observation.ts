@@ -22,8 +22,7 @@ export type RecoveryObservation = {
    * The previous reconciliation's call; undefined if it made none or the operator has restarted.
    */
   readonly lastCall: LastCall | undefined;
-  /** Undefined if the AtomicCluster does not exist. */
-  readonly cluster: ObservedCluster | undefined;
+  readonly cluster: ObservedCluster;
   readonly inventory: Inventory;
   readonly assessment: Assessment;
   /** Why the approval in `spec` is not valid for the plan in `status`. */

@@ -1,7 +1,8 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { clientAddress, commonLabels, connectionName, type ClusterName } from '../api/names.ts';
+import { clientAddress, connectionName, type ClusterName } from '../api/names.ts';
 import { memberCertificateName } from './tls.ts';
+import { ownedMetadata } from './custom-metadata.ts';
 
 /**
  * Returns the ConfigMap of client settings, keyed by the environment variables that `atomic` reads,
@@ -15,14 +16,9 @@ export function connection(
   origin: { readonly clusterId: string; readonly lineage: string } | undefined,
   owner: OwnerReference,
 ): KubernetesObject & { readonly data: Readonly<Record<string, string>> } {
-  const { namespace, name, spec } = cluster;
+  const { name, spec } = cluster;
   return {
-    metadata: {
-      namespace,
-      name: connectionName(name),
-      labels: commonLabels(name),
-      ownerReferences: [owner],
-    },
+    metadata: ownedMetadata(cluster, owner, connectionName(name)),
     data: {
       ATOMIC_CONF: clientAddress(cluster),
       ...(origin !== undefined && {

@@ -1,6 +1,6 @@
 import { annotationRejection, labelRejection } from '../api/pod-template/metadata.ts';
-import type { ObjectMeta } from '../controller/kubernetes-object.ts';
-import { ANNOTATIONS, commonLabels } from '../api/names.ts';
+import type { ObjectMeta, OwnerReference } from '../controller/kubernetes-object.ts';
+import { ANNOTATIONS, commonLabels, type ClusterName } from '../api/names.ts';
 
 type StringMap = Readonly<Record<string, string>>;
 
@@ -11,6 +11,15 @@ type CustomMetadata = {
 };
 
 type Metadata = Pick<ObjectMeta, 'labels' | 'annotations'>;
+
+/** Returns the metadata of an object that a cluster owns. By default it has the cluster's name. */
+export function ownedMetadata(
+  { namespace, name: cluster }: ClusterName,
+  owner: OwnerReference,
+  name = cluster,
+): ObjectMeta {
+  return { namespace, name, labels: commonLabels(cluster), ownerReferences: [owner] };
+}
 
 /** Returns the labels and annotations of a cluster's ServiceAccount. */
 export function serviceAccountMetadata(cluster: string, custom: CustomMetadata = {}): Metadata {

@@ -1,15 +1,8 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { quorumOf } from '../api/voters.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { serviceAccountMetadata } from './custom-metadata.ts';
-import {
-  commonLabels,
-  LABELS,
-  PORTS,
-  selectorLabels,
-  serverPorts,
-  type ClusterName,
-} from '../api/names.ts';
+import { serviceAccountMetadata, ownedMetadata } from './custom-metadata.ts';
+import { LABELS, PORTS, selectorLabels, serverPorts, type ClusterName } from '../api/names.ts';
 
 type WithSpec = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 
@@ -27,7 +20,7 @@ export function disruptionBudget(
   const desiredQuorum = Math.min(quorumOf(replicas), voters - 1);
   const minAvailable = voters <= 1 ? 0 : Math.max(quorumOf(voters), desiredQuorum);
   return {
-    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: ownedMetadata({ namespace, name }, owner),
     spec: {
       minAvailable,
       selector: { matchLabels: { ...selectorLabels(name), [LABELS.voter]: 'true' } },
@@ -89,7 +82,7 @@ export function networkPolicy(
       ? [{ ports }]
       : [{ from: [...ownSources, ...allowedSources], ports }, ...metricsRules];
   return {
-    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: ownedMetadata({ namespace, name }, owner),
     spec: { podSelector: { matchLabels: selectorLabels(name) }, policyTypes: ['Ingress'], ingress },
   };
 }

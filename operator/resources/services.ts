@@ -1,7 +1,6 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import {
-  commonLabels,
   LABELS,
   leaderServiceName,
   memberServiceName,
@@ -13,6 +12,7 @@ import {
   type ClusterName,
 } from '../api/names.ts';
 import type { Transport } from './tls.ts';
+import { ownedMetadata } from './custom-metadata.ts';
 
 type Service = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 
@@ -55,7 +55,7 @@ export function services(
     readonly transport: Transport;
   },
 ): readonly Service[] {
-  const { namespace, name, spec, exposesResp = false } = cluster;
+  const { name, spec, exposesResp = false } = cluster;
   const { ipFamilyPolicy } = spec.service;
   const grpcPort = servicePort('grpc', APP_PROTOCOLS[transport]);
   const respPort = servicePort('resp', RESP_APP_PROTOCOLS[transport]);
@@ -68,11 +68,8 @@ export function services(
     annotations?: Readonly<Record<string, string>>,
   ): Service => ({
     metadata: {
-      namespace,
-      name: serviceName,
-      labels: commonLabels(name),
-      ownerReferences: [owner],
-      ...(annotations !== undefined && { annotations }),
+      ...ownedMetadata(cluster, owner, serviceName),
+      ...(annotations && { annotations }),
     },
     spec: { selector, ipFamilyPolicy, ports: [grpcPort], ...fields },
   });

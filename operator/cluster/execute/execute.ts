@@ -137,7 +137,7 @@ const EXECUTORS: Executors = {
     return api.patch(ATOMIC_CLUSTER, keyOf(observation), { body, subresource: 'status' });
   },
   createStatefulSet: async ({ replicas }, { api, observation, owner }) => {
-    await ensureSecret(api, observation, owner);
+    await ensureSecret({ api, owner }, observation);
     const object = desiredStatefulSet(observation, owner);
     await api.create(STATEFUL_SETS, { ...object, spec: { ...object.spec, replicas } });
   },

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
-import type { OwnerReference } from '../../controller/kubernetes-object.ts';
 import { secretToSend, type SecretObject } from '../../resources/secret-content.ts';
-import { authSecretName, commonLabels, type ClusterName } from '../../api/names.ts';
+import { authSecretName, type ClusterName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import type { OwnerDependencies } from './ownership.ts';
+import { ownedMetadata } from '../../resources/custom-metadata.ts';
 
 const SECRET_BYTES = 32;
 /** Minimum interval between reads of the Secret. */
@@ -60,52 +60,35 @@ export class AuthSecret {
    * @returns whether the recreated Secret has the same or another value; undefined if none was
    * created.
    */
-  async recreateIfMissing({
-    api,
-    owner,
-  }: OwnerDependencies): Promise<'same' | 'another' | undefined> {
+  async recreateIfMissing(deps: OwnerDependencies): Promise<'same' | 'another' | undefined> {
     if (!this.#isMissing) return undefined;
     this.#isMissing = false;
     const outcome = this.#text === '' ? 'another' : 'same';
     const text = this.#text === '' ? freshSecret() : this.#text;
-    const isNew = await createSecret(api, secretObject(this.#cluster, owner, text));
+    const isNew = await createSecret(deps, this.#cluster, text);
     if (isNew) this.#text = text;
     return isNew ? outcome : undefined;
   }
 }
 
 /** Creates the Secret of a new cluster with a random value. An existing Secret is kept. */
-export async function ensureSecret(
-  api: KubernetesApi,
-  cluster: ClusterName,
-  owner: OwnerReference,
-): Promise<void> {
-  await createSecret(api, secretObject(cluster, owner, freshSecret()));
+export async function ensureSecret(deps: OwnerDependencies, cluster: ClusterName): Promise<void> {
+  await createSecret(deps, cluster, freshSecret());
 }
 
 function freshSecret(): string {
   return randomBytes(SECRET_BYTES).toString('base64url');
 }
 
-function secretObject({ namespace, name }: ClusterName, owner: OwnerReference, secret: string) {
-  return {
-    metadata: {
-      namespace,
-      name: authSecretName(name),
-      labels: commonLabels(name),
-      ownerReferences: [owner],
-    },
-    stringData: { secret },
-  };
-}
-
 /** Creates the Secret. Returns false if it already exists. */
 async function createSecret(
-  api: KubernetesApi,
-  object: ReturnType<typeof secretObject>,
+  { api, owner }: OwnerDependencies,
+  cluster: ClusterName,
+  secret: string,
 ): Promise<boolean> {
+  const metadata = ownedMetadata(cluster, owner, authSecretName(cluster.name));
   try {
-    await api.create(SECRETS, object);
+    await api.create(SECRETS, { metadata, stringData: { secret } });
     return true;
   } catch (error) {
     if (error instanceof ApiError && error.reason === 'AlreadyExists') return false;

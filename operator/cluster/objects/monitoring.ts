@@ -1,5 +1,5 @@
 import { conditionOf } from '../../api/condition.ts';
-import { commonLabels, LABELS, selectorLabels, type ClusterName } from '../../api/names.ts';
+import { LABELS, selectorLabels, type ClusterName } from '../../api/names.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesObject, OwnerReference } from '../../controller/kubernetes-object.ts';
 import { SERVICE_MONITORS } from '../../resources/resource-types.ts';
@@ -12,6 +12,7 @@ import {
   TerminatingObject,
   type OwnerDependencies,
 } from './ownership.ts';
+import { ownedMetadata } from '../../resources/custom-metadata.ts';
 
 /** ServiceMonitors are not watched, so poll: the CRD may be installed or the object deleted. */
 const RECHECK_MS = 300_000;
@@ -115,7 +116,7 @@ function serviceMonitor(
   owner: OwnerReference,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   return {
-    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: ownedMetadata({ namespace, name }, owner),
     spec: {
       selector: { matchLabels: selectorLabels(name) },
       targetLabels: [LABELS.cluster],

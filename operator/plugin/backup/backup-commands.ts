@@ -1,17 +1,19 @@
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { atomicClusterSpecSchema } from '../../api/atomic-cluster.ts';
 import type { RestoreSource } from '../../api/backup-spec.ts';
 import type { CommandContext } from '../io/dependencies.ts';
 import { UsageError } from '../io/failure.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';
-import { outputOption, parseReplicas, parseVersion, timeoutOption } from '../io/options.ts';
-import { locationOf, locationOptions, type LocationFlags } from './location-flags.ts';
+import {
+  outputOption,
+  parseReplicas,
+  parseVersion,
+  timeoutOption,
+  type WaitFlags,
+} from '../io/options.ts';
+import { locationOf, type LocationFlags, withLocationOptions } from './location-flags.ts';
 import { restoreCluster, type RestoreRequest } from './restore-cluster.ts';
 import { takeBackup } from './take-backup.ts';
-
-type ContextOf = (command: Command) => CommandContext;
-
-type WaitFlags = { readonly wait: boolean; readonly timeout: number };
 
 type BackupFlags = LocationFlags &
   WaitFlags & { readonly to?: string; readonly output: 'text' | 'json' };
@@ -28,47 +30,39 @@ type RestoreFlags = LocationFlags &
     readonly dryRun?: boolean;
   };
 
-export function backupCommand(contextOf: ContextOf): Command {
-  const command = new Command('backup')
-    .argument('<NAME>')
+/** Adds `kubectl atomic backup` and `kubectl atomic restore`. */
+export function addBackupCommands(program: Command, context: () => CommandContext): void {
+  const backup = program
+    .command('backup <NAME>')
     .description('Take a backup of a cluster, and wait until it has been verified.')
     .option('--to <url>', 's3://BUCKET/PREFIX (default: spec.backup.destination)');
-  for (const option of locationOptions()) command.addOption(option);
-  command
+  withLocationOptions(backup)
     .option('--no-wait', 'exit as soon as the backup is requested')
     .addOption(timeoutOption('how long to wait for the backup', '1h'))
-    .addOption(outputOption());
-  return command.action((name: string) => {
-    const flags = command.opts<BackupFlags>();
-    const { to, wait, timeout: timeoutMs, output } = flags;
-    const destination = locationOf(['--to', to], flags);
-    return takeBackup(name, { destination, wait, timeoutMs, output }, contextOf(command));
-  });
-}
-
-export function restoreCommand(contextOf: ContextOf): Command {
-  const command = new Command('restore')
+    .addOption(outputOption())
+    .action((name: string, flags: BackupFlags) =>
+      takeBackup(name, { ...flags, destination: locationOf(['--to', flags.to], flags) }, context()),
+    );
+  const restore = program
+    .command('restore')
     .argument('<NAME>', 'name of the new cluster')
     .description('Create a cluster from a backup or copied volumes, and wait until it is ready.')
     .option('--backup <name>', 'restore this AtomicBackup')
     .option('--volumes <cluster>', 'restore from the copied claims data-CLUSTER-N')
     .option('--from <url>', 'restore this s3:// backup, or the newest one in this folder');
-  for (const option of locationOptions()) command.addOption(option);
-  command
+  withLocationOptions(restore)
     .option('--replicas <n>', 'spec.replicas of the new cluster', parseReplicas)
     .option('--version <tag>', 'spec.version of the new cluster', parseVersion)
     .option('--storage-size <quantity>', "size of each member's volume")
     .option('--storage-class <name>', "storage class of the members' volumes")
     .option('--dry-run', 'only print the AtomicCluster, so that you can add settings and apply it')
     .option('--no-wait', 'exit as soon as the cluster is created')
-    .addOption(timeoutOption('how long to wait for the cluster', '1h'));
-  return command.action((name: string) => {
-    const flags = command.opts<RestoreFlags>();
-    const { dryRun = false, wait, timeout: timeoutMs } = flags;
-    const request = { restoreFrom: sourceOf(flags), settings: settingsOf(flags) };
-    requireValid(request);
-    return restoreCluster(name, { ...request, dryRun, wait, timeoutMs }, contextOf(command));
-  });
+    .addOption(timeoutOption('how long to wait for the cluster', '1h'))
+    .action((name: string, flags: RestoreFlags) => {
+      const request = { restoreFrom: sourceOf(flags), settings: settingsOf(flags) };
+      requireValid(request);
+      return restoreCluster(name, { ...flags, ...request }, context());
+    });
 }
 
 function sourceOf(flags: RestoreFlags): RestoreSource {

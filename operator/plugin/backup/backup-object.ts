@@ -1,10 +1,4 @@
-import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
-import type { Permission } from '../kube/permissions.ts';
-
-/** Returns the RBAC permission for `verb` on AtomicBackups. */
-export function backupPermission(verb: string, namespace: string): Permission {
-  return { verb, resource: `${ATOMIC_BACKUP.plural}.${ATOMIC_BACKUP.group}`, namespace };
-}
+import type { AtomicBackupObject } from '../../api/atomic-backup.ts';
 
 /** Formats the phase of a backup, with the reason and message of its condition, as one line. */
 export function phaseLine({ status }: AtomicBackupObject): string {

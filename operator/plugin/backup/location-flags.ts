@@ -1,4 +1,4 @@
-import { Option } from 'commander';
+import type { Command } from 'commander';
 import { backupLocationSchema, type BackupLocation } from '../../api/backup-spec.ts';
 import { locationRejection } from '../../resources/backup-location.ts';
 import { UsageError } from '../io/failure.ts';
@@ -24,14 +24,13 @@ const EXPECTED: Readonly<Record<string, string>> = {
   path: '--path must be a relative path, such as daily/counters',
 };
 
-export function locationOptions(): readonly Option[] {
-  return [
-    new Option('--s3-endpoint <url>', 'URL of an S3-compatible service (default: Amazon S3)'),
-    new Option('--s3-region <name>', 'region of the bucket'),
-    new Option('--s3-secret <name>', 'Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'),
-    new Option('--claim <name>', 'PersistentVolumeClaim to use instead of a bucket'),
-    new Option('--path <directory>', 'directory on that claim (default: its root)'),
-  ];
+export function withLocationOptions(command: Command): Command {
+  return command
+    .option('--s3-endpoint <url>', 'URL of an S3-compatible service (default: Amazon S3)')
+    .option('--s3-region <name>', 'region of the bucket')
+    .option('--s3-secret <name>', 'Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY')
+    .option('--claim <name>', 'PersistentVolumeClaim to use instead of a bucket')
+    .option('--path <directory>', 'directory on that claim (default: its root)');
 }
 
 /**

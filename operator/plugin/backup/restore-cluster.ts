@@ -8,18 +8,17 @@ import { apiVersionOf } from '../../controller/kubernetes-object.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
-import { clusterPermission, createCluster } from '../kube/clusters.ts';
+import { createCluster } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';
-import { withPermission } from '../kube/permissions.ts';
-import { backupPermission, phaseLine } from './backup-object.ts';
+import { phaseLine } from './backup-object.ts';
+import { required } from '../kube/permissions.ts';
+import type { WaitFlags } from '../io/options.ts';
 
-export type RestoreRequest = {
+export type RestoreRequest = WaitFlags & {
   readonly restoreFrom: RestoreSource;
   /** The other fields of the new cluster's spec. */
   readonly settings: NonNullable<AtomicClusterObject['spec']>;
-  readonly dryRun: boolean;
-  readonly wait: boolean;
-  readonly timeoutMs: number;
+  readonly dryRun?: boolean;
 };
 
 /**
@@ -28,7 +27,7 @@ export type RestoreRequest = {
  */
 export async function restoreCluster(
   name: string,
-  { restoreFrom, settings, dryRun, wait, timeoutMs }: RestoreRequest,
+  { restoreFrom, settings, dryRun = false, wait, timeout: timeoutMs }: RestoreRequest,
   context: CommandContext,
 ): Promise<void> {
   const { deps, terminal } = context;
@@ -66,9 +65,10 @@ async function createOrResume(
   const { api, namespace } = deps;
   const { name } = desired.metadata;
   const object = `atomiccluster.${ATOMIC_CLUSTER.group}/${name}`;
-  const existing = await withPermission(clusterPermission('get', namespace), () =>
-    api.get<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace, name }),
-  );
+  const existing = await required(api).get<AtomicClusterObject>(ATOMIC_CLUSTER, {
+    namespace,
+    name,
+  });
   if (existing !== undefined) {
     requireSameRestore(existing, desired);
     terminal.print(`${object} unchanged (already being restored from this source)`);
@@ -99,9 +99,7 @@ function requireSameRestore(existing: AtomicClusterObject, desired: AtomicCluste
 /** The source of a cluster is immutable, so a wrong one is rejected before the cluster exists. */
 async function requireComplete(name: string, deps: PluginDependencies): Promise<void> {
   const { api, namespace, targetFlags } = deps;
-  const backup = await withPermission(backupPermission('get', namespace), () =>
-    api.get<AtomicBackupObject>(ATOMIC_BACKUP, { namespace, name }),
-  );
+  const backup = await required(api).get<AtomicBackupObject>(ATOMIC_BACKUP, { namespace, name });
   if (backup?.status?.phase === 'Complete') return;
   const cause =
     backup === undefined ? `not found in namespace ${namespace}` : `is ${phaseLine(backup)}`;

@@ -6,23 +6,22 @@ import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
 import { findActive } from '../kube/clusters.ts';
 import { followObject } from '../kube/follow-object.ts';
-import { withPermission } from '../kube/permissions.ts';
 import { omitUndefined } from '../io/omit-undefined.ts';
-import { backupPermission, phaseLine } from './backup-object.ts';
+import { phaseLine } from './backup-object.ts';
 import { restoreCommandText } from './location-flags.ts';
+import type { WaitFlags } from '../io/options.ts';
+import { required } from '../kube/permissions.ts';
 
-export type BackupRequest = {
+type BackupRequest = WaitFlags & {
   /** Default: the cluster's `spec.backup.destination`. */
   readonly destination: BackupLocation | undefined;
-  readonly wait: boolean;
-  readonly timeoutMs: number;
   readonly output: 'text' | 'json';
 };
 
 /** `kubectl atomic backup`: creates an AtomicBackup, and follows it until it has been verified. */
 export async function takeBackup(
   cluster: string,
-  { destination, wait, timeoutMs, output }: BackupRequest,
+  { destination, wait, timeout: timeoutMs, output }: BackupRequest,
   { deps, terminal }: CommandContext,
 ): Promise<void> {
   const { spec } = await findActive(cluster, deps);
@@ -62,9 +61,7 @@ async function createBackup(
     spec: { clusterName, ...omitUndefined({ destination }) },
   };
   try {
-    return await withPermission(backupPermission('create', namespace), () =>
-      api.create(ATOMIC_BACKUP, backup),
-    );
+    return await required(api).create(ATOMIC_BACKUP, backup);
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 404) throw error;
     throw new PluginError(

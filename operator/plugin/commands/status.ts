@@ -7,13 +7,9 @@ import { omitUndefined } from '../io/omit-undefined.ts';
 import { observeCluster } from '../observe/observe-cluster.ts';
 import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
 import { eventLines, listText, summaryText, type SummaryRow } from './summary-text.ts';
-import { showView, type View } from '../render/view.ts';
+import { showView, type View, type ViewFlags } from '../render/view.ts';
 
-export type StatusFlags = {
-  readonly allNamespaces?: boolean;
-  readonly watch?: boolean;
-  readonly output: 'text' | 'json';
-};
+export type StatusFlags = ViewFlags & { readonly allNamespaces?: boolean };
 
 /** `kubectl atomic status`: prints one cluster in detail, or several as a list. */
 export async function showStatus(

@@ -1,8 +1,8 @@
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
 import type { CommandContext } from '../io/dependencies.ts';
-import { clusterPermission, findCluster } from '../kube/clusters.ts';
-import { withPermission } from '../kube/permissions.ts';
+import { findCluster } from '../kube/clusters.ts';
+import { required } from '../kube/permissions.ts';
 
 const FIELD_MANAGER = 'kubectl-atomic';
 
@@ -55,8 +55,10 @@ export async function setSwitch(
   }
   const { namespace } = deps;
   const body = { spec: { [field]: value } };
-  await withPermission(clusterPermission('patch', namespace), () =>
-    deps.api.patch(ATOMIC_CLUSTER, { namespace, name }, { body, fieldManager: FIELD_MANAGER }),
+  await required(deps.api).patch(
+    ATOMIC_CLUSTER,
+    { namespace, name },
+    { body, fieldManager: FIELD_MANAGER },
   );
   const isStopped = field === 'hibernate' && spec.paused === true;
   const isRecovering = value && conditionOf(status, 'RecoveryRequired')?.status === 'True';

@@ -9,18 +9,20 @@ import type { CommandContext, OpenReplica, PluginDependencies } from '../io/depe
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
 import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';
-import { withPermission } from '../kube/permissions.ts';
+import { withPermission, required } from '../kube/permissions.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
 const POLL_INTERVAL_MS = 200;
 
+export type TransferFlags = { readonly to: string; readonly timeout: number };
+
 /** `kubectl atomic transfer-leader`: transfers leadership and waits until the target is leader. */
 export async function transferLeader(
   name: string,
-  { to, timeoutMs }: { readonly to: string; readonly timeoutMs: number },
+  { to, timeout: timeoutMs }: TransferFlags,
   { deps, terminal }: CommandContext,
 ): Promise<void> {
-  const { namespace } = deps;
+  const { api, namespace } = deps;
   const observation = await observeCluster(await findCluster(name, deps), deps);
   const transferee = transfereeOf(observation, to);
   const leader = leaderOf(observation);
@@ -28,7 +30,9 @@ export async function transferLeader(
     terminal.print(`${to} is already the leader`);
     return;
   }
-  const secret = secretToSend(await readSecret(authSecretName(name), deps));
+  const secret = secretToSend(
+    await required(api).get(SECRETS, { namespace, name: authSecretName(name) }),
+  );
   if (secret === '') {
     const advice = 'wait for the operator to recreate it';
     throw new PluginError(`the Secret ${authSecretName(name)} is missing or empty; ${advice}`);
@@ -73,14 +77,6 @@ function leaderOf({
   );
 }
 
-function readSecret(
-  name: string,
-  { api, namespace }: PluginDependencies,
-): Promise<SecretObject | undefined> {
-  const permission = { verb: 'get', resource: 'secrets', namespace };
-  return withPermission(permission, () => api.get<SecretObject>(SECRETS, { namespace, name }));
-}
-
 /** Returns the TLS settings for calling members, or undefined if the spec does not enable TLS. */
 async function readTls(
   { observed: { namespace, name, spec } }: ClusterObservation,
@@ -89,7 +85,10 @@ async function readTls(
   if (spec.tls === undefined) return undefined;
   const { secretName } = spec.tls;
   const serverNames = memberCertificateName({ namespace, name });
-  const secret = await readSecret(secretName, deps);
+  const secret = await required(deps.api).get<SecretObject>(SECRETS, {
+    namespace,
+    name: secretName,
+  });
   try {
     const identity = identityIn(secret, serverNames);
     // A member may not have switched to TLS yet.

@@ -2,6 +2,9 @@ import { InvalidArgumentError, Option } from 'commander';
 import { REPLICAS_MAX } from '../../api/voters.ts';
 import { durationMs } from '../../api/duration.ts';
 
+/** `timeout` is in milliseconds. */
+export type WaitFlags = { readonly wait: boolean; readonly timeout: number };
+
 export function outputOption(): Option {
   return new Option('-o, --output <format>', 'output format')
     .choices(['text', 'json'])

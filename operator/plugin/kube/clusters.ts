@@ -3,17 +3,10 @@ import type { AtomicClusterObject } from '../../observation/kubernetes-objects.t
 import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';
 import type { PluginDependencies } from '../io/dependencies.ts';
-import { withPermission, type Permission } from './permissions.ts';
-
-const RESOURCE = `${ATOMIC_CLUSTER.plural}.${ATOMIC_CLUSTER.group}`;
+import { required } from './permissions.ts';
 
 /** The AtomicCluster CRD is not installed. */
 class UnknownKind extends PluginError {}
-
-/** Returns the RBAC permission for `verb` on AtomicClusters. */
-export function clusterPermission(verb: string, namespace: string | undefined): Permission {
-  return { verb, resource: RESOURCE, namespace };
-}
 
 /** Gets an AtomicCluster. @throws PluginError if it does not exist or the CRD is not installed. */
 export async function findCluster(
@@ -21,10 +14,7 @@ export async function findCluster(
   deps: Pick<PluginDependencies, 'api' | 'namespace'>,
 ): Promise<AtomicClusterObject> {
   const { api, namespace } = deps;
-  const key = { namespace, name };
-  const found = await withPermission(clusterPermission('get', namespace), () =>
-    api.get<AtomicClusterObject>(ATOMIC_CLUSTER, key),
-  );
+  const found = await required(api).get<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace, name });
   if (found !== undefined) return found;
   throw new PluginError(
     `AtomicCluster ${name} not found in namespace ${namespace}; ${await othersText(deps)}`,
@@ -52,9 +42,7 @@ export async function createCluster(
   { api, namespace }: Pick<PluginDependencies, 'api' | 'namespace'>,
 ): Promise<AtomicClusterObject> {
   try {
-    return await withPermission(clusterPermission('create', namespace), () =>
-      api.create(ATOMIC_CLUSTER, cluster),
-    );
+    return await required(api).create(ATOMIC_CLUSTER, cluster);
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 404) throw error;
     throw new PluginError(
@@ -73,9 +61,7 @@ export async function listClusters(
   namespace: string | undefined,
 ): Promise<readonly AtomicClusterObject[]> {
   try {
-    const { items } = await withPermission(clusterPermission('list', namespace), () =>
-      api.list<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace }),
-    );
+    const { items } = await required(api).list<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace });
     return items;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 404) throw error;

@@ -1,5 +1,7 @@
 import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';
+import type { ResourceType } from '../../controller/kubernetes-object.ts';
+import type { PluginDependencies } from '../io/dependencies.ts';
 
 /** An RBAC permission. */
 export type Permission = {
@@ -76,4 +78,31 @@ export async function withPermission<T>(
         `check with ${canI(permission)} (${error.message})`,
     );
   }
+}
+
+/** Returns the permission for `verb` on a kind of resource. */
+export function permissionFor(
+  verb: string,
+  { plural, group }: ResourceType,
+  namespace?: string,
+): Permission {
+  return { verb, resource: group === '' ? plural : `${plural}.${group}`, namespace };
+}
+
+/** Returns an API whose requests throw a PluginError that names the permission if it is denied. */
+export function required(api: PluginDependencies['api']): PluginDependencies['api'] {
+  return {
+    get: (type, key) =>
+      withPermission(permissionFor('get', type, key.namespace), () => api.get(type, key)),
+    list: (type, where) =>
+      withPermission(permissionFor('list', type, where?.namespace), () => api.list(type, where)),
+    create: (type, object) =>
+      withPermission(permissionFor('create', type, object.metadata.namespace), () =>
+        api.create(type, object),
+      ),
+    patch: (type, key, patch) =>
+      withPermission(permissionFor('patch', type, key.namespace), () =>
+        api.patch(type, key, patch),
+      ),
+  };
 }

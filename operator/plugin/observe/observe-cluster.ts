@@ -27,9 +27,10 @@ import { CLAIMS, NODES, PODS, STATEFUL_SETS, VOLUMES } from '../../resources/res
 import { podTemplate, templateHash } from '../../resources/stateful-set.ts';
 import { readPages, type Pages } from '../kube/status-page.ts';
 import type { PluginDependencies, PodKey } from '../io/dependencies.ts';
-import { listRecoveries, recoveryPermission, inProgress } from '../recover/find-recovery.ts';
-import { PermissionTracker, type Permission } from '../kube/permissions.ts';
+import { listRecoveries, inProgress } from '../recover/find-recovery.ts';
+import { PermissionTracker, type Permission, permissionFor } from '../kube/permissions.ts';
 import { observedReplicas } from './observed-group.ts';
+import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
 
 /** What the operator would observe and plan, as far as the user's permissions allow. */
 export type ClusterObservation = {
@@ -104,8 +105,9 @@ async function readRecovery(
   permissions: PermissionTracker,
 ): Promise<Observed['recovery']> {
   if (conditionOf(status, 'RecoveryRequired')?.status !== 'True') return undefined;
-  const all = await permissions.attempt(recoveryPermission('list', namespace), () =>
-    listRecoveries({ namespace, name }, api),
+  const all = await permissions.attempt(
+    permissionFor('list', ATOMIC_CLUSTER_RECOVERY, namespace),
+    () => listRecoveries({ namespace, name }, api),
   );
   return viewOf(inProgress(all ?? []));
 }
@@ -117,17 +119,14 @@ async function readObjects(
 ): Promise<ClusterObjects> {
   const { name, namespace = '' } = cluster.metadata;
   const where = { namespace, labelSelector: `${LABELS.cluster}=${name}` };
-  const permission = (verb: string, resource: string): Permission => ({
-    verb,
-    resource,
-    namespace,
-  });
   const [statefulSet, pods, claims] = await Promise.all([
-    permissions.attempt(permission('get', 'statefulsets.apps'), () =>
+    permissions.attempt(permissionFor('get', STATEFUL_SETS, namespace), () =>
       api.get<StatefulSetObject>(STATEFUL_SETS, { namespace, name }),
     ),
-    permissions.attempt(permission('list', 'pods'), () => api.list<PodObject>(PODS, where)),
-    permissions.attempt(permission('list', 'persistentvolumeclaims'), () =>
+    permissions.attempt(permissionFor('list', PODS, namespace), () =>
+      api.list<PodObject>(PODS, where),
+    ),
+    permissions.attempt(permissionFor('list', CLAIMS, namespace), () =>
       api.list<ClaimObject>(CLAIMS, where),
     ),
   ]);

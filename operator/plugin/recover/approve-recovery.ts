@@ -12,19 +12,18 @@ import { follow, printOutcome } from './follow.ts';
 import { checkApproval } from './check-approval.ts';
 import { lossText, survivorsText } from './plan-text.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
+import type { WaitFlags } from '../io/options.ts';
 
 const POLL_INTERVAL_MS = 250;
 /** Long enough for several readiness probes, which run every two seconds. */
 const READY_TIMEOUT_MS = 15_000;
 const FORBIDDEN = 403;
 
-export type ApproveFlags = {
+export type ApproveFlags = WaitFlags & {
   readonly plan: string;
   readonly acceptUnfenced?: readonly string[];
   readonly reopen?: 'Manual' | 'Automatic';
   readonly yes?: boolean;
-  readonly wait: boolean;
-  readonly timeout: number;
 };
 
 /** `kubectl atomic recover approve`: approves a plan and follows its execution. */

@@ -5,18 +5,11 @@ import { isFinished, type RecoveryObject } from '../../recovery/recovery-object.
 import type { ClusterName } from '../../api/names.ts';
 import { PluginError } from '../io/failure.ts';
 import type { PluginDependencies } from '../io/dependencies.ts';
-import { withPermission, type Permission } from '../kube/permissions.ts';
-
-const { plural, group } = ATOMIC_CLUSTER_RECOVERY;
+import { required } from '../kube/permissions.ts';
 
 export type RecoveryState = NonNullable<RecoveryStatus['state']>;
 
 type LookupDependencies = Pick<PluginDependencies, 'api' | 'namespace' | 'targetFlags'>;
-
-/** Returns the RBAC permission for `verb` on AtomicClusterRecoveries. */
-export function recoveryPermission(verb: string, namespace: string): Permission {
-  return { verb, resource: `${plural}.${group}`, namespace };
-}
 
 /** Lists all recoveries of a cluster, oldest first. @throws ApiError */
 export async function listRecoveries(
@@ -33,9 +26,7 @@ export async function recoveriesOf(
   { api, namespace }: Pick<PluginDependencies, 'api' | 'namespace'>,
 ): Promise<readonly RecoveryObject[]> {
   try {
-    return await withPermission(recoveryPermission('list', namespace), () =>
-      listRecoveries({ namespace, name: cluster }, api),
-    );
+    return await listRecoveries({ namespace, name: cluster }, required(api));
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 404) throw error;
     throw new PluginError(

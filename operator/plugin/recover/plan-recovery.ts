@@ -7,16 +7,9 @@ import { ordinalOf } from '../../api/names.ts';
 import { PluginError } from '../io/failure.ts';
 import { readPages } from '../kube/status-page.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
-import { PermissionTracker, withPermission } from '../kube/permissions.ts';
+import { PermissionTracker, required } from '../kube/permissions.ts';
 import { findActive } from '../kube/clusters.ts';
-import {
-  commandText,
-  isApproved,
-  recoveriesOf,
-  recoveryPermission,
-  stateOf,
-  inProgress,
-} from './find-recovery.ts';
+import { commandText, isApproved, recoveriesOf, stateOf, inProgress } from './find-recovery.ts';
 import { follow } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
 import { rejection } from './next-steps.ts';
@@ -87,9 +80,7 @@ async function requestPlan(
     spec: { clusterName: name, ...options },
   });
   try {
-    return await withPermission(recoveryPermission('create', namespace), () =>
-      api.create(ATOMIC_CLUSTER_RECOVERY, object),
-    );
+    return await required(api).create(ATOMIC_CLUSTER_RECOVERY, object);
   } catch (error) {
     if (!(error instanceof ApiError) || !error.isConflict) throw error;
     // The operator created the recovery first.

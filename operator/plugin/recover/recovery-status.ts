@@ -1,6 +1,6 @@
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import { showView, type View } from '../render/view.ts';
+import { showView, type View, type ViewFlags } from '../render/view.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { stateLine, recoveriesOf, stateOf, inProgress } from './find-recovery.ts';
 import type { CommandContext } from '../io/dependencies.ts';
@@ -9,7 +9,7 @@ import { recoveryText } from './recovery-text.ts';
 /** `kubectl atomic recover status`: prints the recovery in progress, or else the latest one. */
 export async function showRecovery(
   name: string,
-  flags: { readonly output: 'text' | 'json'; readonly watch?: boolean },
+  flags: ViewFlags,
   context: CommandContext,
 ): Promise<void> {
   const { deps } = context;

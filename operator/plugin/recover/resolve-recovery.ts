@@ -11,6 +11,7 @@ import {
 import { follow, printOutcome } from './follow.ts';
 import { rejection } from './next-steps.ts';
 import { requireApprover, updateRecovery } from './update-recovery.ts';
+import type { WaitFlags } from '../io/options.ts';
 
 type Resolution = {
   readonly resolution: RecoverySpec['resolution'];
@@ -73,7 +74,7 @@ export type ResolutionName = keyof typeof RESOLUTIONS;
 export async function resolveRecovery(
   which: ResolutionName,
   name: string,
-  { wait, timeout: timeoutMs }: { readonly wait: boolean; readonly timeout: number },
+  { wait, timeout: timeoutMs }: WaitFlags,
   context: CommandContext,
 ): Promise<void> {
   const { deps, terminal } = context;

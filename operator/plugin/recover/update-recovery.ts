@@ -6,8 +6,8 @@ import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { SUBJECT_ACCESS_REVIEWS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
 import type { PluginDependencies } from '../io/dependencies.ts';
-import { canI, withPermission } from '../kube/permissions.ts';
-import { recoveryPermission, requireRecoveryInProgress } from './find-recovery.ts';
+import { canI, permissionFor, required } from '../kube/permissions.ts';
+import { requireRecoveryInProgress } from './find-recovery.ts';
 
 /** The operator may update the status between our read and our patch, which causes a conflict. */
 const ATTEMPTS_MAX = 5;
@@ -45,12 +45,10 @@ function patch(
   { api, namespace }: PluginDependencies,
 ): Promise<RecoveryObject> {
   const body = { metadata: { resourceVersion }, spec };
-  return withPermission(recoveryPermission('patch', namespace), () =>
-    api.patch<RecoveryObject>(
-      ATOMIC_CLUSTER_RECOVERY,
-      { namespace, name },
-      { body, fieldManager: 'kubectl-atomic' },
-    ),
+  return required(api).patch<RecoveryObject>(
+    ATOMIC_CLUSTER_RECOVERY,
+    { namespace, name },
+    { body, fieldManager: 'kubectl-atomic' },
   );
 }
 
@@ -78,7 +76,7 @@ type Review = KubernetesObject & {
  * @throws PluginError if the permission is missing.
  */
 export async function requireApprover({ api, namespace }: PluginDependencies): Promise<void> {
-  const permission = recoveryPermission(APPROVE_VERB, namespace);
+  const permission = permissionFor(APPROVE_VERB, ATOMIC_CLUSTER_RECOVERY, namespace);
   const { plural: resource, group } = ATOMIC_CLUSTER_RECOVERY;
   const review: Review = {
     metadata: { name: '' },

@@ -7,7 +7,7 @@ import type { Terminal } from '../io/terminal.ts';
 const REFRESH_INTERVAL_MS = 1_000;
 const REFRESH_FAILED = '\n\nshowing the last known state; cannot refresh: ';
 
-type ViewFlags = { readonly watch?: boolean; readonly output: 'text' | 'json' };
+export type ViewFlags = { readonly watch?: boolean; readonly output: 'text' | 'json' };
 
 /** The output of a command at one moment, in each output format. */
 export type View = {

@@ -14,7 +14,7 @@ const CHANGED = 'the observed state has changed';
 export function approvedStep(observation: Execution): Decision {
   const { status, spec, cluster, plan, survivors } = observation;
   const unresponsive = inPhase(survivors, 'unresponsive');
-  if (unresponsive.length > 0 && cluster?.deleting !== true)
+  if (unresponsive.length > 0 && !cluster.deleting)
     return unresponsiveStep(observation, unresponsive);
   const end = revertedStep(observation) ?? notNeededStep(observation, plan);
   if (end !== undefined) return end;

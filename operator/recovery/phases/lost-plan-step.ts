@@ -93,17 +93,14 @@ function lostPlanEnd(observation: RecoveryObservation): Decision {
  * known to be lost, and not in acceptMissing. A member that was unreadable at planning time had to
  * be listed in acceptMissing, so it cannot be a survivor.
  */
-function unreadMembers({
-  inventory,
-  spec,
-  ...observation
-}: RecoveryObservation): readonly ObservedMember[] {
+function unreadMembers(observation: RecoveryObservation): readonly ObservedMember[] {
+  const { inventory, spec } = observation;
   const voters = new Set(inventory.members.flatMap(({ report }) => report?.voters ?? []));
   return inventory.members.filter(
     ({ name, ordinal, votes, report }) =>
       (votes || voters.has(ordinal)) &&
       report === undefined &&
-      !isLost({ inventory, spec, ...observation }, name) &&
+      !isLost(observation, name) &&
       !spec.acceptMissing.includes(name) &&
       (spec.survivors.length === 0 || spec.survivors.includes(name)),
   );

@@ -14,7 +14,7 @@ export function planningStep(observation: RecoveryObservation): Decision {
     return { state: 'Aborted', message, plan: status.plan };
   }
   // A reset that another recovery left unfinished needs attention even if there is a leader.
-  const leftover = observation.cluster?.deleting === true ? undefined : leftoverStep(observation);
+  const leftover = observation.cluster.deleting ? undefined : leftoverStep(observation);
   return leftover ?? notNeededStep(observation, status.plan) ?? assessedStep(observation);
 }
 
@@ -31,7 +31,7 @@ export function notNeededStep(
 function assessedStep(observation: RecoveryObservation): Decision {
   const { status, cluster, assessment } = observation;
   const { state = 'Detected' } = status;
-  const { graceMs = 0, noLeaderForMs = 0 } = cluster ?? {};
+  const { graceMs, noLeaderForMs } = cluster;
   // A restarted operator counts from zero, so the grace period applies only in state Detected.
   if (state === 'Detected' && noLeaderForMs < graceMs) {
     const message = `no leader for ${seconds(noLeaderForMs)}; the disks will be read after ${seconds(graceMs)}`;

@@ -21,15 +21,14 @@ function decide(observation: RecoveryObservation): Decision {
   const { state, message = '', plan } = observation.status;
   if (state !== undefined && isFinal(state)) return { state, message, plan };
   const step = preconditionFailure(observation) ?? nextStep(observation);
-  return observation.cluster?.paused === true || observation.cluster?.hibernate === true
+  return observation.cluster.paused || observation.cluster.hibernate
     ? pausedStep(observation, step)
     : step;
 }
 
 function preconditionFailure(observation: RecoveryObservation): Decision | undefined {
-  const { cluster, inventory, spec, status, olderUnfinished } = observation;
+  const { inventory, spec, status, olderUnfinished } = observation;
   const failed = (message: string): Decision => ({ state: 'Failed', message, plan: status.plan });
-  if (cluster === undefined) return failed(`AtomicCluster ${spec.clusterName} does not exist`);
   const { plan, state } = status;
   const { clusterID } = inventory;
   if (plan !== undefined && clusterID !== '' && plan.clusterID !== clusterID) {
@@ -58,7 +57,7 @@ function nextStep(observation: RecoveryObservation): Decision {
   if (plan !== undefined) {
     return stepWithPlan({ ...observation, plan, survivors: survivorsOf(observation, plan) });
   }
-  const isPlanning = spec.approvedPlanHash === '' || cluster?.deleting === true;
+  const isPlanning = spec.approvedPlanHash === '' || cluster.deleting;
   return isPlanning ? planningStep(observation) : lostPlanStep(observation);
 }
 
@@ -83,7 +82,7 @@ function stepWithPlan(observation: Execution): Decision {
 function pausedStep(observation: RecoveryObservation, step: Decision): Decision {
   const { cluster, status } = observation;
   if (isFinal(step.state) || (step.call === undefined && !hasStarted(step.state))) return step;
-  const why = cluster?.paused === true ? 'spec.paused is set' : 'the cluster is hibernating';
+  const why = cluster.paused ? 'spec.paused is set' : 'the cluster is hibernating';
   const { state = 'Detected', message = '' } = status;
   // Keep the reason why the plan became stale unchanged.
   const reported =

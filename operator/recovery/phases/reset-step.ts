@@ -15,7 +15,7 @@ export function preparedStep(observation: Execution): Decision {
   const { plan, survivors } = observation;
   const abortReason = abortReasonFor(observation);
   const unresponsive = inPhase(survivors, 'unresponsive');
-  if (unresponsive.length > 0 && observation.cluster?.deleting !== true) {
+  if (unresponsive.length > 0 && !observation.cluster.deleting) {
     return unresponsiveStep(observation, unresponsive, abortReason);
   }
   const prepared = inPhase(survivors, 'prepared');
@@ -71,7 +71,7 @@ function isConfirmed({ lastCall, plan }: Execution, members: readonly Survivor[]
 /** Returns the next step once a survivor has committed. Only an administrator starts a rollback. */
 export function committedStep(observation: Execution): Decision {
   const { plan } = observation;
-  if (observation.cluster?.deleting === true) {
+  if (observation.cluster.deleting) {
     const message =
       `the cluster is being deleted in the middle of plan ${plan.hash}; retained disks may ` +
       `have lineage ${plan.newLineage}`;

@@ -144,7 +144,7 @@ function isUnopened({ hash }: RecoveryPlan, report: DiskReport | undefined): boo
 
 function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): Decision {
   const { group } = observation;
-  const { replicas = 0 } = observation.cluster ?? {};
+  const { replicas } = observation.cluster;
   const voters = group?.voters ?? [];
   const present = voters.filter(({ participating }) => participating);
   const isComplete = voters.length === replicas && present.length === replicas;
@@ -168,7 +168,7 @@ function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): De
  * Whether the majority was lost again. The recovery must then fail, or it would block a new one.
  */
 function isLostAgain({ status, group, cluster }: RecoveryObservation): boolean {
-  if (status.state !== 'Rejoining' || group !== undefined || cluster === undefined) return false;
+  if (status.state !== 'Rejoining' || group !== undefined) return false;
   return cluster.noLeaderForMs >= cluster.graceMs;
 }
 

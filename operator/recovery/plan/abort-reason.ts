@@ -112,7 +112,7 @@ const stale = (message: string): AbortReason => ({ state: 'Stale', message });
 
 /** Returns why no recovery is needed, or undefined if one may be. */
 export function notNeeded({ cluster, group, inventory }: RecoveryObservation): string | undefined {
-  if (cluster?.deleting === true) return 'the cluster is being deleted';
+  if (cluster.deleting) return 'the cluster is being deleted';
   if (group === undefined) return undefined;
   const leader = group.leader === undefined ? 'a member' : podName(inventory.name, group.leader);
   return `no longer needed: ${leader} is the leader and has a quorum`;

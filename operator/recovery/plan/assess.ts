@@ -6,7 +6,7 @@ import { classify, readOffline } from '../inventory/classify.ts';
 import { knownVoters, type KnownVoters } from '../inventory/known-voters.ts';
 import { leftBehind } from './left-behind.ts';
 import { lossOf, type LossBound } from './loss.ts';
-import { planHash } from './plan-hash.ts';
+import { planHash, type PlanFacts } from './plan-hash.ts';
 import { canDecide, holdCommitted, mayDecide, mayDecideShrunk } from './quorums.ts';
 import { isMoreUpToDate, mostUpToDate, type Readable } from '../inventory/readable.ts';
 import type { Assessment, ProposedPlan } from '../recovery-observation.ts';
@@ -131,10 +131,8 @@ function superseded({ lineage }: Inventory, member: ObservedMember): readonly Re
   return isSuperseded ? [{ ...member, report }] : [];
 }
 
-type Facts = Omit<Parameters<typeof planHash>[0], 'kept'>;
-
 function planOf(
-  facts: Facts,
+  facts: Omit<PlanFacts, 'kept'>,
   bound: LossBound,
   {
     losslessAlternatives,

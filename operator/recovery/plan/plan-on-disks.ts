@@ -1,11 +1,10 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { podName } from '../../api/names.ts';
-import type { DiskReport, LogPosition, ObservedMember } from '../inventory/inventory.ts';
+import type { LogPosition } from '../inventory/inventory.ts';
 import type { RecoveryObservation } from '../recovery-observation.ts';
+import { isMoreUpToDate, type Readable } from '../inventory/readable.ts';
 
 const REBUILT = 'not known: the text of the plan was lost after its approval';
-
-type Reported = ObservedMember & { readonly report: DiskReport };
 
 /**
  * Rebuilds the approved plan from the disks that committed it, for when the status has lost the
@@ -55,7 +54,7 @@ export function isRebuilt({ loss }: Pick<RecoveryPlan, 'loss'>): boolean {
   return loss === REBUILT;
 }
 
-type Found = { readonly member: Reported; readonly newLineage: string };
+type Found = { readonly member: Readable; readonly newLineage: string };
 
 /**
  * Returns the voters of the new lineage: the survivors, and any members that joined after a reopen.
@@ -80,7 +79,5 @@ function lineageBegunBy(hash: string, path: string): string | undefined {
 }
 
 function longest(ends: readonly LogPosition[]): LogPosition {
-  return ends.reduce((a, b) =>
-    b.term > a.term || (b.term === a.term && b.index > a.index) ? b : a,
-  );
+  return ends.reduce((a, b) => (isMoreUpToDate(b, a) ? b : a));
 }

@@ -17,7 +17,7 @@ import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resourc
 import { silentLogger } from '../../../proto/model/logger.ts';
 
 function byNamespace<T extends KubernetesObject>(): ObjectStore<T> {
-  return new ObjectStore<T>({ namespace: ({ metadata }) => [metadata.namespace ?? ''] });
+  return new ObjectStore<T>(({ metadata }) => metadata.namespace);
 }
 
 /**

@@ -261,7 +261,7 @@ export class FakeGroup implements CheckedWorld, FakeProcesses {
 
   /** Marks the disks of deleted claims as lost. */
   #endDisks(): void {
-    const claims = this.#view.claims.byIndex('namespace', this.#cluster.namespace);
+    const claims = this.#view.claims.byIndex(this.#cluster.namespace);
     const kept = new Set(claims.map(({ metadata }) => metadata.uid));
     for (const [claimUid, disk] of this.#disksOfClaims) if (!kept.has(claimUid)) disk.lost = true;
   }

@@ -6,7 +6,6 @@ import type { ObjectStore } from '../../../operator/controller/object-store.ts';
 import { CLAIMS, PODS } from '../../../operator/resources/resource-types.ts';
 
 const NODES = 5;
-const BY_NAMESPACE = 'namespace';
 
 /** The simulated processes in the pods. */
 export type FakeProcesses = {
@@ -46,7 +45,7 @@ export class FakeNodes {
   }
 
   pods(): readonly PodObject[] {
-    return this.#options.pods.byIndex(BY_NAMESPACE, this.#options.namespace);
+    return this.#options.pods.byIndex(this.#options.namespace);
   }
 
   /** Performs the next action for each pod; resolves when all have finished. */

@@ -213,7 +213,7 @@ export class KillRun {
   /** Checks that exactly the claims of removed members have the quarantine annotation. */
   #claimsDiffer(desired: number): string | undefined {
     const { claims } = this.#options.view;
-    const all = claims.byIndex('namespace', this.#cluster.namespace);
+    const all = claims.byIndex(this.#cluster.namespace);
     const marked = all.map(({ metadata }) => {
       const ordinal = ordinalOf(`data-${NAME}`, metadata.name) ?? Infinity;
       return { ordinal, isMarked: metadata.annotations?.[ANNOTATIONS.quarantinedAt] !== undefined };

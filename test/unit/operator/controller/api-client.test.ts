@@ -147,12 +147,12 @@ describe('ApiClient', () => {
     },
     {
       what: 'applies',
-      call: () => client.apply(WIDGETS, widget('a'), { fieldManager: 'me', dryRun: true }),
+      call: () => client.apply(WIDGETS, widget('a'), { fieldManager: 'me' }),
       sent: {
         method: 'PATCH',
         path: OBJECT,
         contentType: 'application/apply-patch+yaml',
-        query: { fieldManager: 'me', force: 'true', dryRun: 'All' },
+        query: { fieldManager: 'me', force: 'true' },
       },
       body: { ...TYPE, ...widget('a') },
     },

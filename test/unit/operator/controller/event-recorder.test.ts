@@ -17,7 +17,7 @@ const REGARDING = {
   metadata: { name: 'a', namespace: 'demo', uid: 'uid-a', resourceVersion: '7' },
 };
 
-function setUp(options: { burst?: number } = {}) {
+function setUp() {
   const clock = new FakeClock();
   const faults: ApiError[] = [];
   const server = new FakeApiServer({
@@ -36,7 +36,6 @@ function setUp(options: { burst?: number } = {}) {
     reportingInstance: 'operator-0',
     newSuffix: () => `s${++suffixes}`,
     metrics: { failed: () => counts.failed++, dropped: () => counts.dropped++ },
-    ...options,
   });
   const record = async (event: Partial<RecordedEvent> = {}): Promise<void> => {
     const usual = { regarding: REGARDING, type: 'Normal', reason: 'Scaled' } as const;
@@ -131,12 +130,12 @@ describe('EventRecorder', () => {
   });
 
   it('limits each object separately', async () => {
-    const { record, events } = setUp({ burst: 1 });
+    const { record, events } = setUp();
     const other = { ...REGARDING, metadata: { ...REGARDING.metadata, name: 'b', uid: 'uid-b' } };
-    await record();
-    await record({ note: 'one too many' });
+    for (let at = 0; at <= 25; at++) await record({ note: `event ${at}` });
     await record({ regarding: other });
-    expect(events().map(({ regarding }) => regarding.name)).toEqual(['a', 'b']);
+    const names = events().map(({ regarding }) => regarding.name);
+    expect(names).toEqual([...Array<string>(25).fill('a'), 'b']);
   });
 
   it('logs and counts an event that cannot be sent, and sends the next', async () => {

@@ -232,16 +232,6 @@ describe('LeaderElection', () => {
     await a.running;
     expect([a.state.ended, spec()?.holderIdentity]).toEqual(['Error: work failed', '']);
   });
-
-  it.each([{ renewDeadlineMs: 15_000 }, { retryPeriodMs: 10_000 }, { leaseDurationMs: 9_000 }])(
-    'rejects inconsistent durations: %j',
-    (times) => {
-      const { clock, server } = setUp();
-      expect(() => candidate('a', clock, { api: server, ...times })).toThrow(
-        'leader election needs',
-      );
-    },
-  );
 });
 
 describe('the leader', () => {

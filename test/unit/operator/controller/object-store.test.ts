@@ -2,8 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import { ObjectStore } from '../../../../operator/controller/object-store.ts';
 
-const byOwner = ({ metadata }: KubernetesObject): readonly string[] =>
-  (metadata.ownerReferences ?? []).map(({ uid }) => uid);
+const byOwner = ({ metadata }: KubernetesObject) => metadata.ownerReferences?.[0]?.uid;
 
 function pod(name: string, owners: readonly string[] = [], resourceVersion = '1') {
   const ownerReferences = owners.map((uid) => ({
@@ -21,27 +20,28 @@ function namesOf(objects: readonly KubernetesObject[]): readonly string[] {
 
 describe('ObjectStore', () => {
   it('finds objects by key and by index, also after they changed', () => {
-    const store = new ObjectStore({ byOwner });
+    const store = new ObjectStore(byOwner);
     store.set(pod('a', ['x']));
-    store.set(pod('b', ['x', 'y']));
-    expect(namesOf(store.byIndex('byOwner', 'x'))).toEqual(['a', 'b']);
+    store.set(pod('b', ['x']));
+    store.set(pod('c', ['y']));
+    expect(namesOf(store.byIndex('x'))).toEqual(['a', 'b']);
     store.set(pod('a', ['y'], '2'));
-    expect(namesOf(store.byIndex('byOwner', 'x'))).toEqual(['b']);
-    expect(namesOf(store.byIndex('byOwner', 'y'))).toEqual(['b', 'a']);
+    expect(namesOf(store.byIndex('x'))).toEqual(['b']);
+    expect(namesOf(store.byIndex('y'))).toEqual(['c', 'a']);
     expect(store.get('demo/a')?.metadata.resourceVersion).toBe('2');
     expect(store.get('a')).toBeUndefined();
   });
 
-  it('removes deleted objects from the indexes too', () => {
-    const store = new ObjectStore({ byOwner });
+  it('removes deleted objects from the index too', () => {
+    const store = new ObjectStore(byOwner);
     store.set(pod('a', ['x']));
     expect(store.delete('demo/a')?.metadata.name).toBe('a');
     expect(store.delete('demo/a')).toBeUndefined();
-    expect([store.list(), store.byIndex('byOwner', 'x')]).toEqual([[], []]);
+    expect([store.list(), store.byIndex('x')]).toEqual([[], []]);
   });
 
   it('returns the changes that a new list causes', () => {
-    const store = new ObjectStore({ byOwner });
+    const store = new ObjectStore(byOwner);
     for (const name of ['same', 'changed', 'gone']) store.set(pod(name));
     const changes = store.replace([pod('same'), pod('changed', [], '2'), pod('new')]);
     const seen = changes.map(({ key, old, current }) => [
@@ -71,9 +71,5 @@ describe('ObjectStore', () => {
     store.set({ metadata });
     expect(JSON.stringify(store.list())).toBe('[{"metadata":{"name":"a"}}]');
     expect(metadata.managedFields).toHaveLength(1);
-  });
-
-  it('rejects an unknown index', () => {
-    expect(() => new ObjectStore().byIndex('byNode', 'n1')).toThrow('no index named byNode');
   });
 });

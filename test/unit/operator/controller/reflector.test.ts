@@ -38,12 +38,10 @@ async function setUp({ before, random = 0, options = {} }: Setup = {}) {
     clock,
     logger,
     random: () => random,
-    handlers: [
-      (key, { old, current }) => {
-        const versions = [old, current].map((object) => object?.metadata.resourceVersion ?? '-');
-        changes.push(`${key} ${versions.join(' ')}`);
-      },
-    ],
+    onChange: (key, { old, current }) => {
+      const versions = [old, current].map((object) => object?.metadata.resourceVersion ?? '-');
+      changes.push(`${key} ${versions.join(' ')}`);
+    },
     ...options,
   });
   const stop = new AbortController();
@@ -251,7 +249,7 @@ describe('Reflector, on failures,', () => {
     expect(namesIn(reflector)).toEqual(['b', 'c']);
   });
 
-  it('continues and notifies the other handlers when one throws', async () => {
+  it('continues when the handler throws', async () => {
     const notified: string[] = [];
     let failures = 0;
     const { server, logger, reflector } = await setUp({
@@ -261,12 +259,10 @@ describe('Reflector, on failures,', () => {
           failed: () => undefined,
           handlerFailed: () => failures++,
         },
-        handlers: [
-          () => {
-            throw new Error('handler is broken');
-          },
-          (key) => notified.push(key),
-        ],
+        onChange: (key) => {
+          notified.push(key);
+          throw new Error('handler is broken');
+        },
       },
     });
     server.put(WIDGETS, widget('b'));

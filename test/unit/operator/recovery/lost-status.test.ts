@@ -84,9 +84,7 @@ describe('a finished or obsolete recovery', () => {
   it.each(['Completed', 'Aborted', 'RolledBack', 'Failed'] as const)('stays %s', (state) => {
     const status = { ...observationOf().status, state, message: 'as it was' };
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), inReset(1, 'PREPARED')]);
-    const step = recoveryStep(
-      observationOf({ spec: approved(), status, inventory, cluster: undefined }),
-    );
+    const step = recoveryStep(observationOf({ spec: approved(), status, inventory }));
     expect(step).toMatchObject({ ...status, finished: true, call: undefined });
     expect(step.replicas).toEqual(status.replicas);
   });
@@ -109,9 +107,7 @@ describe('a finished or obsolete recovery', () => {
     expect(recoveryStep(observation).call?.type).toBe('prepare');
   });
 
-  it('fails when its cluster is gone or was replaced by one of the same name', () => {
-    const gone = recoveryStep(observationOf({ cluster: undefined }));
-    expect(gone).toMatchObject({ state: 'Failed', message: 'AtomicCluster c does not exist' });
+  it('fails when its cluster was replaced by one of the same name', () => {
     const status = { state: 'SafetyCopy', plan: planOf(2, { clusterID: 'other' }) } as const;
     const other = recoveryStep(observationOf({ spec: approved(), status }));
     expect(other).toMatchObject({ state: 'Failed', call: undefined });
