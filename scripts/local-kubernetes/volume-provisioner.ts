@@ -103,24 +103,20 @@ const reflectors = [
     ...common,
     type: CLAIMS,
     store: claims,
-    handlers: [
-      (_, { current }) => {
-        if (current === undefined || current.metadata.deletionTimestamp !== undefined) return;
-        provision(current).catch(report);
-        expand(current).catch(report);
-      },
-    ],
+    onChange: (_, { current }) => {
+      if (current === undefined || current.metadata.deletionTimestamp !== undefined) return;
+      provision(current).catch(report);
+      expand(current).catch(report);
+    },
   }),
   new Reflector<Volume>({
     ...common,
     type: VOLUMES,
     store: volumes,
-    handlers: [
-      (key, { current }) => {
-        if (current !== undefined) reclaim(current).catch(report);
-        else process.stdout.write(`deleted volume ${keyText({ name: key })}\n`);
-      },
-    ],
+    onChange: (key, { current }) => {
+      if (current !== undefined) reclaim(current).catch(report);
+      else process.stdout.write(`deleted volume ${keyText({ name: key })}\n`);
+    },
   }),
 ];
 await Promise.all(reflectors.map((reflector) => reflector.run(new AbortController().signal)));

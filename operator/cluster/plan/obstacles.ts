@@ -2,10 +2,10 @@ import { notReadyFact } from '../../observation/evidence.ts';
 import { hasFailedDisk } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { claimName, podName } from '../../api/names.ts';
-import type { Plan } from './action.ts';
+import type { Plan, Action } from './action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { storageRemedy } from './volumes.ts';
-import { QUOTA_DELAY_MS } from './waiting.ts';
+import { QUOTA_DELAY_MS, REQUEUE_IDLE_MS } from './waiting.ts';
 
 type Stall = NonNullable<Plan['stalled']>;
 
@@ -94,4 +94,46 @@ function problemOf(observed: Observed, pod: PodView): string | undefined {
   }
   const problem = pod.problem ?? pod.sidecarProblem;
   return problem === undefined ? undefined : `pod ${podName(name, ordinal)}: ${problem}`;
+}
+
+const REMEDY =
+  'the operator ignores such reports: correct spec.image or spec.version, or undo the manual ' +
+  'change of the group';
+
+/**
+ * Reports the members whose reports are invalid. The action stays the same: the planner treats them
+ * as unresponsive, so a corrected image still reaches their pods.
+ */
+export function withInvalidReports({ name, pods }: Observed, plan: Plan): Plan {
+  const causes = pods.flatMap(({ ordinal, invalidReport }) =>
+    invalidReport === undefined ? [] : [`pod ${podName(name, ordinal)}: ${invalidReport}`],
+  );
+  if (causes.length === 0) return plan;
+  const message = [...causes, REMEDY].join('; ');
+  const { stalled } = plan;
+  // These two reasons may only be consequences of the ignored reports.
+  if (stalled === undefined || stalled.reason === 'PodFailing' || stalled.reason === 'QuorumLost') {
+    return { ...plan, stalled: { reason: 'InvalidReport', message } };
+  }
+  return { ...plan, stalled: { ...stalled, message: `${stalled.message}. Also, ${message}` } };
+}
+
+/** Actions that build pods from the spec, or delete a StatefulSet in order to do so. */
+const NEED_VALID_SPEC: readonly Action['type'][] = [
+  'createStatefulSet',
+  'applyTemplate',
+  'orphanPods',
+  'startRestoreJob',
+];
+
+/** Reports a rejected field, and removes from the plan an action that would use it. */
+export function withSpecRejection({ specRejection }: Observed, plan: Plan): Plan {
+  if (specRejection === undefined) return plan;
+  const stalled = { reason: 'SpecInvalid', message: specRejection } as const;
+  const isBlocked = plan.action !== undefined && NEED_VALID_SPEC.includes(plan.action.type);
+  if (isBlocked) return { stalled, requeueAfterMs: REQUEUE_IDLE_MS };
+  if (plan.stalled === undefined) return { ...plan, stalled };
+  // The other obstacle keeps its reason, but its remedy may require a valid spec.
+  const message = `${plan.stalled.message}. The spec is also invalid: ${specRejection}`;
+  return { ...plan, stalled: { ...plan.stalled, message } };
 }

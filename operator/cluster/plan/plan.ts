@@ -1,23 +1,19 @@
 import type { Plan } from './action.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { planBootstrap } from './bootstrap.ts';
-import { planClaims } from './claims.ts';
+import { planClaims, planFullDisks, planVolumes, planExpansion } from './volumes.ts';
 import { planCopiedVolumes } from './copied-volumes.ts';
-import { planChangeInFlight, planFence } from './fence.ts';
-import { planHistoryConflict } from './history-conflict.ts';
-import { withInvalidReports } from './invalid-reports.ts';
-import { withObstacles } from './obstacles.ts';
-import { planPodRepair } from './pod-repair.ts';
+import { withInvalidReports, withObstacles, withSpecRejection } from './obstacles.ts';
+import { planPodRepair, planTemplateFix } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
-import { planRecovering } from './recovering.ts';
-import { withSpecRejection } from './rejected-spec.ts';
 import { planReplacement } from './replacement.ts';
 import { planRestore } from './restore/restore.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
-import { planFullDisks, planVolumes } from './volumes.ts';
-import { REQUEUE_IDLE_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { conflictText, openConflict } from '../../observation/history-conflict.ts';
+import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 
 /** Planning steps in priority order, preconditions first. The first to return a plan wins. */
 const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
@@ -64,4 +60,70 @@ function nextStep(observed: Observed): Plan {
 /** Plans no change while the cluster is being deleted or is paused. */
 function planNothing({ deleting, spec }: Observed): Plan | undefined {
   return deleting || spec.paused ? { requeueAfterMs: REQUEUE_IDLE_MS } : undefined;
+}
+
+/**
+ * Blocks all later steps while it is not known which disks hold the acknowledged writes. Repairing
+ * pods and expanding volumes continue: they discard nothing, and make the disks readable.
+ */
+function planHistoryConflict(observed: Observed): Plan | undefined {
+  const conflict = openConflict(observed);
+  if (conflict === undefined) return undefined;
+  const repair = observed.group === undefined ? planTemplateFix : planPodRepair;
+  return {
+    requeueAfterMs: REQUEUE_LATER_MS,
+    ...(repair(observed) ?? planExpansion(observed)),
+    stalled: { reason: 'HistoryConflict', message: conflictText(observed, conflict) },
+  };
+}
+
+/** States from approval until writes resume, in which only the recovery may change the group. */
+const EXCLUSIVE_STATES = new Set<RecoveryState>([
+  'Approved',
+  'Fencing',
+  'SafetyCopy',
+  'Resetting',
+  'Verifying',
+  'ReadOnly',
+  'Reopened',
+]);
+
+/**
+ * Blocks all later steps while a recovery runs, because the members in its plan must not change. An
+ * earlier step (presence.ts) keeps their pods running, which is harmless. So is repairing a pod that
+ * cannot run, and the recovery may be waiting for it.
+ */
+function planRecovering(observed: Observed): Plan | undefined {
+  const { recovery } = observed;
+  if (recovery === undefined || !EXCLUSIVE_STATES.has(recovery.state)) return undefined;
+  const message = `${recovery.name} is ${recovery.state}: ${recovery.message}`;
+  const operation = { type: 'Recover', message } as const;
+  return { ...planPodRepair(observed), operation, requeueAfterMs: REQUEUE_SOON_MS };
+}
+
+/** How long this operator waits before it takes the fence back from another operator. */
+const CONFLICT_MS = 60_000;
+
+/**
+ * Claims the fence. No membership change happens until the group accepts this operator as the
+ * newest.
+ */
+function planFence({ group, fence, facts }: Observed): Plan | undefined {
+  if (group === undefined || fence === group.fence) return undefined;
+  const lost = fence !== undefined && group.fence > fence;
+  if (lost && (facts.get('fenceLost')?.heldMs ?? 0) < CONFLICT_MS) {
+    const message =
+      'another operator has claimed this cluster: let only one installation manage a namespace';
+    return { stalled: { reason: 'OperatorConflict', message }, requeueAfterMs: 5_000 };
+  }
+  const { configurationIndex } = group;
+  return {
+    action: { type: 'claimFence', fence: group.fence + 1, configurationIndex },
+    requeueAfterMs: REQUEUE_SOON_MS,
+  };
+}
+
+/** Waits for a membership change in progress to finish before any other step starts. */
+function planChangeInFlight({ group }: Observed): Plan | undefined {
+  return group === undefined || group.stable ? undefined : { requeueAfterMs: REQUEUE_SOON_MS };
 }

@@ -26,7 +26,7 @@ export function planReplacement(observed: Observed): Plan | undefined {
   if (group === undefined || fence === undefined) return undefined;
   for (const voter of group.voters) {
     if (isInConflict(podOf(observed, voter.ordinal))) {
-      // This step is reached only after an administrator's decision (history-conflict.ts).
+      // This step is reached only after an administrator's decision (planHistoryConflict).
       const why = `the history of ${observed.name}-${voter.ordinal} was given up`;
       return planRemoval(observed, group, { voter, why, fence });
     }

@@ -118,7 +118,7 @@ function planFreshStart(
   const name = `${observed.name}-${ordinal}`;
   const keeping = planKeepingData(observed, name);
   if (keeping !== undefined) return keeping;
-  // This step is reached only after an administrator's decision (history-conflict.ts).
+  // This step is reached only after an administrator's decision (planHistoryConflict).
   const discards = isInConflict(podOf(observed, ordinal));
   const message = `${name} is quarantining its old data`;
   return act('ScaleUp', message, {

@@ -74,13 +74,12 @@ async function requestPlan(
   if (current !== undefined) {
     return updateRecovery(name, (recovery) => checkOptions(recovery, options, deps), deps);
   }
-  const { api, namespace } = deps;
   const object = newRecovery(cluster, {
     name: nextName(name, all),
     spec: { clusterName: name, ...options },
   });
   try {
-    return await required(api).create(ATOMIC_CLUSTER_RECOVERY, object);
+    return await required(deps.api).create(ATOMIC_CLUSTER_RECOVERY, object);
   } catch (error) {
     if (!(error instanceof ApiError) || !error.isConflict) throw error;
     // The operator created the recovery first.
