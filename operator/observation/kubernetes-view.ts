@@ -40,9 +40,13 @@ export function statefulSetView(
     replicas: spec?.replicas ?? 1,
     templateHash: metadata.annotations?.[ANNOTATIONS.template] ?? '',
     updateRevision: current ? status?.updateRevision : undefined,
-    claimSize: sizeOf(spec?.volumeClaimTemplates?.[0]),
+    claimSize: claimSizeOf(object),
     deleting: metadata.deletionTimestamp !== undefined,
   };
+}
+
+function claimSizeOf({ spec }: StatefulSetObject): string | undefined {
+  return sizeOf(spec?.volumeClaimTemplates?.[0]);
 }
 
 /** Returns the Kubernetes part of a pod's view, or undefined if the pod is not a member's. */
