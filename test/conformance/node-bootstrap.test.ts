@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { firstLineage } from '../../server/raft/node/lineage.ts';
+import { soleFounderLineage } from '../../server/raft/node/lineage.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { peer } from '../support/core-cluster.ts';
 import type { NodeGroup } from '../support/node-group.ts';
@@ -25,7 +25,7 @@ async function diskWith(
     generateIncarnation: () => incarnation,
     segmentBytesMax: 4_096,
   });
-  const lineage = firstLineage('Test', new Set([peer('a')]));
+  const lineage = soleFounderLineage(storage.identity.current().incarnation);
   await storage.identity.update({ ...identity, ...(identity.joined && { lineage }) });
   await storage.close();
   return disk;

@@ -34,7 +34,8 @@ type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 
 
 /** A command may read only the flags of `FlagName` that it needs. */
 type AdminFlags = TlsFlags &
-  Readonly<Record<FlagName, string>> & {
+  Readonly<Record<Exclude<FlagName, 'conf'>, string>> & {
+    readonly conf?: string;
     readonly allowEmpty?: boolean;
     readonly timeoutMs: number;
     readonly maxRetry: number;
@@ -282,7 +283,7 @@ function commandOf(
 }
 
 function clientOptionsOf(flags: AdminFlags): MembershipClientOptions {
-  const { conf = '' }: Partial<AdminFlags> = flags;
+  const { conf = '' } = flags;
   return { ...flags, conf, tls: tlsOf(flags) };
 }
 
