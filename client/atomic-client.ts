@@ -303,8 +303,8 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   /**
-   * Runs one operation that is given as an element of a transaction is, and returns the same kind
-   * of result. It takes the options of a read or of a write, as the operation requires.
+   * Runs one operation that is given as an object, as in `transaction`, and returns its result in
+   * the same form. It takes the options of a read or of a write, as the operation requires.
    */
   execute<const Given extends TransactionOperation>(
     operation: Given,

@@ -83,7 +83,7 @@ export class LineageGuard {
   #check(address: string, reported: ReportedOrigin, call: number): LineageMismatch | undefined {
     const seen = this.#seen;
     if (this.#isUnreported(reported)) {
-      const message = `${address} does not report its lineage; expected ${originText(seen)}`;
+      const message = `${address} does not report its lineage or cluster ID; expected ${originText(seen)}`;
       return { type: 'unreported', message };
     }
     if (reported.lineage === '') return undefined;

@@ -28,7 +28,10 @@ export type Server = {
 export type QueryResult =
   | { readonly type: 'found'; readonly server: Server }
   | { readonly type: 'mismatch'; readonly mismatch: LineageMismatch }
-  /** `denied`: this client may not call. `rejected`: another error. `silent`: no response. */
+  /**
+   * `denied`: this client may not call, or the server lacks the group. `rejected`: another error.
+   * `silent`: no response.
+   */
   | { readonly type: 'denied' | 'rejected' | 'silent'; readonly message: string }
   /** An advertised address is unreachable or leads to another server than advertised. */
   | { readonly type: 'unusable' };
@@ -147,7 +150,8 @@ export class ServerQueries implements Disposable {
     if (error !== null) {
       const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
       const message = `${address}${noConnectionText(error) ?? `: ${error.details}`}`;
-      if (error.code === status.PERMISSION_DENIED) return { type: 'denied', message };
+      const isDenied = error.code === status.PERMISSION_DENIED || error.code === status.NOT_FOUND;
+      if (isDenied) return { type: 'denied', message };
       return { type: isSilent ? 'silent' : 'rejected', message };
     }
     if (response === undefined) return UNUSABLE;

@@ -1,5 +1,6 @@
 // A replicated key-value store: three Raft nodes in one process, with snapshots.
-// Run it twice with `node main.ts`: the second run recovers the first run's data from ./data.
+// Run it twice with `node main.ts` in a package of type `module`: the second run recovers
+// the first run's data from ./data.
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

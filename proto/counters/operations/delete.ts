@@ -1,6 +1,6 @@
 import { FIRST_FORMAT } from '../format.ts';
 import { defineOperation } from './define.ts';
-import { exchange } from './exchange.ts';
+import { exchange, type ChangeResult } from './exchange.ts';
 
 export const deletion = defineOperation({
   type: 'delete',
@@ -11,7 +11,7 @@ export const deletion = defineOperation({
     /** Deletes the key only if it has this value. An absent key equals 0. */
     expectedValue: { kind: 'int64' },
   },
-  result: exchange.api.result,
+  result: (result): ChangeResult => exchange.api.result(result),
   change: (_, oldValue) => [oldValue, 0n],
   command: {
     summary: 'Delete a counter and print its value; 0 if it was absent.',

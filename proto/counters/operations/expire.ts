@@ -1,7 +1,7 @@
 import { FIRST_FORMAT } from '../format.ts';
 import { ABSOLUTE, IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../rows.ts';
 import { defineOperation } from './define.ts';
-import { get } from './get.ts';
+import { get, type LookupResult } from './get.ts';
 
 export const expire = defineOperation({
   type: 'expire',
@@ -15,7 +15,7 @@ export const expire = defineOperation({
     marginMs: { kind: 'duration', memberOnly: true },
   },
   modifiers: IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | ABSOLUTE,
-  result: get.api.result,
+  result: (result): LookupResult => get.api.result(result),
   change: (_, value) => [value, value],
   command: {
     summary: 'Set or clear the time to live (TTL) of a counter, and print it.',

@@ -1,30 +1,32 @@
 import { Server, ServerCredentials, status, type sendUnaryData } from '@grpc/grpc-js';
-import { afterAll, expect, it } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { promisify } from 'node:util';
 import { connect } from '../../../../client/index.ts';
 import { CliServiceService } from '../../../../proto/gen/raft/v1/cli.ts';
 
-const server = new Server();
-
-afterAll(() => {
-  server.forceShutdown();
-});
-
-it('fails a call with the cause if every server denies GetLeader', async () => {
-  server.addService(
-    { getLeader: CliServiceService.getLeader },
-    {
-      getLeader: (_: unknown, done: sendUnaryData<never>) => {
-        done({ code: status.PERMISSION_DENIED, details: 'this caller has no role' });
+it.each([status.PERMISSION_DENIED, status.NOT_FOUND])(
+  'fails a call with the cause if every server ends GetLeader with the status %i',
+  async (code) => {
+    const server = new Server();
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => {
+      server.forceShutdown();
+    });
+    server.addService(
+      { getLeader: CliServiceService.getLeader },
+      {
+        getLeader: (_: unknown, done: sendUnaryData<never>) => {
+          done({ code, details: 'this caller has no role' });
+        },
       },
-    },
-  );
-  const bind = promisify(server.bindAsync.bind(server));
-  const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
-  await using client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: 20_000 });
-  await expect(client.add('a', 1n)).rejects.toMatchObject({
-    code: 'rejected',
-    outcome: 'notProposed',
-    message: expect.stringContaining('this caller has no role'),
-  });
-});
+    );
+    const bind = promisify(server.bindAsync.bind(server));
+    const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
+    await using client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: 20_000 });
+    await expect(client.add('a', 1n)).rejects.toMatchObject({
+      code: 'rejected',
+      outcome: 'notProposed',
+      message: expect.stringContaining('this caller has no role'),
+    });
+  },
+);

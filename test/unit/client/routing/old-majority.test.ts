@@ -185,7 +185,7 @@ describe('servers of an older version that do not report their lineage', () => {
   it('are rejected when a lineage is required', async () => {
     const server = await serve();
     const client = clientOf([server], { lineage: 'a1' });
-    const why = 'does not report its lineage; expected lineage a1';
+    const why = 'does not report its lineage or cluster ID; expected lineage a1';
     await expectRejection(() => client.exchange(1n, 5n, { timeoutMs: 500 }), why);
     expect(server.sessionsOpened).toBe(0);
   });
