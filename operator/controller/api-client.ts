@@ -1,7 +1,6 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { Agent, request as requestHttps, type RequestOptions } from 'node:https';
-import { messageOf } from '../../proto/model/error.ts';
 import { ApiError } from './api-error.ts';
 import {
   apiVersionOf,
@@ -254,7 +253,7 @@ export class ApiClient {
     try {
       await this.#config.applyToHTTPSOptions(options);
     } catch (cause) {
-      const why = messageOf(cause);
+      const why = cause instanceof Error ? cause.message : String(cause);
       throw new ApiError(`cannot get credentials from the kubeconfig: ${why}`, { code: 0, cause });
     }
     return options;
