@@ -98,7 +98,8 @@ class RowWriter {
 
   #writeValue(value: bigint | number): void {
     if (typeof value === 'bigint') this.#view.setBigInt64(this.#at, value, true);
-    else writeSigned(this.#bytes, this.#at, value);
+    else if (Number.isSafeInteger(value)) writeSigned(this.#bytes, this.#at, value);
+    else throw new RangeError(`${value} is not a safe integer`);
     this.#at += FIELD_BYTES;
   }
 
