@@ -32,12 +32,12 @@ export {
 export { crc32c } from '../../proto/model/crc32c.ts';
 export { systemClock, type Clock } from './clock/clock.ts';
 export { silentLogger, type LogFields, type Logger } from '../../proto/model/logger.ts';
-export { Node, type ChangeGuard, type MembershipResult, type NodeApi } from './node/node.ts';
+export { Node } from './node/node.ts';
 export { faultTolerance, isResponsive } from './node/fault-tolerance.ts';
 export { Problems } from './node/health/problems.ts';
 export type { Problem, ProblemKind } from '../../proto/model/problem.ts';
 export { raftStat } from './node/raft-stat.ts';
-export type { ResetPlan } from './node/reset/planned-reset.ts';
+export type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node/node-api.ts';
 export type { NodeOptions, Task } from './node/node-options.ts';
 export type { NodeStorage } from './storage/node-storage.ts';
 export type { LeaderLeaseStatus, NodeState, NodeStatus, PeerStatus } from './node/node-status.ts';

@@ -6,7 +6,7 @@ import { membersOf } from '../core/configuration.ts';
 import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Logger } from '../../../proto/model/logger.ts';
-import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node.ts';
+import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node-api.ts';
 import type { NodeStatus } from '../node/node-status.ts';
 import { resetPeer, saveSnapshot } from './effective-commands.ts';
 import { replicaToWire, type StateHashAt } from './replica-status.ts';

@@ -3,7 +3,7 @@
 import { RaftError } from '../../../proto/model/error.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { beganWithReset } from '../node/lineage.ts';
-import type { NodeApi } from '../node/node.ts';
+import type { NodeApi } from '../node/node-api.ts';
 
 /**
  * Resets the voters of a node.

@@ -9,8 +9,7 @@ import {
   type PeerId,
 } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
-import type { NodeApi } from '../node/node.ts';
-import type { ResetPlan } from '../node/reset/planned-reset.ts';
+import type { NodeApi, ResetPlan } from '../node/node-api.ts';
 
 /**
  * The largest term or index in a plan. It leaves room for later elections and entries within the

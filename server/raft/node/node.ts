@@ -36,9 +36,6 @@ export type MembershipResult = {
 /** Guards of a membership change (see MembershipChange). */
 export type ChangeGuard = Omit<MembershipChange, 'target'>;
 
-/** The methods of a running node that do not manage its lifecycle. */
-export type NodeApi<Context> = Omit<Node<Context>, 'init' | 'state' | 'failure' | 'fail'>;
-
 /**
  * One member of a Raft group: braft's Node with promises instead of closures. Create one with
  * `startNode`, or call `init` with your own storage and transport. Every failure is a RaftError with

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
-import type { NodeApi } from '../../../server/raft/node/node.ts';
+import type { NodeApi } from '../../../server/raft/node/node-api.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
