@@ -26,7 +26,9 @@ const BACKOFF_MAX_MS = 100;
 
 /** Decides what follows a failed attempt. */
 export function decide(attempt: FailedAttempt, failure: Failure): Decision {
-  if (failure.reason === 'SESSION_EXPIRED') {
+  // Otherwise the session is that of a member, which has given up on the write.
+  const isOwnSession = attempt.isNumbered || failure.outcome === 'notProposed';
+  if (failure.reason === 'SESSION_EXPIRED' && isOwnSession) {
     // The group would not recognize a write under other numbers, and could apply it again.
     return attempt.isNumbered && !attempt.mayBeApplied ? 'renumber' : 'fail';
   }

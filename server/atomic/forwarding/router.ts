@@ -67,7 +67,7 @@ export type RouterStats = ReturnType<Sender['stats']> & {
   readonly forwarded: number;
 };
 
-/** A connection without a result, or without a successful ping, for this long is replaced. */
+/** A connection is replaced if it is silent, or if all pings on it fail, for this long. */
 const SILENCE_MAX_MS = 3_000;
 const MERGED_OPERATIONS_MAX = 2_048;
 
@@ -144,14 +144,15 @@ export class ForwardingRouter implements Route {
       caller.succeeded();
       return;
     }
-    const stream = this.#streamTo(this.#leader);
-    const sentAt = this.#options.clock.now();
-    this.#failingSince = Math.min(this.#failingSince, sentAt);
-    stream.ping({
+    this.#streamTo(this.#leader).ping({
       ...caller,
       succeeded: (nothing, position) => {
         this.#failingSince = Infinity;
         caller.succeeded(nothing, position);
+      },
+      failed: (failure) => {
+        this.#failingSince = Math.min(this.#failingSince, this.#options.clock.now());
+        caller.failed(failure);
       },
     });
   }

@@ -37,5 +37,5 @@ export function fingerprintOf({
 /** Every step is reversible, so batches that differ in one word never have the same fingerprint. */
 function mixed(hash: number, word: number): number {
   const product = Math.imul(hash ^ word, 0x9e3779b1);
-  return (product ^ (product >>> 15)) + 0x7f4a7c15 | 0;
+  return ((product ^ (product >>> 15)) + 0x7f4a7c15) | 0;
 }

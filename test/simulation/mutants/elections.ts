@@ -62,6 +62,8 @@ export const ELECTIONS: readonly Mutant[] = [
         return { ...request, lastLog };
       }),
     },
+    // A deposed leader must have a longer log than its successor's.
+    settings: { ...POWER_CUTS, clients: 4, faultIntervalMs: 400 },
   },
   {
     name: 'raises its term to request pre-votes',

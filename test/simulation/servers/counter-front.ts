@@ -112,7 +112,7 @@ export class CounterFront {
     // A merged call carries no position, which only a run with stale copies of disks needs.
     const mayLoseHistory = settings.staleMajority || settings.faultKinds.has('staleCopy');
     const { sender } = this.#router;
-    const service = mayLoseHistory ? sender : withMerging(sender);
+    const service = mayLoseHistory ? sender : withMerging(sender, clock);
     this.#service = bug.service?.(service) ?? service;
     this.#calls = new OpenCalls(node.peer, verifier);
     const barrier = this.#barrierOf(bug);
@@ -244,12 +244,14 @@ export class CounterFront {
 }
 
 /** Submits most writes that can share a batch as the Redis port and the client do. */
-function withMerging(sender: Sender): CounterService {
+function withMerging(sender: Sender, clock: Clock): CounterService {
   let writes = 0;
   return replaced<CounterService>(sender, {
     write: (call) => {
       const { rows, transaction, writeId, requestId } = call.batch;
-      if (writeId !== undefined || writes++ % 4 === 0) {
+      // A lane would not send a write with so little time.
+      const isShort = call.deadline - clock.now() <= 200;
+      if (writeId !== undefined || isShort || writes++ % 4 === 0) {
         sender.write(call);
         return;
       }

@@ -1,4 +1,5 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
+import type { ListOptions } from '../../../operator/controller/api-client.ts';
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import type {
   AtomicClusterObject,
@@ -157,7 +158,7 @@ export class PluginRun {
       api: {
         get: <T extends KubernetesObject>(type: ResourceType, key: { readonly name: string }) =>
           guard(`get ${type.plural}`, () => api.get<T>(type, key)),
-        list: <T extends KubernetesObject>(type: ResourceType, options = {}) =>
+        list: <T extends KubernetesObject>(type: ResourceType, options?: ListOptions) =>
           guard(`list ${type.plural}`, () => api.list<T>(type, options)),
         create: (type, object) =>
           type.plural === SUBJECT_ACCESS_REVIEWS.plural

@@ -38,6 +38,12 @@ describe('decide', () => {
     ['an expired session', NUMBERED, EXPIRED, 'renumber'],
     ['an expired session after a doubt', { ...NUMBERED, mayBeApplied: true }, EXPIRED, 'fail'],
     ["the caller's expired session", { ...NUMBERED, isNumbered: false }, EXPIRED, 'fail'],
+    [
+      "a member's expired session",
+      { ...NUMBERED, isNumbered: false },
+      { ...UNKNOWN, reason: 'SESSION_EXPIRED' },
+      'retry',
+    ],
     ['a full disk at a client', NUMBERED, FULL, 'retry'],
     ['a full disk at a member', AT_MEMBER, FULL, 'fail'],
     ['a full request table', { ...NUMBERED, hasRequestId: true }, FULL, 'fail'],
