@@ -11,7 +11,7 @@ const EXPIRE = { type: 'expire', key: 'a', modifiers: IF_LATER } as const;
 it.each([
   [NOW_MS + 5, 5],
   [NOW_MS - 5, 0],
-  [2 ** 62, TTL_MS_MAX],
+  [Number.MAX_SAFE_INTEGER, TTL_MS_MAX],
   [undefined, undefined],
 ])('converts the time %s to a TTL that is valid in the log, in a copy', (timeMs, ttlMs) => {
   const relative = { ...EXPIRE, ttlMs: 9 };
