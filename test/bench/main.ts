@@ -180,7 +180,7 @@ function commandLine(): Command {
     .addOption(
       new Option(
         '--peer <system>',
-        'etcd: also measure etcd, and our servers with a standard Go client; valkey: compare fixed workloads with Valkey, etcd and an earlier build, and fail if a goal is missed; the first build requires Go',
+        'etcd: also measure etcd, and our servers with a standard Go client; valkey: compare fixed workloads with Valkey and etcd, and fail if a goal is missed; the first build requires Go',
       ).choices(['etcd', 'valkey']),
     )
     .addOption(

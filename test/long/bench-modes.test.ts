@@ -39,7 +39,7 @@ it('measures real servers and writes a flat list of results', async () => {
   }
 });
 
-it('compares with Valkey, etcd and an earlier build, and fails only if a goal is missed', async () => {
+it('compares with Valkey and etcd, and fails only if a goal is missed', async () => {
   const json = join(folder, 'comparison.json');
   const svg = join(folder, 'comparison.svg');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
@@ -56,8 +56,8 @@ it('compares with Valkey, etcd and an earlier build, and fails only if a goal is
     readonly slots: unknown;
     readonly goals: readonly Goal[];
   };
-  expect(slots).toMatchObject(Array(21).fill({ failures: 0, discrepancy: 0 }));
-  expect(goals).toHaveLength(9);
+  expect(slots).toMatchObject(Array(19).fill({ failures: 0, discrepancy: 0 }));
+  expect(goals).toHaveLength(8);
   expect(code).toBe(goals.every(holds) ? 0 : 1);
   expect(readFileSync(svg, 'utf8')).toContain('Valkey, 64 connections, asynchronous');
 });

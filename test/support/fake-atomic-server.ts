@@ -57,7 +57,7 @@ export type FakeServerOptions = {
   readonly peers?: () => readonly string[];
   /** Shared by the servers of one fake group. */
   readonly state?: FakeState;
-  /** Origin reported in response metadata. Default: none, like an older server version. */
+  /** Origin reported in response metadata. Default: none. */
   readonly origin?: Partial<ReportedOrigin>;
 };
 

@@ -18,7 +18,7 @@ export const COMPARISON_SLOT: SlotLength = { warmUpMs: 500, durationMs: 2_000 };
 const COLD_WARM_UPS = 40;
 
 /**
- * Compares our servers with Valkey, etcd and an earlier build, one part after the other. Each
+ * Compares our servers with Valkey and etcd, one part after the other. Each
  * missed goal counts as a failure, including those that every call succeeds and is counted once.
  */
 export async function measureComparison(

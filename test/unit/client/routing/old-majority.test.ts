@@ -175,7 +175,7 @@ describe('a client of another cluster or a restored group', () => {
   });
 });
 
-describe('servers of an older version that do not report their lineage', () => {
+describe('servers that do not report their lineage', () => {
   it('are accepted by default', async () => {
     const client = clientOf([await serve()]);
     expect(await client.exchange(1n, 5n)).toBe(0n);
