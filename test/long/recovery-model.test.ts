@@ -1,4 +1,4 @@
 import { useLongBudget } from '../support/budget.ts';
 
 useLongBudget();
-await import('../unit/operator/recovery/recovery-model.test.ts');
+await import('../system/recovery-model.test.ts');

@@ -4,14 +4,10 @@ import process from 'node:process';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
-import type { AtomicClient } from '../../../../client/index.ts';
-import {
-  FakeState,
-  notProposed,
-  type FakeAtomicServer,
-} from '../../../support/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeGroup, script, until } from '../../../support/fake-group.ts';
-import { TcpProxy } from '../../../support/tcp-proxy.ts';
+import type { AtomicClient } from '../../client/index.ts';
+import { FakeState, notProposed, type FakeAtomicServer } from '../support/fake-atomic-server.ts';
+import { HANG_MS, errorOf, fakeGroup, script, until } from '../support/fake-group.ts';
+import { TcpProxy } from '../support/tcp-proxy.ts';
 
 const ORIGIN = { lineage: 'a1' };
 

@@ -2,11 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import type {
   RecoveryObservation,
   RecoveryStep,
-} from '../../../../operator/recovery/recovery-observation.ts';
-import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
-import { explore, type Fault } from '../../../support/operator/recovery-explorer.ts';
-import { diskReport, HASH, inReset } from '../../../support/operator/recovery-observations.ts';
-import { budget } from '../../../support/budget.ts';
+} from '../../operator/recovery/recovery-observation.ts';
+import { recoveryStep } from '../../operator/recovery/phases/recovery-step.ts';
+import { explore, type Fault } from '../support/operator/recovery-explorer.ts';
+import { diskReport, HASH, inReset } from '../support/operator/recovery-observations.ts';
+import { budget } from '../support/budget.ts';
 
 // 'stale' and 'late' are combined only for one survivor. The real status is written with a resource
 // version check, so the model's stale status is worse than reality: together with late calls it
