@@ -15,7 +15,7 @@ const FAST = [
   'returns a stored result for other arguments',
   'expires keys by its local clock',
   'applies half of a transaction',
-  'fences with a read',
+  'commits a read as a barrier',
   'omits request IDs from its snapshots',
   'uses the voters of a reset before its lineage is durable',
   'counts a responsive member whose sync is stalled in the fault tolerance',
