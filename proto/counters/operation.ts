@@ -23,6 +23,8 @@ export type RowOperation = {
 
 export const NAME_BYTES_MAX = 512;
 export const REQUEST_ID_BYTES_MAX = 64;
+/** A UTF-16 code unit takes at most this many bytes in UTF-8. */
+export const BYTES_PER_CODE_UNIT_MAX = 3;
 export const TRANSACTION_OPERATIONS_MAX = 128;
 /** 100 years. */
 export const TTL_MS_MAX = 36_525 * 86_400_000;

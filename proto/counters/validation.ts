@@ -1,5 +1,11 @@
 import { Buffer } from 'node:buffer';
-import { NAME_BYTES_MAX, TTL_MS_MAX, type Key, type Operation } from './operation.ts';
+import {
+  BYTES_PER_CODE_UNIT_MAX,
+  NAME_BYTES_MAX,
+  TTL_MS_MAX,
+  type Key,
+  type Operation,
+} from './operation.ts';
 import { findField, type Field } from './operations/layout.ts';
 import { layoutOf, type OperationType } from './operations/table.ts';
 import { INT64_MAX, INT64_MIN } from './words.ts';
@@ -11,9 +17,6 @@ export type Dialect = {
   /** The message starts with that name, and gives the cause and the remedy. */
   readonly error: (message: string) => Error;
 };
-
-/** A UTF-16 code unit takes at most this many bytes in UTF-8. */
-const BYTES_PER_CODE_UNIT_MAX = 3;
 
 /** A new object with the type and the key of an operation, and a caller's values for its fields. */
 export type Draft = { readonly type: OperationType; readonly key: Key; [field: string]: unknown };

@@ -1,4 +1,4 @@
-import type { RowOperation } from '../counters/operation.ts';
+import { BYTES_PER_CODE_UNIT_MAX, type RowOperation } from '../counters/operation.ts';
 import { Batch, type Request } from './batch.ts';
 
 /** An amount of work. A request has any number of operations. */
@@ -25,8 +25,6 @@ export type LaneRules = {
 
 /** Upper bound for an encoded operation without its name. */
 export const OPERATION_BYTES_MAX = 96;
-/** A UTF-16 code unit takes at most this many bytes in UTF-8. */
-const BYTES_PER_CODE_UNIT_MAX = 3;
 
 /**
  * Merges consecutive calls of one kind into batches. Many callers with one operation each then cost

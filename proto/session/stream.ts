@@ -1,4 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
+import { BYTES_PER_CODE_UNIT_MAX } from '../counters/operation.ts';
 import { FIELD_BYTES } from '../counters/rows.ts';
 import type {
   Call,
@@ -62,8 +63,6 @@ type OpenCall = {
 export const MESSAGE_BYTES = 128 * 1_024;
 /** Upper bound for an encoded batch without its operations, its request ID and its prefix. */
 const BATCH_OVERHEAD_BYTES = 80;
-/** A UTF-16 code unit takes at most this many bytes in UTF-8. */
-const BYTES_PER_CODE_UNIT_MAX = 3;
 /** The sender resends a call whose deadline is later than this. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const NO_BYTES = new Uint8Array(0);

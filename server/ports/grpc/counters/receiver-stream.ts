@@ -22,10 +22,9 @@ import { ArgumentError, consistencyOf, listQueryOf } from './arguments.ts';
 import { parseBatch } from './batch.ts';
 import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
-import { checkPosition } from './origin.ts';
+import { LINEAGE_CHANGED, checkPosition } from './origin.ts';
 import { STOPPING, exhausted, invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
-import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */
@@ -57,9 +56,9 @@ const TOO_MANY_OTHERS = exhausted(
 );
 
 /**
- * Serves one `Session` stream of a client or of a member. Results that complete together are sent in one message, in
- * any order. Admission control bounds the pending batches. Reading pauses while the client does not
- * consume its responses, and briefly after many operations were rejected as busy.
+ * Serves one `Session` stream of a client or of a member. Results that complete together are sent in
+ * one message, in any order. Admission control bounds the pending batches. Reading pauses while the
+ * caller does not consume its responses, and briefly after many operations were rejected as busy.
  */
 export class ReceiverStream {
   readonly #call: SessionCall;
