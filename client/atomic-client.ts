@@ -3,6 +3,7 @@ import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts
 import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
 import { typeName, type Draft } from '../proto/counters/validation.ts';
 import type { CounterPage as ServicePage } from '../proto/counters/service.ts';
+import { parsePosition } from '../proto/model/commit-position.ts';
 import { messageOf } from '../proto/model/error.ts';
 import { percentEncoded } from '../proto/model/lineage-path.ts';
 import { parsePeers } from '../proto/model/peer-id.ts';
@@ -48,7 +49,7 @@ import type {
 import { ConnectionPool } from './connection/connection-pool.ts';
 import { dialingFrom, type ClientTls } from './connection/tls.ts';
 import { AtomicError } from './errors/atomic-error.ts';
-import { clientFailure, errorOf } from './errors/failure.ts';
+import { errorOf } from './errors/failure.ts';
 import { errorOfResults, type Request } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { AddressBook } from './routing/address-book.ts';
@@ -172,9 +173,9 @@ export class AtomicClient implements AsyncDisposable {
     const finder = new ServerFinder({
       ...shared,
       addresses,
-      onAllRuledOut: ({ code, message }) => {
+      onAllRuledOut: (cause) => {
         for (const { sender } of [this.#dispatcher, this.#members]) {
-          sender.cancelWhere(clientFailure(code, message), ({ state }) => state !== 'sent');
+          sender.cancelWhere(cause, ({ state }) => state !== 'sent');
         }
       },
     });
@@ -222,8 +223,11 @@ export class AtomicClient implements AsyncDisposable {
   advancePosition(position: string | undefined): void {
     if (position === undefined || position === '') return;
     checkType('position', position, 'string');
-    if (this.#positions.record(position)) return;
-    throw invalidArgument('position', 'is not valid; pass the position of a client, unchanged');
+    const parsed = parsePosition(position);
+    if (parsed === undefined) {
+      throw invalidArgument('position', 'is not valid; pass the position of a client, unchanged');
+    }
+    this.#positions.record(parsed);
   }
 
   /**

@@ -141,7 +141,7 @@ export function transactionOperations(operations: readonly TransactionOperation[
   });
 }
 
-/** Returns the request ID, or an empty string if there is none. */
+/** Returns the request ID, or undefined if there is none. */
 export function requestIdOf({ requestId }: WriteOptions): string | undefined {
   if (requestId === undefined) return undefined;
   if (requestId === '') throw invalidArgument('requestId', 'is empty; use a UUID or omit it');

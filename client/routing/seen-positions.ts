@@ -1,6 +1,5 @@
 import {
   laterPosition,
-  parsePosition,
   positionText,
   type CommitPosition,
 } from '../../proto/model/commit-position.ts';
@@ -12,14 +11,12 @@ export class SeenPositions {
   readonly #highest = new Map<string, CommitPosition | undefined>();
   #lastLineage = '';
 
-  /** Records a position in its text form. Returns false if the text is absent or invalid. */
-  record(text: string | undefined): boolean {
-    const position = parsePosition(text);
-    if (position === undefined) return false;
+  /** Records the position of a response, if it has one. */
+  record(position: CommitPosition | undefined): void {
+    if (position === undefined) return;
     const lineage = percentEncoded(position.lineage);
     this.#highest.set(lineage, laterPosition(this.#highest.get(lineage), position));
     this.#lastLineage = lineage;
-    return true;
   }
 
   /** Returns the position in `lineage`, or the last recorded one while no lineage is known. */

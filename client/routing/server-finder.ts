@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks';
+import type { Failure } from '../../proto/counters/failure.ts';
 import type { GroupAccess } from './server-query.ts';
-import { AtomicError } from '../errors/atomic-error.ts';
+import { clientFailure } from '../errors/failure.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import { ServerQueries, type QueryResult, type Server } from './server-query.ts';
 
@@ -24,7 +25,7 @@ export type Preference = 'leader' | 'member';
 export type ServerFinderOptions = GroupAccess & {
   readonly addresses: AddressBook;
   /** Called when every known address denies this client or belongs to another group. */
-  readonly onAllRuledOut: (error: AtomicError) => void;
+  readonly onAllRuledOut: (cause: Failure) => void;
 };
 
 type Search = {
@@ -168,9 +169,9 @@ export class ServerFinder implements Disposable {
     ruledOut.add(address);
     if (!this.#addresses.candidates().every((one) => ruledOut.has(one))) return;
     if (denial !== undefined) {
-      this.#onAllRuledOut(new AtomicError('rejected', denial, { reason: 'EACCES' }));
+      this.#onAllRuledOut(clientFailure('rejected', denial));
     } else if (this.#mismatch !== '') {
-      this.#onAllRuledOut(new AtomicError('lineageMismatch', this.#mismatch));
+      this.#onAllRuledOut(clientFailure('lineageMismatch', this.#mismatch));
     }
   }
 }

@@ -55,7 +55,7 @@ export const manifestSchema = z.object({
   files: z.array(fileSchema).min(1),
 });
 
-/** The content of `RESTORE_REQUEST_FILE`.  */
+/** The content of `RESTORE_REQUEST_FILE`. */
 export const restoreRequestSchema = manifestSchema.extend({
   restoreId: z.string().regex(RESTORE_ID_PATTERN),
   /** The location or the data directory from which the files were copied. */

@@ -29,7 +29,8 @@ export const TRANSACTION_OPERATIONS_MAX = 128;
 /** 100 years. */
 export const TTL_MS_MAX = 36_525 * 86_400_000;
 
-const DIGIT_NINE = 0x39;
+export const ASCII_MAX = 0x7f;
+export const DIGIT_NINE = 0x39;
 const CANONICAL_DECIMAL = /^(?:0|-?[1-9]\d{0,18})$/;
 
 /** Returns the ID if `key` is the canonical decimal form of an int64, and otherwise `key`. */

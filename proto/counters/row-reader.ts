@@ -1,6 +1,8 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { FIRST_FORMAT } from './format.ts';
 import {
+  ASCII_MAX,
+  DIGIT_NINE,
   NAME_BYTES_MAX,
   TTL_MS_MAX,
   canonicalKey,
@@ -203,9 +205,6 @@ function checkHeader(row: RowReader, source: RowSource): void {
     throw row.error(`the field bits ${fieldBits} are not valid for ${layout.type}`);
   }
 }
-
-const ASCII_MAX = 0x7f;
-const DIGIT_NINE = 0x39;
 
 function checkName(row: RowReader): void {
   const { bytes, keyAt, keyLength } = row;

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { NAME_BYTES_MAX, canonicalKey, type RowOperation } from './operation.ts';
+import { ASCII_MAX, NAME_BYTES_MAX, canonicalKey, type RowOperation } from './operation.ts';
 import { findField, type Layout } from './operations/layout.ts';
 import { layoutOf } from './operations/table.ts';
 import {
@@ -19,7 +19,6 @@ const ROW_BYTES_MAX =
   ROW_HEADER_BYTES + NAME_LENGTH_BYTES + NAME_BYTES_MAX + FIELDS_MAX * FIELD_BYTES;
 const INITIAL_BYTES = 16_384;
 const SHORT_NAME_BYTES = 24;
-const ASCII_MAX = 0x7f;
 
 /** Encodes rows into a buffer that it reuses between batches. */
 class RowWriter {

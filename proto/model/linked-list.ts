@@ -19,6 +19,11 @@ export class LinkedList<Item> {
     return this.#first === undefined;
   }
 
+  /** The oldest item, or undefined if the list is empty. */
+  get first(): Item | undefined {
+    return this.#first?.item;
+  }
+
   add(item: Item): Link<Item> {
     const link: Link<Item> = { item, previous: this.#last, next: undefined };
     if (this.#last === undefined) this.#first = link;

@@ -123,7 +123,7 @@ export class Batch {
 
   /** Records that the batch will not be sent with its numbers again. */
   releaseNumbers(): void {
-    if (this.numbers !== undefined) this.numbers.isReleased = true;
+    this.numbers?.numbering.release(this.numbers);
     this.numbers = undefined;
   }
 

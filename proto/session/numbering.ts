@@ -1,11 +1,11 @@
 import type { WriteId } from '../counters/write-id.ts';
+import { LinkedList, type Link } from '../model/linked-list.ts';
 
-/** The sequence numbers of one batch. They stay pending until `isReleased` is set. */
+/** The sequence numbers of one batch. They stay pending until they are released. */
 export type Numbers = {
   readonly numbering: Numbering;
-  readonly sequence: number;
-  isReleased: boolean;
-  next: Numbers | undefined;
+  /** Its item is the batch's first sequence number. */
+  readonly link: Link<number>;
 };
 
 /** Assigns the sequence numbers of one registered session (dissertation §6.3). */
@@ -13,9 +13,8 @@ export class Numbering {
   readonly sessionId: number;
   readonly #window: number;
   #nextSequence = 1;
-  /** A list in order of sequence numbers. Released numbers leave it from the front. */
-  #oldest: Numbers | undefined;
-  #newest: Numbers | undefined;
+  /** The first sequence number of each pending batch, in ascending order. */
+  readonly #pending = new LinkedList<number>();
 
   /** @param window - see window.ts. */
   constructor(sessionId: number, window: number) {
@@ -35,27 +34,22 @@ export class Numbering {
   }
 
   take(count: number): Numbers {
-    const sequence = this.#nextSequence;
-    const numbers = { numbering: this, sequence, isReleased: false, next: undefined };
-    if (this.#oldest !== undefined && this.#newest !== undefined) this.#newest.next = numbers;
-    this.#oldest ??= numbers;
-    this.#newest = numbers;
+    const link = this.#pending.add(this.#nextSequence);
     this.#nextSequence += count;
-    return numbers;
+    return { numbering: this, link };
+  }
+
+  /** Records that no attempt will use `numbers` again. Idempotent. */
+  release({ link }: Numbers): void {
+    this.#pending.remove(link);
   }
 
   /** Returns the ID for an attempt to write the batch that has `numbers`. */
-  writeIdOf({ sequence }: Numbers): WriteId {
-    return { sessionId: this.sessionId, sequence, lowestPending: this.#lowestPending() };
+  writeIdOf({ link }: Numbers): WriteId {
+    return { sessionId: this.sessionId, sequence: link.item, lowestPending: this.#lowestPending() };
   }
 
   #lowestPending(): number {
-    while (this.#oldest?.isReleased === true) {
-      const released = this.#oldest;
-      this.#oldest = released.next;
-      // Otherwise one element in V8's old generation would keep all later ones alive.
-      released.next = undefined;
-    }
-    return this.#oldest?.sequence ?? this.#nextSequence;
+    return this.#pending.first ?? this.#nextSequence;
   }
 }

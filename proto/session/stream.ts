@@ -44,7 +44,7 @@ export type SenderStreamOptions = {
   /** Returns the position of a message whose calls have seen `seen`. */
   readonly positionOf: (seen: CommitPosition | undefined) => string | undefined;
   /** Runs before the results of a response are reported. It can still abandon the stream. */
-  readonly onResponse?: (position: string | undefined) => void;
+  readonly onResponse?: (position: CommitPosition | undefined) => void;
   /** Runs when the stream can take calls again. */
   readonly onDrain?: () => void;
   /** Runs once. Returns the failure of the calls that have no result. */
@@ -281,8 +281,8 @@ export class SenderStream implements CounterService {
   #receive({ results, position }: SessionResponse): void {
     if (this.#hasEnded) return;
     this.#receivedAt = this.#options.clock.now();
-    this.#options.onResponse?.(position);
     const reached = parsePosition(position);
+    this.#options.onResponse?.(reached);
     for (const result of results) {
       // A call is missing if the result is a duplicate, or if the stream was abandoned meanwhile.
       const open = this.#sent.get(result.number);

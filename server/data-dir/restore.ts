@@ -36,7 +36,7 @@ const PREPARE_AGAIN = 'prepare a new directory with: atomic admin restore';
  *
  * The request is renamed last, so the next start repeats the restore after a crash.
  *
- * @throws RaftError EINVAL if the request does not match the flags ; EIO if a file is corrupt.
+ * @throws RaftError EINVAL if the request does not match the flags; EIO if a file is corrupt.
  */
 export async function restoreIfRequested(
   group: ServerGroup,

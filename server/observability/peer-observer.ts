@@ -1,7 +1,7 @@
-import { Client, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
+import { Client, type ChannelCredentials } from '@grpc/grpc-js';
 import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { ChannelPool } from '../../proto/grpc/channel-pool.ts';
+import { ChannelPool, MEMBER_QUERY_OPTIONS } from '../../proto/grpc/channel-pool.ts';
 import { unaryCall } from '../../proto/grpc/unary-call.ts';
 import type { MemberResponse } from '../ports/http/cluster-view.ts';
 import type { MemberStatusView } from '../ports/http/view.ts';
@@ -11,12 +11,6 @@ import { messageOf } from '../../proto/model/error.ts';
 
 /** A member that takes longer to respond is shown as unreachable. */
 const RESPONSE_TIMEOUT_MS = 1_000;
-
-/** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
-const CHANNEL_OPTIONS: ChannelOptions = {
-  'grpc.dns_min_time_between_resolutions_ms': 1_000,
-  'grpc.max_reconnect_backoff_ms': 2_000,
-};
 
 /**
  * Queries the status of other members, so that one server's status page can show the whole group.
@@ -32,7 +26,7 @@ export class PeerObserver {
     this.#secret = auth.secret;
     this.#clients = new ChannelPool(
       auth.credentials,
-      CHANNEL_OPTIONS,
+      MEMBER_QUERY_OPTIONS,
       (...args) => new Client(...args),
     );
   }

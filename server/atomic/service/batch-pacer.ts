@@ -1,3 +1,4 @@
+import type { Load } from '../../../proto/session/lane.ts';
 import type { Clock } from '../../raft/index.ts';
 
 /** A batch with fewer operations delays no other request, so light load has no added latency. */
@@ -8,9 +9,6 @@ const FULL_OPERATIONS = 64;
 const IN_FLIGHT_WAIT_MS = 10;
 /** Limits the wait for the next requests of the callers that have just received a response. */
 const RETURN_WAIT_MS = 1;
-
-/** An amount of work. A request has any number of operations. */
-export type Load = { readonly requests: number; readonly operations: number };
 
 /**
  * Decides when waiting requests are sent as a batch: at the end of the event loop turn, or later

@@ -15,10 +15,11 @@ import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
 import { withRelativeTimes } from './absolute-times.ts';
 import { batchBytes } from './admission.ts';
-import { BatchPacer, type Load } from './batch-pacer.ts';
+import { BatchPacer } from './batch-pacer.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { WriteCall } from '../../../proto/counters/service.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
+import type { Load } from '../../../proto/session/lane.ts';
 import type { ServiceNode } from './service-node.ts';
 import type { Waiting } from './deadlines.ts';
 import {

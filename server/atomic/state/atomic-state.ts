@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rows } from '../../../proto/counters/rows.ts';
-import type { CounterPage } from '../../../proto/counters/service.ts';
+import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
 import { fail } from '../../raft/index.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
@@ -9,7 +9,7 @@ import type { LoggedBatch } from './fingerprint.ts';
 import { KeyedHashing, type Seed } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
-import { listPage, type ListQuery } from './list.ts';
+import { listPage } from './list.ts';
 import { Requests } from './requests.ts';
 import { Results } from './results.ts';
 import { sessionBytes } from './session.ts';

@@ -1,4 +1,4 @@
-import type { CounterPage } from '../../../proto/counters/service.ts';
+import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
 import type { KeyTable } from './key-table.ts';
 import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from './record.ts';
 import type { Settings } from './settings.ts';
@@ -7,13 +7,6 @@ import type { Settings } from './settings.ts';
 const EXAMINED_MAX = 4_096;
 /** It also ends once its names have this total length, which bounds its memory. */
 const NAMES_LENGTH_MAX = 65_536;
-
-export type ListQuery = {
-  readonly prefix: string;
-  /** 0, or the `nextPosition` of the previous page. */
-  readonly position: number;
-  readonly pageSize: number;
-};
 
 type View = { readonly settings: Settings | undefined; readonly timeMs: number };
 

@@ -31,7 +31,7 @@ export class ClientSession {
     const numbering = this.#numbering;
     if (numbering === undefined) return undefined;
     if (this.#numbers === undefined || !reuses || operations !== this.#operations) {
-      if (this.#numbers !== undefined) this.#numbers.isReleased = true;
+      if (this.#numbers !== undefined) numbering.release(this.#numbers);
       this.#numbers = numbering.take(operations);
       this.#operations = operations;
     }

@@ -11,6 +11,7 @@ import {
 import type { Failure } from '../../../proto/counters/failure.ts';
 import { RouteTable } from '../../../client/routing/route-table.ts';
 import { SeenPositions } from '../../../client/routing/seen-positions.ts';
+import { parsePosition } from '../../../proto/model/commit-position.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
 import type { Seen } from './client-record.ts';
@@ -259,7 +260,7 @@ export class SimulatedClient {
     const reply = await call(target, envelope, ATTEMPT_TIMEOUT_MS);
     const mismatch = reply.server && checkOrigin(reply.server);
     if (reply.server !== undefined && mismatch === undefined) this.#recordDisk(reply.server);
-    this.#positions.record(reply.position);
+    this.#positions.record(parsePosition(reply.position));
     const body = mismatch === undefined ? reply.body : discardResult(reply.body);
     const ended = this.#classify(body, attempt);
     if (ended.type === 'failed') this.#updateRoute(ended);

@@ -1,5 +1,6 @@
 import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
 import { parseRows } from '../../../../proto/counters/row-reader.ts';
+import type { RowSource } from '../../../../proto/counters/rows.ts';
 import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
 import type { OperationBatch } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { ArgumentError, checkTransactionSize, requestIdOf, writeIdOf } from './arguments.ts';
@@ -13,7 +14,7 @@ export type ParsedBatch = WriteBatch & { readonly isRead: boolean };
  *
  * @throws ArgumentError or RowError
  */
-export function parseBatch(batch: OperationBatch, source: 'client' | 'member'): ParsedBatch {
+export function parseBatch(batch: OperationBatch, source: RowSource): ParsedBatch {
   const { transaction } = batch;
   const rows = parseRows(batch.operations, source);
   if (rows.count === 0) throw new ArgumentError('operations: the batch is empty');

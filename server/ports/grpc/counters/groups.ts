@@ -6,6 +6,7 @@ import {
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
 import type { Respond, UnaryCall } from './call.ts';
+import type { RowSource } from '../../../../proto/counters/rows.ts';
 import type { Call, CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { grpcErrorOf } from '../../../../proto/grpc/failure.ts';
@@ -107,10 +108,7 @@ export class ServedGroups {
    * Passes a stream to `handler` with the stream's group, or rejects the stream. The listener has
    * checked that a caller that claims to be a member is a peer.
    */
-  open(
-    call: ServedStream,
-    handler: (group: ServedGroup, source: 'client' | 'member') => void,
-  ): void {
+  open(call: ServedStream, handler: (group: ServedGroup, source: RowSource) => void): void {
     const group = this.#find(call.metadata);
     if (group === undefined) {
       call.emit('error', this.#unknownGroup(call.metadata));

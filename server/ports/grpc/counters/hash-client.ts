@@ -1,21 +1,15 @@
-import type { ChannelCredentials, ChannelOptions, Metadata } from '@grpc/grpc-js';
+import type { ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import {
   MaintenanceServiceClient,
   MaintenanceServiceService as METHODS,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { ChannelPool } from '../../../../proto/grpc/channel-pool.ts';
+import { ChannelPool, MEMBER_QUERY_OPTIONS } from '../../../../proto/grpc/channel-pool.ts';
 import { unaryCall, type UnaryMethod } from '../../../../proto/grpc/unary-call.ts';
 import { peerAddress, type PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
 import type { Settings } from '../../../atomic/state/settings.ts';
 
 const TIMEOUT_MS = 2_000;
-
-/** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
-const CHANNEL_OPTIONS: ChannelOptions = {
-  'grpc.dns_min_time_between_resolutions_ms': 1_000,
-  'grpc.max_reconnect_backoff_ms': 2_000,
-};
 
 /** Calls the maintenance service of other members, for the self-check and the settings. */
 export class HashClient implements Disposable {
@@ -36,7 +30,7 @@ export class HashClient implements Disposable {
     this.#skews = skews;
     this.#clients = new ChannelPool(
       credentials,
-      CHANNEL_OPTIONS,
+      MEMBER_QUERY_OPTIONS,
       (...args) => new MaintenanceServiceClient(...args),
     );
   }

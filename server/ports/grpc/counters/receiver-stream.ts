@@ -16,6 +16,7 @@ import {
   positionText,
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
+import type { RowSource } from '../../../../proto/counters/rows.ts';
 import type { Call, CounterPage, CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { ArgumentError, consistencyOf, listQueryOf } from './arguments.ts';
@@ -64,7 +65,7 @@ export class ReceiverStream {
   readonly #call: SessionCall;
   readonly #core: AtomicServiceCore;
   readonly #service: CounterService;
-  readonly #source: 'client' | 'member';
+  readonly #source: RowSource;
   readonly #cancelled = new AbortController();
   #results: BatchResult[] = [];
   /** The highest position of `#results`. */
@@ -82,7 +83,7 @@ export class ReceiverStream {
   #closeReason: Failure | undefined;
   #closed = false;
 
-  constructor(call: SessionCall, group: ServedGroup, source: 'client' | 'member') {
+  constructor(call: SessionCall, group: ServedGroup, source: RowSource) {
     const { core, origin } = group;
     this.#call = call;
     this.#core = core;

@@ -12,7 +12,7 @@ import { decodeCommitRecord, encodeCommitRecord } from './commit-record.ts';
 const SLOT_BYTES = 12;
 const CHECKSUM_AT = 8;
 const SLOTS = 2;
-/** The commit record follows the slots.  */
+/** The commit record follows the slots. */
 const COMMIT_RECORD_AT = SLOTS * SLOT_BYTES;
 const HIGH_WORD = 0x1_0000_0000;
 

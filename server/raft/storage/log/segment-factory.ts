@@ -3,7 +3,7 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { openName, Segment } from './segment.ts';
 import { fillWithZeros } from '../fs/zeros.ts';
 
-/** The name of the spare segment.  */
+/** The name of the spare segment. */
 export const SPARE_NAME = 'spare_segment.tmp';
 
 /** A segment takes at most this share of the free space, which leaves room for a snapshot. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { BatchPacer, type Load } from '../../../../server/atomic/service/batch-pacer.ts';
+import type { Load } from '../../../../proto/session/lane.ts';
+import { BatchPacer } from '../../../../server/atomic/service/batch-pacer.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
 /** A queue that records the number of requests in each batch. */

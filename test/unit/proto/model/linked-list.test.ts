@@ -21,6 +21,7 @@ describe('LinkedList', () => {
           }
           expect(list.items()).toEqual([...model]);
           expect(list.isEmpty).toBe(model.size === 0);
+          expect(list.first).toBe([...model][0]);
         }
       }),
       { numRuns: 50 },
