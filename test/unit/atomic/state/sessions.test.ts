@@ -1,5 +1,3 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { Operation } from '../../../../proto/counters/operation.ts';
@@ -18,6 +16,7 @@ import {
   encodeWrites,
 } from '../../../../server/atomic/state/command.ts';
 import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/sessions.ts';
+import { collectGarbage } from '../../../support/collect-garbage.ts';
 import { StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
 
 const { clientSessionsMax, memberSessionsMax } = DEFAULT_SERVICE_LIMITS;
@@ -285,8 +284,6 @@ describe('the session table', () => {
 
 /** Returns the size of the live objects and of their buffers. */
 function usedBytes(): number {
-  setFlagsFromString('--expose-gc');
-  const collectGarbage = runInNewContext('gc') as () => void;
   // The second collection waits until the buffers that the first one found are freed.
   collectGarbage();
   collectGarbage();

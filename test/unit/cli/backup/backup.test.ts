@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { saveBackup, warningsOf } from '../../../../server/cli/backup/backup.ts';
 import { directoryWriter } from '../../../../server/cli/backup/directory-store.ts';
 import { sealedJson } from '../../../../proto/model/sealed-json.ts';
-import { save, sourceOf, stage, verify } from '../../../support/directory-backups.ts';
+import { bytesOf, sampleSource } from '../../../support/backup-samples.ts';
+import { save, stage, verify } from '../../../support/directory-backups.ts';
 
 let folder: string;
 
@@ -31,14 +31,14 @@ describe('saving a backup', () => {
   it('does not disturb another backup that was saved in the same directory meanwhile', async () => {
     const late = await directoryWriter(folder);
     const manifest = await save(folder);
-    await expect(saveBackup(sourceOf('3 4\n'), late)).rejects.toThrow(/exists/);
+    await expect(saveBackup(sampleSource(bytesOf('3 4\n')), late)).rejects.toThrow(/exists/);
     expect(await verify(folder)).toEqual(manifest);
   });
 
   it('fails if the stored bytes differ from those that were written', async () => {
     const writer = await directoryWriter(folder);
-    const faulty = Object.assign(writer, { read: () => Readable.from([Buffer.from('1 3\n')]) });
-    await expect(saveBackup(sourceOf('1 2\n'), faulty)).rejects.toThrow(/checksum/);
+    const faulty = Object.assign(writer, { read: () => bytesOf('1 3\n') });
+    await expect(saveBackup(sampleSource(bytesOf('1 2\n')), faulty)).rejects.toThrow(/checksum/);
     expect(await readdir(folder)).toEqual([]);
   });
 });
@@ -69,7 +69,9 @@ describe('verifying a backup', () => {
   });
 
   it('fails if the checksums match but the content is invalid', async () => {
-    await saveBackup(sourceOf('1 x\n'), await directoryWriter(folder), () => Promise.resolve(1));
+    await saveBackup(sampleSource(bytesOf('1 x\n')), await directoryWriter(folder), () =>
+      Promise.resolve(1),
+    );
     await expect(verify(folder)).rejects.toThrow(/content of .* is invalid/);
   });
 });

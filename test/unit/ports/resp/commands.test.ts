@@ -1,8 +1,7 @@
 // The behaviour that test/system/resp-differential.test.ts cannot compare with Valkey.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { utf8Bytes } from '../../../../server/ports/resp/protocol/reply.ts';
+import { collectGarbage } from '../../../support/collect-garbage.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
 import { elementsOf } from '../../../support/resp/raw-client.ts';
 import { SLEEP, recordedSequences } from '../../../support/resp/recorded-replies.ts';
@@ -147,8 +146,6 @@ describe('a transaction', () => {
   });
 
   it('does not retain the input around its commands', () => {
-    setFlagsFromString('--expose-gc');
-    const collectGarbage = runInNewContext('gc') as () => void;
     const heapBytes = (): number => {
       collectGarbage();
       return process.memoryUsage().heapUsed;

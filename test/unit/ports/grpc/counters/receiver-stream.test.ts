@@ -3,8 +3,6 @@ import { OriginMetadata } from '../../../../../server/ports/grpc/counters/origin
 import type { Metadata } from '@grpc/grpc-js';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import {
   OperationBatch_Kind as Kind,
   OutcomeDetail,
@@ -18,6 +16,7 @@ import {
   ReceiverStream,
   type SessionCall,
 } from '../../../../../server/ports/grpc/counters/receiver-stream.ts';
+import { collectGarbage } from '../../../../support/collect-garbage.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/definition.ts';
 import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import { STOPPING } from '../../../../../proto/counters/failure.ts';
@@ -118,8 +117,7 @@ describe('batches without operations', () => {
     };
     const sent = send();
     await setImmediate();
-    setFlagsFromString('--expose-gc');
-    (runInNewContext('gc') as () => void)();
+    collectGarbage();
     expect([pending.length, sent.map((batch) => batch.deref())]).toEqual([1, [undefined]]);
   });
 });

@@ -1,0 +1,7 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+setFlagsFromString('--expose-gc');
+
+/** Runs a full garbage collection, although Jest's process was started without `--expose-gc`. */
+export const collectGarbage = runInNewContext('gc') as () => void;
