@@ -65,9 +65,11 @@ it('replaces the corrupt snapshot of an idle leader when a follower needs it', a
 it('repairs files that were changed or deleted, so that the server can restart', async () => {
   const server = cluster.server(0);
   await write(3n);
-  await cluster.until('the server has a log segment', () =>
-    Promise.resolve(/\d$/.test(fileIn(server, 'log', 'log_inprogress_'))),
-  );
+  // A segment that is deleted before the server has opened it is a failed write, which stops it.
+  await cluster.until('the server has written to a log segment', () => {
+    const segment = fileIn(server, 'log', 'log_inprogress_');
+    return Promise.resolve(/\d$/.test(segment) && readFileSync(segment).some((byte) => byte !== 0));
+  });
   rmSync(fileIn(server, 'log', 'log_inprogress_'));
   changeByte(join(server.dataPath, 'identity.json'));
   const vote = join(server.dataPath, 'raft_meta', 'raft_meta');
