@@ -19,6 +19,7 @@ const PROGRAMS = {
     assets: [
       'server/ports/http/*.{css,html,js}',
       'node_modules/uplot/dist/uPlot.{min.css,iife.min.js}',
+      'node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm',
     ],
   },
   atomic: { entry: 'server/cli/main.ts', format: 'esm' },

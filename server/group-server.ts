@@ -23,6 +23,8 @@ import { HashClient } from './ports/grpc/counters/hash-client.ts';
 import { OriginMetadata } from './ports/grpc/counters/origin.ts';
 import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './ports/http/recorded-metrics.ts';
+import { ScriptCache } from './ports/resp/commands/script-cache.ts';
+import { StepEvaluator } from './ports/resp/procedures/evaluator.ts';
 import {
   Node,
   Problems,
@@ -59,6 +61,7 @@ export type GroupServer = {
   readonly activity: ActivityLog;
   readonly desiredSettings: Settings;
   readonly clockSkews: ClockSkews;
+  readonly scripts: ScriptCache;
   /** Shared with the node, which lists them in its status. */
   readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
@@ -197,6 +200,8 @@ function serve(
   const hashes = new HashClient(group, deps.credentials, deps.access.metadata, clockSkews);
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
+  // A leader evaluates the scripts of all members, even if it has no Redis port itself.
+  const scripts = new ScriptCache();
   const service = new AtomicServiceCore({
     node,
     stateMachine,
@@ -206,6 +211,7 @@ function serve(
     settings,
     fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,
+    evaluator: new StepEvaluator({ scripts, clock, logger }).evaluate,
     limits: {
       entryOperationsMax: options.entryOperationsMax,
       inFlightBytesMax: options.pendingBytesMax,
@@ -267,6 +273,7 @@ function serve(
     activity,
     desiredSettings: settings,
     clockSkews,
+    scripts,
     close,
   };
 }

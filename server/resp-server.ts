@@ -14,6 +14,7 @@ import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
 import type { RespStats } from './ports/resp/stats.ts';
 
 const BUG_LOG_INTERVAL_MS = 10_000;
+const LOGGED_NAME_BYTES = 64;
 
 type RespDependencies = Pick<ServerFacts, 'version' | 'acceptsPassword'> & {
   readonly logger: Logger;
@@ -66,7 +67,10 @@ export async function openRespPort(
   return port;
 }
 
-function serverFacts({ node, stateMachine }: GroupServer, deps: RespDependencies): ServerFacts {
+function serverFacts(
+  { node, stateMachine, scripts }: GroupServer,
+  deps: RespDependencies,
+): ServerFacts {
   const { version, acceptsPassword, stats } = deps;
   return {
     version,
@@ -78,6 +82,7 @@ function serverFacts({ node, stateMachine }: GroupServer, deps: RespDependencies
       return { uptimeSeconds, connections: stats.connections, allocatedBytes, keys, expiringKeys };
     },
     received: { connections: 0, commands: 0 },
+    scripts,
     acceptsPassword,
   };
 }
@@ -86,8 +91,13 @@ function serverFacts({ node, stateMachine }: GroupServer, deps: RespDependencies
 function reporters({
   logger,
   onConnectionLimit,
-}: RespDependencies): Pick<RespPortOptions, 'onRejected' | 'onWrongPassword' | 'onUnencrypted'> {
+}: RespDependencies): Pick<
+  RespPortOptions,
+  'onRejected' | 'onWrongPassword' | 'onUnsupported' | 'onUnencrypted'
+> {
   const traffic = new TrafficLog(systemClock, logger);
+  // Has limits of its own, so that a misconfigured application does not hide denied logins.
+  const commands = new TrafficLog(systemClock, logger);
   let bugLoggedAt = -Infinity;
   return {
     onRejected: (reason, peer, detail) => {
@@ -101,6 +111,12 @@ function reporters({
     },
     onWrongPassword: (peer) => {
       traffic.warn('denied', 'denied a RESP login', peer, 'the user name or the password is wrong');
+    },
+    onUnsupported: (command, peer, clientName = '') => {
+      const fields = { peer, command, client: clientName.slice(0, LOGGED_NAME_BYTES) };
+      const why =
+        'a rate limiter that ignores the error allows every request; see docs/guides/redis.md';
+      commands.warn('incompatible', 'rejected an unsupported Redis command or value', fields, why);
     },
     onUnencrypted: (peer) => {
       const why = 'it would be rejected with --tls_mode=require';

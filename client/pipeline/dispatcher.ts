@@ -1,5 +1,5 @@
 import type { Failure } from '../../proto/counters/failure.ts';
-import type { Call, CounterService } from '../../proto/counters/service.ts';
+import type { Call, CounterService, LinkService } from '../../proto/counters/service.ts';
 import type { PendingCall } from '../../proto/session/batch.ts';
 import type { Route, RoutedBatch } from '../../proto/session/route.ts';
 import { Sender } from '../../proto/session/sender.ts';
@@ -107,7 +107,7 @@ export class Dispatcher implements Route {
     this.#link[Symbol.dispose]();
   }
 
-  linkFor({ operations }: RoutedBatch): CounterService | undefined {
+  linkFor({ operations }: RoutedBatch): LinkService | undefined {
     const stream = this.#link.acquire();
     if (stream === undefined || stream.isBlocked) return undefined;
     const fits = stream.operations + operations <= this.#options.operationsInFlightMax;

@@ -3,6 +3,7 @@ import type { Rows } from './rows.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import type { Failure } from './failure.ts';
 import type { WriteBatch } from './write-batch.ts';
+import type { WriteId } from './write-id.ts';
 
 /** How a read is confirmed: by a quorum, by the leader's lease, or by a quorum for any member. */
 export type ReadConsistency = 'linearizable' | 'lease' | 'member';
@@ -23,6 +24,14 @@ export type Call<Value> = {
 };
 
 export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
+
+/** A member's procedures (procedures.ts). The result has one output for each. */
+export type EvaluateCall = Call<readonly Uint8Array[]> & {
+  readonly procedures: readonly Uint8Array[];
+  readonly writeId: WriteId;
+  /** An earlier attempt had an unknown outcome. */
+  readonly isResent: boolean;
+};
 
 export type RegisterCall = Call<number> & {
   /** Selects the members' quota and window. A port may set it only for an authenticated peer. */
@@ -81,3 +90,6 @@ export type CounterService = {
   registerSession(call: RegisterCall): void;
   closeSession(call: CloseCall): void;
 };
+
+/** What a sender's link serves. Only members send procedures. */
+export type LinkService = CounterService & { evaluate(call: EvaluateCall): void };

@@ -2,7 +2,7 @@ import type { Failure } from '../counters/failure.ts';
 import { encodeRows } from '../counters/row-writer.ts';
 import type { RowOperation } from '../counters/operation.ts';
 import type { Rows } from '../counters/rows.ts';
-import type { Call, CounterService, ListQuery, ReadConsistency } from '../counters/service.ts';
+import type { Call, LinkService, ListQuery, ReadConsistency } from '../counters/service.ts';
 import type { WriteBatch } from '../counters/write-batch.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import type { Link } from '../model/linked-list.ts';
@@ -11,6 +11,7 @@ import type { Numbers } from './numbering.ts';
 /** What a batch asks of the counter service, apart from its operations. */
 export type Request =
   | ({ readonly type: 'write'; readonly isBarrier?: boolean } & Omit<WriteBatch, 'rows'>)
+  | { readonly type: 'evaluate' }
   | { readonly type: 'read'; readonly consistency: ReadConsistency }
   | { readonly type: 'list'; readonly query: ListQuery }
   | { readonly type: 'registerSession'; readonly isMember: boolean | undefined }
@@ -20,6 +21,7 @@ export type Request =
 export type Caller = Omit<Call<never>, 'succeeded'> & {
   /** Present if the call can share a batch. Its results then start at `at`. */
   readonly operations?: readonly RowOperation[];
+  readonly procedure?: Uint8Array;
   succeeded(value: unknown, position: CommitPosition | undefined, at: number): void;
 };
 
@@ -84,7 +86,8 @@ export class Batch {
   /** Whether the batch is a write that neither its caller nor the sender has numbered. */
   get isUnnumbered(): boolean {
     const { request, numbers } = this;
-    return request.type === 'write' && request.writeId === undefined && numbers === undefined;
+    if (numbers !== undefined) return false;
+    return request.type === 'write' ? request.writeId === undefined : request.type === 'evaluate';
   }
 
   get hasRequestId(): boolean {
@@ -151,7 +154,7 @@ export class Batch {
   }
 
   /** Makes one attempt, which lasts until the latest deadline of the calls. */
-  deliver(link: CounterService, succeeded: Call<unknown>['succeeded'], failed: Caller['failed']) {
+  deliver(link: LinkService, succeeded: Call<unknown>['succeeded'], failed: Caller['failed']) {
     const { request, numbers } = this;
     const seen = this.calls[0]?.caller.seen;
     const isAwaited = (): boolean => this.state !== 'done';
@@ -163,6 +166,14 @@ export class Batch {
         const writeId = request.writeId ?? numbers?.numbering.writeIdOf(numbers);
         const batch = { rows: this.rows(), transaction, writeId, requestId };
         link.write({ deadline, seen, isAwaited, succeeded, failed, batch });
+        return;
+      }
+      case 'evaluate': {
+        if (numbers === undefined) throw new Error('procedures need a session');
+        const writeId = numbers.numbering.writeIdOf(numbers);
+        const procedures = this.calls.flatMap(({ caller }) => caller.procedure ?? []);
+        const isResent = this.#hadUnknownOutcome;
+        link.evaluate({ deadline, isAwaited, succeeded, failed, procedures, writeId, isResent });
         return;
       }
       case 'read': {

@@ -4,6 +4,9 @@ import { Batch, type Request } from './batch.ts';
 /** An amount of work. A request has any number of operations. */
 export type Load = { readonly requests: number; readonly operations: number };
 
+/** The size of a call. `bytes` is an upper bound of its encoding. */
+type CallSize = { readonly operations: number; readonly bytes: number };
+
 /** Decides when a lane releases its batches. It never does so synchronously. */
 export type Pacer = {
   schedule(waiting: Load): void;
@@ -48,10 +51,9 @@ export class Lane {
   }
 
   /** Returns the batch that a new call must join. A call that `isAlone` gets one of its own. */
-  batchFor(request: Request, operations: readonly RowOperation[], isAlone: boolean): Batch {
-    const bytes = bytesOf(operations);
+  batchFor(request: Request, { operations, bytes }: CallSize, isAlone: boolean): Batch {
     let batch = isAlone ? undefined : this.#open;
-    if (batch?.state !== 'forming' || !this.#fits(batch.size + operations.length, bytes)) {
+    if (batch?.state !== 'forming' || !this.#fits(batch.size + operations, bytes)) {
       this.#dropDone();
       batch = new Batch(request);
       this.#forming.push(batch);
@@ -60,7 +62,7 @@ export class Lane {
     }
     this.#openBytes += bytes;
     this.#waiting.requests++;
-    this.#waiting.operations += operations.length;
+    this.#waiting.operations += operations;
     this.#schedule();
     return batch;
   }
@@ -109,8 +111,9 @@ export class Lane {
   }
 }
 
-function bytesOf(operations: readonly RowOperation[]): number {
+export function sizeOf(operations: readonly RowOperation[]): CallSize {
   let codeUnits = 0;
   for (const { key } of operations) if (typeof key === 'string') codeUnits += key.length;
-  return operations.length * OPERATION_BYTES_MAX + codeUnits * BYTES_PER_CODE_UNIT_MAX;
+  const bytes = operations.length * OPERATION_BYTES_MAX + codeUnits * BYTES_PER_CODE_UNIT_MAX;
+  return { operations: operations.length, bytes };
 }

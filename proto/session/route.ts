@@ -1,5 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
-import type { CounterService } from '../counters/service.ts';
+import type { LinkService } from '../counters/service.ts';
 import type { Batch, Caller } from './batch.ts';
 
 /** A source of time. Raft's clock and the simulator's implement it. */
@@ -27,12 +27,12 @@ export type Route = {
   /** Returns a failure to reject a new call with this many operations and bytes. */
   admit?(caller: Caller, operations: number, bytes: number): Failure | undefined;
   /** Returns the link that gets the batch now, or undefined to hold it; see `Sender.wake`. */
-  linkFor(batch: RoutedBatch): CounterService | undefined;
+  linkFor(batch: RoutedBatch): LinkService | undefined;
   /**
    * Reports a failed attempt that will be repeated. Returns true if the next one goes elsewhere and
    * needs no backoff.
    */
-  redirect(link: CounterService, failure: Failure, batch: RoutedBatch): boolean;
+  redirect(link: LinkService, failure: Failure, batch: RoutedBatch): boolean;
   /** Returns the failure of a call in `batch` whose deadline has passed. */
   timeout(batch: RoutedBatch): Failure;
   /** Runs every 10 ms while the sender has calls, and once afterwards. */

@@ -1,11 +1,13 @@
 import { invalid, type Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
 import type { RowOperation } from '../counters/operation.ts';
+import { DEFERRED, packedBytes } from '../counters/procedures.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
   Call,
   CloseCall,
   CounterService,
+  LinkService,
   ListCall,
   ReadCall,
   ReadConsistency,
@@ -16,7 +18,7 @@ import type { CommitPosition } from '../model/commit-position.ts';
 import { messageOf } from '../model/error.ts';
 import { LinkedList } from '../model/linked-list.ts';
 import { Batch, type BatchState, type Caller, type PendingCall, type Request } from './batch.ts';
-import { Lane, type LaneRules } from './lane.ts';
+import { Lane, sizeOf, type LaneRules } from './lane.ts';
 import { Numbering } from './numbering.ts';
 import { backoffMs, decide } from './retry.ts';
 import type { Route, RoutedBatch, SenderClock } from './route.ts';
@@ -57,6 +59,9 @@ export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
   ) => void;
 };
 
+/** A procedure (proto/counters/procedures.ts), whose result is its output. */
+export type ProcedureCall = Omit<Call<Uint8Array>, 'seen'> & { readonly procedure: Uint8Array };
+
 /** The memory of a call in the port, the sender and the service, without its operations. */
 export const CALL_BYTES = 2_048;
 
@@ -65,6 +70,7 @@ const REGISTRATION_TIMEOUT_MS = 5_000;
 /** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
 const PROMPT_REDIRECTS_MAX = 2;
 
+const EVALUATE: Request = { type: 'evaluate' };
 const REQUESTS: Readonly<Record<Path, Request>> = {
   write: { type: 'write' },
   barrier: { type: 'write', isBarrier: true },
@@ -82,7 +88,7 @@ const REQUESTS: Readonly<Record<Path, Request>> = {
  */
 export class Sender implements CounterService {
   readonly #options: SenderOptions;
-  readonly #lanes = new Map<Path, Lane>();
+  readonly #lanes = new Map<Path | 'evaluate', Lane>();
   /** All batches that are not done. */
   readonly #batches = new LinkedList<Batch>();
   /** Includes batches that have ended since the last tick. */
@@ -114,7 +120,7 @@ export class Sender implements CounterService {
     return this.#batches.isEmpty;
   }
 
-  /** The memory of the incomplete calls that are not merged. */
+  /** The memory of the incomplete calls, apart from merged operations. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -142,7 +148,25 @@ export class Sender implements CounterService {
     if (!this.#admit(call, size, 0)) return undefined;
     const isAlone = path === 'write' && (transaction === true || requestId !== undefined);
     const request: Request = isAlone ? { type: 'write', transaction, requestId } : REQUESTS[path];
-    return this.#join(this.#laneOf(path).batchFor(request, operations, isAlone), call, size);
+    return this.#join(
+      this.#laneOf(path).batchFor(request, sizeOf(operations), isAlone),
+      call,
+      size,
+    );
+  }
+
+  /** Queues a procedure for the next batch of procedures. The sender must have a window. */
+  evaluate(call: ProcedureCall): void {
+    const { procedure, deadline, isPinned = false, failed } = call;
+    const bytes = packedBytes([procedure]);
+    if (!this.#admit(call, 1, bytes)) return;
+    const batch = this.#laneOf('evaluate').batchFor(EVALUATE, { operations: 1, bytes }, false);
+    batch.bytes += bytes;
+    this.#bytes += bytes;
+    const succeeded = (outputs: readonly Uint8Array[], _position: unknown, at: number): void => {
+      call.succeeded(outputs[at] ?? DEFERRED);
+    };
+    this.#join(batch, { procedure, deadline, isPinned, succeeded, failed }, 1);
   }
 
   write(call: WriteCall): void {
@@ -227,7 +251,7 @@ export class Sender implements CounterService {
     return call;
   }
 
-  #laneOf(path: Path): Lane {
+  #laneOf(path: Path | 'evaluate'): Lane {
     const { clock, lanes } = this.#options;
     let lane = this.#lanes.get(path);
     if (lane !== undefined) return lane;
@@ -363,7 +387,7 @@ export class Sender implements CounterService {
     this.wake();
   }
 
-  #attempt(batch: Batch, link: CounterService): void {
+  #attempt(batch: Batch, link: LinkService): void {
     const { route } = this.#options;
     if (batch.failures > 0 && !batch.isRead) this.#resent++;
     this.#move(batch, 'sent');
@@ -392,7 +416,7 @@ export class Sender implements CounterService {
     }
   }
 
-  #retryOrFail(batch: Batch, link: CounterService, failure: Failure): void {
+  #retryOrFail(batch: Batch, link: LinkService, failure: Failure): void {
     const { clock, route, role } = this.#options;
     const { numbers, hasRequestId } = batch;
     batch.recordFailure(failure);

@@ -1,10 +1,12 @@
 import type { Failure } from '../counters/failure.ts';
 import { BYTES_PER_CODE_UNIT_MAX } from '../counters/operation.ts';
+import { packParts, unpackParts } from '../counters/procedures.ts';
 import { FIELD_BYTES } from '../counters/rows.ts';
 import type {
   Call,
   CloseCall,
-  CounterService,
+  EvaluateCall,
+  LinkService,
   ListCall,
   ReadCall,
   RegisterCall,
@@ -84,7 +86,7 @@ const MALFORMED: Failure = {
  * The sending side of one `Session` stream, for clients and members. It sends the calls of an event
  * loop turn in one message, and matches the results to them.
  */
-export class SenderStream implements CounterService {
+export class SenderStream implements LinkService {
   readonly #call: DuplexCall;
   readonly #options: SenderStreamOptions;
   #queued: OpenCall[] = [];
@@ -177,6 +179,18 @@ export class SenderStream implements CounterService {
     const batch = batchOf(Kind.KIND_UNSPECIFIED, call.rows.bytes);
     batch.consistency = CONSISTENCY[call.consistency];
     this.#enqueue(call, batch, call.rows.count, call.succeeded);
+  }
+
+  evaluate(call: EvaluateCall): void {
+    const { procedures, writeId, isResent } = call;
+    const kind = isResent ? Kind.KIND_EVALUATE_AGAIN : Kind.KIND_EVALUATE;
+    const batch = batchOf(kind, packParts(procedures));
+    batch.firstWriteId = writeId;
+    this.#enqueue(call, batch, procedures.length, ({ outputs = NO_BYTES }, position) => {
+      const parts = unpackParts(outputs);
+      if (parts?.length === procedures.length) call.succeeded(parts, position);
+      else call.failed(MALFORMED);
+    });
   }
 
   list(call: ListCall): void {

@@ -5,10 +5,12 @@ import type { Results } from './state/results.ts';
  * it applies the entry.
  */
 export type Proposal = {
-  /** Receives the results of a batch, in operation order. */
+  /** Receives one result for each operation of writes, or for each batch of evaluated writes. */
   readonly results?: Results;
   /** Set when the entry has been applied. */
   applied: boolean;
+  /** Set by evaluated writes: the number of leading batches that were executed. */
+  executed?: number;
   /** Set by a tick: the number of expired keys and request IDs that it removed. */
   reclaimed?: number;
   /** Set by a registration: whether another session already had its ID. */

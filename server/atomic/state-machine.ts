@@ -15,6 +15,8 @@ import {
 } from '../raft/index.ts';
 import { Results } from './state/results.ts';
 import { AtomicState } from './state/atomic-state.ts';
+import { RecentOutputs } from './recent-outputs.ts';
+import { executeEvaluated } from './state/batch-executor.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
 import { CommandError, decodeCommand, type Command } from './state/command.ts';
 import { logWrites } from './service/operation-log.ts';
@@ -67,6 +69,7 @@ export type AtomicStateMachineOptions = {
 
 /** The replicated counters of one group on one member. */
 export class AtomicStateMachine implements StateMachine<Proposal> {
+  readonly outputs = new RecentOutputs();
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #logAppliedTask: boolean;
@@ -296,6 +299,9 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       case 'writes':
         this.#applyWrites(command, index, proposal?.results);
         break;
+      case 'evaluated':
+        this.#applyEvaluated(command, index, proposal);
+        break;
       case 'tick':
         this.#applyTick(command, proposal);
         break;
@@ -328,6 +334,25 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#state.advanceTime(stampMs);
     const reclaimed = this.#state.sweep(sweep);
     if (proposal !== undefined) proposal.reclaimed = reclaimed;
+  }
+
+  /** Stops at the first batch that is not executed, because the later ones have read its writes. */
+  #applyEvaluated(
+    { stampMs, batches }: CommandOf<'evaluated'>,
+    index: number,
+    proposal: Proposal | undefined,
+  ): void {
+    const results = proposal?.results ?? new Results(batches.length);
+    this.#state.advanceTime(stampMs);
+    for (const [at, batch] of batches.entries()) {
+      const written = executeEvaluated(this.#state, { batch, index, results, at });
+      if (written === undefined) return;
+      if (proposal !== undefined) proposal.executed = at + 1;
+      this.outputs.add(batch.writeId, batch.outputs);
+      this.#appliedOperations += batch.rows.count;
+      if (this.#logAppliedTask)
+        logWrites(this.#logger, { batches: [batch], index, results: written });
+    }
   }
 
   #applyWrites(

@@ -1,4 +1,4 @@
-import type { CounterService } from '../../proto/counters/service.ts';
+import type { LinkService } from '../../proto/counters/service.ts';
 import { toPeerId } from '../../proto/model/peer-id.ts';
 import type { Sender } from '../../proto/session/sender.ts';
 import { ForwardingRouter, type RouterLimits } from '../../server/atomic/forwarding/router.ts';
@@ -7,7 +7,7 @@ import type { Clock } from '../../server/raft/index.ts';
 /** Returns the sender of a leader. The calls that `service` lacks never complete. */
 export function leaderSender(
   clock: Clock,
-  service: Partial<CounterService>,
+  service: Partial<LinkService>,
   limits: Partial<RouterLimits> = {},
 ): Sender {
   const peer = toPeerId('self:1');
@@ -22,6 +22,7 @@ export function leaderSender(
     },
     local: {
       write: ignore,
+      evaluate: ignore,
       read: ignore,
       list: ignore,
       closeSession: ignore,

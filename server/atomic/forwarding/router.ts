@@ -5,8 +5,9 @@ import {
   notProposed,
   type Failure,
 } from '../../../proto/counters/failure.ts';
+import { BATCH_PROCEDURES_MAX } from '../../../proto/counters/procedures.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
-import type { Call, CounterService } from '../../../proto/counters/service.ts';
+import type { Call, LinkService } from '../../../proto/counters/service.ts';
 import type { Caller } from '../../../proto/session/batch.ts';
 import { OPERATION_BYTES_MAX } from '../../../proto/session/lane.ts';
 import type { Route, RoutedBatch } from '../../../proto/session/route.ts';
@@ -17,7 +18,7 @@ import { BatchPacer } from '../service/batch-pacer.ts';
 import type { Availability } from './availability.ts';
 
 /** A stream to another member's local service, which never forwards a call again. */
-export type LeaderStream = CounterService & {
+export type LeaderStream = LinkService & {
   /** Succeeds with the other member's commit position, without using its disk or a quorum. */
   ping(call: Call<void>): void;
   /** Returns for how many milliseconds a result has been outstanding without any arriving. */
@@ -52,7 +53,7 @@ const DEFAULT_LIMITS: RouterLimits = {
 
 export type RouterOptions = {
   readonly node: Pick<NodeApi<unknown>, 'peer' | 'leaderId' | 'origin'>;
-  readonly local: CounterService;
+  readonly local: LinkService;
   /** Must return immediately. */
   readonly connect: (leader: PeerId, origin: Origin) => LeaderConnection;
   readonly clock: Clock;
@@ -69,7 +70,9 @@ export type RouterStats = ReturnType<Sender['stats']> & {
 
 /** A connection is replaced if it is silent, or if all pings on it fail, for this long. */
 const SILENCE_MAX_MS = 3_000;
-const MERGED_OPERATIONS_MAX = 2_048;
+const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
+/** Keeps the batches of one event loop turn within the size of a message. */
+const MERGED_BYTES_MAX = 4 * (1 << 20);
 
 const LINEAGE_LOST: Failure = notProposed({
   code: 'unavailable',
@@ -113,7 +116,7 @@ export class ForwardingRouter implements Route {
       random: () => 1,
       lanes: {
         operationsMax: Math.min(MERGED_OPERATIONS_MAX, fitting),
-        bytesMax: Infinity,
+        bytesMax: Math.min(MERGED_BYTES_MAX, batchBytesMax),
         // A batch has a large fixed cost, so under load it is faster to let the next one grow.
         inFlightMax: 2,
         marginMs: 200,
@@ -175,7 +178,7 @@ export class ForwardingRouter implements Route {
     return exhausted('EBUSY', 'too many operations are in flight; try again later');
   }
 
-  linkFor({ isRead, failures }: RoutedBatch): CounterService | undefined {
+  linkFor({ isRead, failures }: RoutedBatch): LinkService | undefined {
     const { node, local, availability } = this.#options;
     if (isRead && failures === 0 && availability?.isBehind() !== true) return local;
     if (this.#leader === undefined) return undefined;
@@ -184,7 +187,7 @@ export class ForwardingRouter implements Route {
     return this.#streamTo(this.#leader);
   }
 
-  redirect(link: CounterService, _failure: Failure, { isRead }: RoutedBatch): boolean {
+  redirect(link: LinkService, _failure: Failure, { isRead }: RoutedBatch): boolean {
     const { node, local } = this.#options;
     if (link === local) return isRead && this.#leader !== node.peer;
     // The failure of an abandoned stream says nothing about the current leader.

@@ -9,6 +9,9 @@ import { exhausted, invalid, type Failure } from '../../../proto/counters/failur
 /** The most that an entry's header and a batch's header with a write ID and a fingerprint take together. */
 const BATCH_HEADER_BYTES = 51;
 
+/** The capacity that a write holds until it completes. */
+export type AdmittedLoad = { readonly operations: number; readonly bytes: number };
+
 /** Limits of one group's service. */
 export type ServiceLimits = {
   /** Bytes of operations in one client message. */
@@ -63,34 +66,19 @@ export class Admission {
     return invalid(`${text}: send smaller batches or raise message_bytes_max at the servers`);
   }
 
-  /** Admits a batch of writes, or returns why it must not be proposed. */
-  admitWrite(batch: WriteBatch): Failure | undefined {
-    const operations = batch.rows.count;
-    const bytes = batchBytes(batch);
-    const rejection = checkBatch(batch) ?? this.#checkCapacity(operations, bytes);
+  /** Admits a call, or returns why not. Only writes count their bytes. */
+  admit(operations: number, bytes = 0): Failure | undefined {
+    const rejection = this.#checkCapacity(operations, bytes);
     if (rejection !== undefined) return rejection;
     this.#operations += operations;
     this.#bytes += bytes;
     return undefined;
   }
 
-  /** Releases the capacity of a write that has completed or failed. */
-  releaseWrite(batch: WriteBatch): void {
-    this.#bytes -= batchBytes(batch);
-    this.release(batch.rows.count);
-  }
-
-  /** Admits reads or another request that is not a batch of writes, or returns why not. */
-  admit(operations: number): Failure | undefined {
-    const rejection = this.#checkCapacity(operations, 0);
-    if (rejection !== undefined) return rejection;
-    this.#operations += operations;
-    return undefined;
-  }
-
-  /** Releases the capacity of operations that have completed or failed. */
-  release(operations: number): void {
+  /** Releases the capacity of a call that has completed or failed. */
+  release(operations: number, bytes = 0): void {
     this.#operations -= operations;
+    this.#bytes -= bytes;
     this.#released(operations);
   }
 
@@ -124,7 +112,7 @@ export function batchBytes({ rows, requestId }: WriteBatch): number {
 }
 
 /** Every member stops at an invalid entry, so the leader does not rely on the adapters for this. */
-function checkBatch(batch: WriteBatch): Failure | undefined {
+export function checkBatch(batch: WriteBatch): Failure | undefined {
   const { rows, transaction, requestId, writeId } = batch;
   if (transaction === true && rows.count > TRANSACTION_OPERATIONS_MAX) {
     const text = `the transaction has ${rows.count} operations, but the limit is`;
@@ -137,7 +125,10 @@ function checkBatch(batch: WriteBatch): Failure | undefined {
   return checkWriteId(writeId, rows.count);
 }
 
-function checkWriteId(writeId: WriteId | undefined, operations: number): Failure | undefined {
+export function checkWriteId(
+  writeId: WriteId | undefined,
+  operations: number,
+): Failure | undefined {
   if (writeId === undefined) return undefined;
   const { sessionId, sequence, lowestPending } = writeId;
   if (![sessionId, sequence + operations, lowestPending].every(isUnsigned) || sequence < 1) {

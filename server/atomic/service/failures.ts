@@ -1,5 +1,6 @@
 // The failures that the counter service reports.
 import { exhausted, invalid, notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import * as status from '../../../proto/counters/results.ts';
 import { CLIENT_WINDOW } from '../../../proto/session/window.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
 
@@ -30,12 +31,12 @@ export const SESSION_ID_TAKEN: Failure = notProposed({
   message: 'the random ID for the new session is already in use; try again',
 });
 
-export const SEQUENCE_REUSED: Failure = invalid(
+const SEQUENCE_REUSED: Failure = invalid(
   'write_id: the session has used these sequence numbers for other arguments; resend a batch ' +
     'whole and unchanged, and give a new batch new numbers',
 );
 
-export const WINDOW_EXCEEDED: Failure = notProposed({
+const WINDOW_EXCEEDED: Failure = notProposed({
   code: 'invalid',
   reason: 'WINDOW_EXCEEDED',
   message:
@@ -43,17 +44,26 @@ export const WINDOW_EXCEEDED: Failure = notProposed({
     'client); advance lowest_pending past the results that you have received',
 });
 
-export const REQUEST_ID_REUSED: Failure = notProposed({
+const REQUEST_ID_REUSED: Failure = notProposed({
   code: 'invalid',
   reason: 'REQUEST_ID_REUSED',
   message: 'request_id: already used with different arguments; use a new ID for each request',
 });
 
-export const REQUEST_TABLE_FULL: Failure = exhausted(
+const REQUEST_TABLE_FULL: Failure = exhausted(
   'ENOSPC',
   'request_id: the request table is full; retry later, or raise request_capacity_mib or lower ' +
     'request_window_s at the servers',
 );
+
+/** The failures for the statuses that apply to a whole batch. */
+export const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
+  [status.SESSION_UNKNOWN, SESSION_EXPIRED],
+  [status.SEQUENCE_REUSED, SEQUENCE_REUSED],
+  [status.WINDOW_EXCEEDED, WINDOW_EXCEEDED],
+  [status.REQUEST_ID_REUSED, REQUEST_ID_REUSED],
+  [status.REQUEST_TABLE_FULL, REQUEST_TABLE_FULL],
+]);
 
 export const WRITE_TIMED_OUT: Failure = {
   outcome: 'unknown',

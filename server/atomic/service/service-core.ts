@@ -10,12 +10,21 @@ import {
 import { encodeCloseSession, encodeRegisterSession } from '../state/command.ts';
 import type { Settings } from '../state/settings.ts';
 import type { Proposal } from '../proposal.ts';
-import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } from './admission.ts';
+import {
+  Admission,
+  DEFAULT_SERVICE_LIMITS,
+  batchBytes,
+  checkBatch,
+  checkWriteId,
+  isUnsigned,
+  type ServiceLimits,
+} from './admission.ts';
 import { Backpressure } from './backpressure.ts';
 import type {
   Call,
   CloseCall,
-  CounterService,
+  EvaluateCall,
+  LinkService,
   ListCall,
   ReadCall,
   RegisterCall,
@@ -23,6 +32,8 @@ import type {
 } from '../../../proto/counters/service.ts';
 import { DeadlineSweep } from './deadlines.ts';
 import { DEFAULT_SETTINGS } from './desired-settings.ts';
+import type { Evaluator } from './evaluations.ts';
+import { packedBytes } from '../../../proto/counters/procedures.ts';
 import { Expiry } from './expiry.ts';
 import {
   STOPPING,
@@ -64,6 +75,8 @@ export type AtomicServiceOptions = {
   readonly hashSeed?: Uint8Array;
   /** Returns the ID for a new session, from 1 to 2^53 - 1. Default: unpredictable. */
   readonly drawSessionId?: () => number;
+  /** Evaluates procedures. Without it, the service rejects them. */
+  readonly evaluator?: Evaluator;
   /** Default: those of this build. */
   readonly formats?: Formats;
   readonly logger?: Logger;
@@ -91,7 +104,7 @@ const POLL_MS = 250;
  * arrive in one event loop turn into one log entry or one read round, and returns the results.
  * At the leader, it also proposes the settings and the ticks. It must be closed.
  */
-export class AtomicServiceCore implements CounterService {
+export class AtomicServiceCore implements LinkService {
   readonly counts = new OperationCounts();
   readonly #options: AtomicServiceOptions;
   readonly #limits: ServiceLimits;
@@ -138,6 +151,7 @@ export class AtomicServiceCore implements CounterService {
       ...shared,
       apply: this.#apply,
       entryOperationsMax: limits.entryOperationsMax,
+      evaluator: options.evaluator ?? (() => []),
       ...(options.onWriteLatency === undefined ? {} : { onLatency: options.onWriteLatency }),
     });
     this.#reads = new ReadBatcher({
@@ -193,12 +207,27 @@ export class AtomicServiceCore implements CounterService {
 
   #write(call: WriteCall): void {
     const { batch } = call;
+    const load = { operations: batch.rows.count, bytes: batchBytes(batch) };
     const rejection =
       this.#checkLeader(call.deadline) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
-      this.#admission.admitWrite(batch);
+      checkBatch(batch) ??
+      this.#admission.admit(load.operations, load.bytes);
     if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#writes.add(call);
+    else this.#writes.add(call, load);
+  }
+
+  /** Evaluates a member's procedures once the earlier writes are applied, and logs their writes. */
+  evaluate(call: EvaluateCall): void {
+    const { procedures, writeId } = call;
+    const load = { operations: procedures.length, bytes: packedBytes(procedures) };
+    const rejection =
+      this.#checkLeader(call.deadline) ??
+      (this.#options.evaluator ? undefined : invalid('this server evaluates no procedures')) ??
+      checkWriteId(writeId, load.operations) ??
+      this.#admission.admit(load.operations, load.bytes);
+    if (rejection !== undefined) this.#reject(call, rejection);
+    else this.#writes.addProcedures(call, load);
   }
 
   /**

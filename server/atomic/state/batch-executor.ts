@@ -1,9 +1,10 @@
-import { MEMORY_FULL } from '../../../proto/counters/results.ts';
+import { CANCELLED, DONE, MEMORY_FULL } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
+import type { EvaluatedWrites } from './command.ts';
 import type { Counters } from './counters.ts';
 import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Requests } from './requests.ts';
-import type { Results } from './results.ts';
+import { Results } from './results.ts';
 import type { Sessions } from './sessions.ts';
 
 type Tables = {
@@ -34,6 +35,29 @@ export function executeBatch(tables: Tables, execution: Execution): void {
   if (session === undefined) return;
   executeRequest(tables, execution);
   tables.sessions.record(session, numbered);
+}
+
+/**
+ * Executes the writes of a batch of procedures, all or nothing, and stores one result for the batch.
+ * Returns the results of the writes, or undefined if the batch is a duplicate (DONE), its session
+ * rejects it, or its keys no longer fit in the memory budget (CANCELLED).
+ */
+export function executeEvaluated(
+  { counters, sessions }: Tables,
+  { batch, index, results, at }: Omit<Execution, 'batch'> & { readonly batch: EvaluatedWrites },
+): Results | undefined {
+  const { writeId, rows } = batch;
+  // The writes of a resent batch can differ, and only members send these, so none is compared.
+  const numbered = { sequence: writeId.sequence, count: 1, fingerprint: 0, results, at };
+  const session = sessions.admit(writeId, numbered, index);
+  if (session === undefined) return undefined;
+  const written = new Results(rows.count);
+  counters.executeTransaction(rows, written, 0);
+  const isDone = written.statuses.every((status) => status === DONE);
+  results.set(at, isDone ? DONE : CANCELLED, 0, 0);
+  if (!isDone) return undefined;
+  sessions.record(session, numbered);
+  return written;
 }
 
 function executeRequest({ counters, requests }: Tables, execution: Execution): void {

@@ -3,6 +3,7 @@ import { REQUEST_ID_BYTES_MAX, type Operation } from '../../../proto/counters/op
 import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { FIELD_BYTES, type Rows } from '../../../proto/counters/rows.ts';
+import type { WriteId } from '../../../proto/counters/write-id.ts';
 import {
   CompareExchangeRequest,
   ExchangeRequest,
@@ -30,6 +31,7 @@ const CHECKPOINT = 35;
 const VERDICT = 36;
 const REGISTER_SESSION = 37;
 const CLOSE_SESSION = 38;
+const EVALUATED = 39;
 
 // The flags of a batch.
 const HAS_WRITE_ID = 1;
@@ -43,6 +45,15 @@ const COUNT_BYTES = 4;
 /** A length (4 bytes) and the flags (1). */
 const BATCH_HEADER_BYTES = 5;
 
+/** What the leader has made of a batch of procedures. */
+export type EvaluatedWrites = {
+  readonly writeId: WriteId;
+  /** The net writes, which may be none. */
+  readonly rows: Rows;
+  /** The packed outputs, for a resent batch. They are not part of the state. */
+  readonly outputs: Uint8Array;
+};
+
 /** The decoded data of a log entry. Rows may refer to the data without copying it. */
 export type Command =
   | {
@@ -50,6 +61,11 @@ export type Command =
       /** 0 for an entry in braft's format. */
       readonly stampMs: number;
       readonly batches: readonly LoggedBatch[];
+    }
+  | {
+      readonly type: 'evaluated';
+      readonly stampMs: number;
+      readonly batches: readonly EvaluatedWrites[];
     }
   | ({ readonly type: 'registerSession' } & Registration)
   | { readonly type: 'checkpoint' }
@@ -87,6 +103,20 @@ export function encodeWrites(stampMs: number, batches: readonly LoggedBatch[]): 
       writer.byte(checkedIdLength(id.length)).bytes(id);
     }
     writer.bytes(rows.bytes);
+  }
+  return writer.data;
+}
+
+/** Encodes the writes of procedures that were evaluated in order, at the group time `stampMs`. */
+export function encodeEvaluated(stampMs: number, batches: readonly EvaluatedWrites[]): Uint8Array {
+  let bytes = TYPE_BYTES + FIELD_BYTES + COUNT_BYTES;
+  for (const { rows, outputs } of batches) {
+    bytes += WRITE_ID_BYTES + 2 * COUNT_BYTES + rows.bytes.length + outputs.length;
+  }
+  const writer = new FieldWriter(bytes).byte(EVALUATED).number(stampMs).word(batches.length);
+  for (const { writeId, rows, outputs } of batches) {
+    writer.writeId(writeId).word(rows.bytes.length).bytes(rows.bytes);
+    writer.word(outputs.length).bytes(outputs);
   }
   return writer.data;
 }
@@ -155,6 +185,8 @@ function readCommand(reader: FieldReader): Command {
   switch (type) {
     case WRITES:
       return { type: 'writes', stampMs: reader.number(), batches: readBatches(reader) };
+    case EVALUATED:
+      return { type: 'evaluated', stampMs: reader.number(), batches: readEvaluated(reader) };
     case REGISTER_SESSION:
       return {
         type: 'registerSession',
@@ -219,6 +251,16 @@ function readBatch(reader: FieldReader): LoggedBatch {
     (flags & HAS_REQUEST_ID) === 0 ? undefined : reader.text(checkedIdLength(reader.byte()));
   const transaction = (flags & IS_TRANSACTION) !== 0;
   return { rows: checkedRows(reader.bytes(length)), transaction, writeId, fingerprint, requestId };
+}
+
+function readEvaluated(reader: FieldReader): EvaluatedWrites[] {
+  const batches: EvaluatedWrites[] = [];
+  for (let left = reader.word(); left > 0; left--) {
+    const writeId = reader.writeId();
+    const rows = checkedRows(reader.bytes(reader.word()));
+    batches.push({ writeId, rows, outputs: reader.bytes(reader.word()) });
+  }
+  return batches;
 }
 
 function checkedRows(bytes: Uint8Array): Rows {

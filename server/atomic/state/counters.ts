@@ -1,7 +1,9 @@
+import { Buffer } from 'node:buffer';
 import {
   INT64_MAX,
   INT64_MIN,
   NAME_BYTES_MAX,
+  canonicalKey,
   type Key,
 } from '../../../proto/counters/operation.ts';
 import type { Field } from '../../../proto/counters/operations/layout.ts';
@@ -49,6 +51,12 @@ import {
 } from './record.ts';
 import { Results } from './results.ts';
 
+/** The part of `KeyTable` that operations use. */
+export type CounterTable = Pick<KeyTable, 'size' | 'logicalBytes' | 'found' | 'remove'> & {
+  find(record: Int32Array): number;
+  put(record: Int32Array): void;
+};
+
 /** The parts of the replicated state that operations depend on. */
 type Environment = {
   readonly timeMs: number;
@@ -76,8 +84,8 @@ const PAST = -1;
 type Undo = { readonly record: Int32Array; readonly existed: boolean };
 
 /** Defines the operations on counters. Executing one outside a transaction allocates nothing. */
-export class Counters {
-  readonly table: KeyTable;
+export class Counters<Table extends CounterTable = KeyTable> {
+  readonly table: Table;
   /** Increases whenever an operation stores or removes a counter and is not rolled back. */
   changes = 0;
   readonly #environment: Environment;
@@ -91,7 +99,7 @@ export class Counters {
   #high = 0;
   #expiresAt = NEVER;
 
-  constructor(table: KeyTable, environment: Environment) {
+  constructor(table: Table, environment: Environment) {
     this.table = table;
     this.#environment = environment;
   }
@@ -361,6 +369,16 @@ export class Counters {
       this.#report(results, index, CANCELLED);
     }
   }
+}
+
+/** Returns how many bytes a counter with this key counts towards the memory budget. */
+export function counterBytes(key: Key): number {
+  const canonical = canonicalKey(key);
+  const keyWords =
+    typeof canonical === 'bigint'
+      ? INT64_WORDS
+      : Math.ceil(Buffer.byteLength(canonical) / WORD_BYTES);
+  return logicalBytes(1, KEY_AT + keyWords + INT64_WORDS);
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */

@@ -75,9 +75,15 @@ const RESP_METRICS: readonly ScrapedMetric<RespStats>[] = [
   ],
   [
     'atomic_resp_operations_total',
-    'Operations on counters that Redis clients have requested, except for SCAN.',
+    'Operations on counters that Redis clients have requested, except for SCAN. A script counts as one.',
     (stats) => Object.entries(stats.operations),
     ['outcome'],
+  ],
+  [
+    'atomic_resp_unsupported_commands_total',
+    'Commands of Redis clients that were rejected because this server lacks the command, the type of value or the option.',
+    (stats) => [...stats.unsupported],
+    ['command'],
   ],
 ];
 

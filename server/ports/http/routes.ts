@@ -1,6 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { basename } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { readPackageFile } from '../resources/package-file.ts';
 import { plain, type HttpResponse, type HttpRequest, type HttpRoutes } from './http-server.ts';
 import type { ClusterView } from './view.ts';
 
@@ -55,17 +54,14 @@ export function monitoringRoutes(source: MonitoringSource): HttpRoutes {
 }
 
 function loadAssets(): ReadonlyMap<string, HttpResponse> {
-  const require = createRequire(import.meta.url);
-  const here = (name: string) => new URL(name, import.meta.url);
-  const asset = (file: string | URL, type: string): HttpResponse => ({
+  const here = (name: string) => readFileSync(new URL(name, import.meta.url));
+  const asset = (body: Buffer, type: string): HttpResponse => ({
     status: 200,
     contentType: `${type}; charset=utf-8`,
-    body: readFileSync(file),
+    body,
   });
   const library = (file: string, type: string) => {
-    // A bundle has a copy next to it, because the image has no node_modules.
-    const copy = here(basename(file));
-    return { ...asset(existsSync(copy) ? copy : require.resolve(file), type), cacheable: true };
+    return { ...asset(readPackageFile(file), type), cacheable: true };
   };
   return new Map([
     ['/', asset(here('status.html'), 'text/html')],

@@ -11,16 +11,21 @@ import type { TurnQueues } from '../resources/turn-queue.ts';
 import type { Clock } from '../../raft/index.ts';
 import { Batch, failureReply } from './batch.ts';
 import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
-import { Interpreter } from './interpreter.ts';
+import { Interpreter, type InterpreterEvents } from './interpreter.ts';
 import type { PasswordThrottle } from './password-throttle.ts';
 import { CHUNK_OVERHEAD_BYTES, PlanReader } from './plan-reader.ts';
+import { Procedure } from './procedures/procedure.ts';
+import type { StepPlan } from './procedures/step.ts';
 import type { Reply } from './protocol/reply.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import type { OperationOutcome, RespStats } from './stats.ts';
 
 /** What the connections of one port share. */
 export type ConnectionContext = {
-  readonly sender: Pick<Sender, 'enqueue' | 'list' | 'operations' | 'batchOperationsMax'>;
+  readonly sender: Pick<
+    Sender,
+    'enqueue' | 'evaluate' | 'list' | 'operations' | 'batchOperationsMax'
+  >;
   readonly clock: Clock;
   readonly server: ServerFacts;
   readonly memory: MemoryBudget;
@@ -36,6 +41,7 @@ type ConnectionOwner = {
   readonly crashed: (connection: Connection, thrown: unknown) => void;
   readonly evicted: (connection: Connection, reason: string) => void;
   readonly wrongPassword: (host: string) => void;
+  readonly unsupported: (label: string, host: string, clientName: string | undefined) => void;
 };
 
 /** go-redis up to 9.21 resends a command after 3 s, and later versions and redis-py after 5 s. */
@@ -75,6 +81,8 @@ export class Connection implements MemoryHolder {
   readonly #context: ConnectionContext;
   readonly #replies: ReplyWriter;
   #plans: PlanReader;
+  /** The commands at the leader, or those of them that it has left for another attempt. */
+  #procedure: Procedure | undefined;
   #hasAuthenticated = false;
   #isBusy = false;
   /** A write has failed with an unknown outcome, and could still apply after a later command. */
@@ -98,11 +106,14 @@ export class Connection implements MemoryHolder {
     this.#socket = socket;
     this.#host = socket.remoteAddress ?? 'unknown';
     this.#context = context;
-    const onWrongPassword = (): boolean => {
-      context.owner?.wrongPassword(this.#host);
-      return context.passwords.recordWrongPassword(this.#host);
+    const events: InterpreterEvents = {
+      wrongPassword: () => {
+        context.owner?.wrongPassword(this.#host);
+        return context.passwords.recordWrongPassword(this.#host);
+      },
+      unsupported: (label, name) => context.owner?.unsupported(label, this.#host, name),
     };
-    this.#plans = new PlanReader(new Interpreter(id, context.server, onWrongPassword));
+    this.#plans = new PlanReader(new Interpreter(id, context.server, events));
     this.#replies = new ReplyWriter(socket, () => {
       this.#restartedAt = this.#progressAt = context.clock.now();
       this.#advance();
@@ -137,7 +148,8 @@ export class Connection implements MemoryHolder {
 
   /** An estimate of the memory of the input that waits and of the unsent replies. */
   get heldBytes(): number {
-    return this.#socket.destroyed ? 0 : this.#plans.heldBytes + this.#replies.unsentBytes;
+    if (this.#socket.destroyed) return 0;
+    return this.#plans.heldBytes + (this.#procedure?.bytes ?? 0) + this.#replies.unsentBytes;
   }
 
   get isStalled(): boolean {
@@ -230,6 +242,10 @@ export class Connection implements MemoryHolder {
   }
 
   #startNext(): void {
+    if (this.#procedure !== undefined) {
+      this.#evaluate(this.#procedure);
+      return;
+    }
     this.#write(this.#takeReadyReplies());
     const plan = this.#plans.peek();
     if (plan === undefined) {
@@ -239,6 +255,7 @@ export class Connection implements MemoryHolder {
       this.#isBusy = true;
       if (typeof plan === 'string') this.#context.clock.afterPendingInput(this.#continue);
       else if ('query' in plan) this.#scan(plan);
+      else if ('step' in plan) this.#evaluate(this.#takeProcedure(plan));
       else this.#execute(plan);
     }
     if (this.#socket.isPaused() && this.#hasRoom()) this.#socket.resume();
@@ -275,9 +292,14 @@ export class Connection implements MemoryHolder {
     this.#context.memory.changed(unsentBytes);
   }
 
-  #count({ operations }: Batch, outcome: OperationOutcome): void {
+  #count(operations: number, outcome: OperationOutcome): void {
     const { owner } = this.#context;
-    if (owner !== undefined) owner.operations[outcome] += operations.length;
+    if (owner !== undefined) owner.operations[outcome] += operations;
+  }
+
+  #recordFailure({ outcome }: Failure, operations: number): void {
+    this.#needsBarrier ||= outcome === 'unknown';
+    this.#count(operations, outcome === 'unknown' ? 'unknown' : 'not_applied');
   }
 
   /**
@@ -303,8 +325,7 @@ export class Connection implements MemoryHolder {
     this.#plans.advance();
     this.#fill(batch, deadline);
     const failed = (failure: Failure): void => {
-      this.#needsBarrier ||= failure.outcome === 'unknown';
-      this.#count(batch, failure.outcome === 'unknown' ? 'unknown' : 'not_applied');
+      this.#recordFailure(failure, batch.operations.length);
       this.#completeLater(() => batch.failureReplies(failure));
     };
     this.#afterBarrier(deadline, failed, () => {
@@ -319,7 +340,7 @@ export class Connection implements MemoryHolder {
         deadline,
         isPinned: true,
         succeeded: (results, _position, at) => {
-          this.#count(batch, 'succeeded');
+          this.#count(batch.operations.length, 'succeeded');
           if (this.#isStreaming) this.#restartedAt = this.#context.clock.now();
           this.#complete(() => batch.replies(results, at));
         },
@@ -334,10 +355,61 @@ export class Connection implements MemoryHolder {
     while (batch.isOpen && Math.max(batch.commands, batch.operations.length) < size) {
       const plan = this.#plans.peek();
       if (plan === undefined || this.#deadline() > deadline + DEADLINE_SPREAD_MS_MAX) return;
-      if (typeof plan !== 'string' && 'query' in plan) return;
+      if (typeof plan !== 'string' && !('operations' in plan)) return;
       batch.add(plan);
       this.#plans.advance();
     }
+  }
+
+  /** Takes the following commands too, so that a pipeline does not wait for one commit each. */
+  #takeProcedure(first: StepPlan): Procedure {
+    const deadline = this.#deadline();
+    const procedure = new Procedure(this.#plans.arrivedAt, this.#context.server.scripts);
+    for (let plan: Reply | StepPlan | undefined = first; plan !== undefined;) {
+      procedure.add(plan);
+      this.#plans.advance();
+      plan = procedure.isOpen ? this.#peekStep() : undefined;
+      if (this.#deadline() > deadline + DEADLINE_SPREAD_MS_MAX) break;
+    }
+    return procedure;
+  }
+
+  #peekStep(): Reply | StepPlan | undefined {
+    const plan = this.#plans.peek();
+    if (plan === undefined || typeof plan === 'string' || 'step' in plan) return plan;
+    const isSmall = 'operations' in plan && plan.operations.length <= LARGE_BATCH_OPERATIONS;
+    return isSmall ? this.#plans.peekAsStep() : undefined;
+  }
+
+  #evaluate(procedure: Procedure): void {
+    const deadline = this.#deadline(procedure.arrivedAt);
+    const { steps } = procedure;
+    this.#isBusy = true;
+    this.#procedure = procedure;
+    const failed = (failure: Failure): void => {
+      this.#procedure = undefined;
+      this.#recordFailure(failure, steps);
+      this.#completeLater(() => procedure.takeFailureReplies(failureReply(failure)));
+    };
+    const takeReplies = (output: Uint8Array): Reply => {
+      const replies = procedure.takeReplies(output);
+      const left = procedure.steps;
+      if (left === 0) this.#procedure = undefined;
+      if (left < steps && this.#isStreaming) this.#restartedAt = this.#context.clock.now();
+      this.#count(steps - left, 'succeeded');
+      return replies;
+    };
+    this.#afterBarrier(deadline, failed, () => {
+      this.#context.sender.evaluate({
+        procedure: procedure.encode(),
+        deadline,
+        isPinned: true,
+        succeeded: (output) => {
+          this.#complete(() => takeReplies(output));
+        },
+        failed,
+      });
+    });
   }
 
   #scan({ query, reply }: ScanPlan): void {
@@ -383,9 +455,9 @@ export class Connection implements MemoryHolder {
     });
   }
 
-  /** Returns the deadline of the first queued command. */
-  #deadline(): number {
-    return Math.max(this.#plans.arrivedAt, this.#restartedAt) + COMMAND_TIMEOUT_MS;
+  /** Returns the deadline of a command, by default of the first queued one. */
+  #deadline(arrivedAt = this.#plans.arrivedAt): number {
+    return Math.max(arrivedAt, this.#restartedAt) + COMMAND_TIMEOUT_MS;
   }
 
   /** Whether an idle connection should be closed. */

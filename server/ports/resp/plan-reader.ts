@@ -1,8 +1,8 @@
-import type { Plan } from './commands/command.ts';
-import type { Interpreter } from './interpreter.ts';
+import type { Interpreter, RequestPlan } from './interpreter.ts';
+import type { StepPlan } from './procedures/step.ts';
 import { ProtocolError } from './protocol/protocol-error.ts';
 import { error } from './protocol/reply.ts';
-import { ARGUMENT_OVERHEAD_BYTES, RequestParser } from './protocol/request-parser.ts';
+import { ARGUMENT_OVERHEAD_BYTES, RequestParser, type Request } from './protocol/request-parser.ts';
 
 /** The memory that a chunk takes in addition to its content. */
 export const CHUNK_OVERHEAD_BYTES = 256;
@@ -22,7 +22,8 @@ export class PlanReader {
   #retainedBytes = 0;
   #lastChunkBytes = 0;
   #arrivedAt = 0;
-  #next: Plan | undefined;
+  #next: RequestPlan | undefined;
+  #nextRequest: Request | undefined;
   #hasFailed = false;
 
   constructor(interpreter: Interpreter) {
@@ -66,7 +67,7 @@ export class PlanReader {
   }
 
   /** Returns the plan of the first command, if it is complete, and leaves it in the queue. */
-  peek(): Plan | undefined {
+  peek(): RequestPlan | undefined {
     if (this.#next !== undefined || this.hasEnded) return this.#next;
     try {
       this.#next = this.#read();
@@ -78,17 +79,24 @@ export class PlanReader {
     return this.#next;
   }
 
-  /** Removes the command that `peek` has returned. */
-  advance(): void {
-    this.#next = undefined;
+  /** Returns another plan for the command for which `peek` has returned operations, if it has one. */
+  peekAsStep(): StepPlan | undefined {
+    return this.#nextRequest && this.#interpreter.asStep(this.#nextRequest);
   }
 
-  #read(): Plan | undefined {
+  /** Removes the command that `peek` has returned. */
+  advance(): void {
+    this.#next = this.#nextRequest = undefined;
+  }
+
+  #read(): RequestPlan | undefined {
     for (;;) {
       const request = this.#parser.next(this.#interpreter.limits);
       if (request !== undefined) {
         if (!this.#interpreter.isInTransaction) this.#retainedBytes = this.#lastChunkBytes;
-        return request === 'empty' ? '' : this.#interpreter.plan(request);
+        if (request === 'empty') return '';
+        this.#nextRequest = request;
+        return this.#interpreter.plan(request);
       }
       const chunk = this.#chunks.shift();
       if (chunk === undefined) return undefined;

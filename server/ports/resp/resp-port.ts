@@ -35,6 +35,8 @@ export type RespPortOptions = Pick<ConnectionContext, 'clock' | 'sender' | 'serv
   /** Called for each connection that the port rejects or closes, and for errors of the listener. */
   readonly onRejected: (reason: RejectionReason, address: string, detail: string) => void;
   readonly onWrongPassword: (address: string) => void;
+  /** Called for each rejection of a command or a value that only Redis supports. */
+  readonly onUnsupported: (command: string, address: string, clientName?: string) => void;
   /** Called for each plaintext connection in the TLS mode `prefer`. */
   readonly onUnencrypted: (address: string) => void;
 };
@@ -69,7 +71,11 @@ export class RespPort {
       stats.wrongPasswords++;
       options.onWrongPassword(address);
     };
-    const owner = { operations: stats.operations, crashed, evicted, wrongPassword };
+    const unsupported = (command: string, address: string, clientName?: string): void => {
+      stats.unsupported.set(command, (stats.unsupported.get(command) ?? 0) + 1);
+      options.onUnsupported(command, address, clientName);
+    };
+    const owner = { operations: stats.operations, crashed, evicted, wrongPassword, unsupported };
     const turns = new TurnQueues(clock);
     const passwords = new PasswordThrottle(clock);
     this.#context = { clock, sender, server, memory, passwords, turns, owner };

@@ -9,6 +9,8 @@ export type RespStats = {
   wrongPasswords: number;
   readonly rejected: Record<RejectionReason, number>;
   readonly operations: Record<OperationOutcome, number>;
+  /** Commands that were rejected although Redis has them, by command name or `other`. */
+  readonly unsupported: Map<string, number>;
 };
 
 export function newRespStats(): RespStats {
@@ -17,5 +19,6 @@ export function newRespStats(): RespStats {
     wrongPasswords: 0,
     rejected: { limit: 0, tls: 0, timeout: 0, memory: 0, bug: 0 },
     operations: { succeeded: 0, not_applied: 0, unknown: 0 },
+    unsupported: new Map(),
   };
 }

@@ -1,26 +1,41 @@
-import type { Result } from '../../../proto/counters/results.ts';
+import { compactKey } from './commands/arguments.ts';
 import {
   CommandError,
   LimitError,
   OOM_MESSAGE,
   isMemoryFull,
+  keyPositions,
   linked,
   type Client,
   type Command,
+  type LeaderPlan,
   type OperationsPlan,
   type Plan,
 } from './commands/command.ts';
-import { array, error, simple, type Reply } from './protocol/reply.ts';
+import { labelOf } from './commands/table.ts';
+import type { StepPlan } from './procedures/step.ts';
+import { array, error, nilArray, simple, type Reply } from './protocol/reply.ts';
 import { ARGUMENT_OVERHEAD_BYTES, type Request } from './protocol/request-parser.ts';
 
 /** A command counts as one operation for each of its keys, and as at least one. */
 const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
 
+type QueuedPlan = Reply | OperationsPlan | LeaderPlan;
+
+type StepContext = {
+  readonly client: Client;
+  readonly watched: readonly string[];
+  /** Applies what HELLO and CLIENT SETNAME have changed. */
+  readonly applySettings: () => void;
+};
+
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no
  * other operation comes between them. A limit of the server, such as the memory budget, discards all
  * of them. As in Valkey, any other failure of one command does not undo the others.
+ *
+ * With watched keys, or with a command such as EVAL, the leader evaluates them as one step instead.
  */
 export class Transaction {
   #queued: { readonly command: Command; readonly request: Request }[] = [];
@@ -36,16 +51,20 @@ export class Transaction {
   /** @throws CommandError if the transaction becomes too large. */
   queue(command: Command, request: Request): Reply {
     if (this.#isAborted) return simple('QUEUED');
-    this.#operations += command.keyCount?.(request) ?? 1;
-    for (const { length } of request) this.#bytes += length + ARGUMENT_OVERHEAD_BYTES;
+    const positions = keyPositions(command, request);
+    const compact: [string, ...string[]] = [...request];
+    // A long key that every command repeats must not exceed the limit.
+    for (const at of positions) compact[at] = compactKey(compact[at] ?? '');
+    this.#operations += Math.max(1, positions.length);
+    for (const { length } of compact) this.#bytes += length + ARGUMENT_OVERHEAD_BYTES;
     if (this.#operations > OPERATIONS_MAX || this.#bytes > BYTES_MAX) {
-      throw new CommandError(
+      throw new LimitError(
         `ERR a transaction may have at most ${OPERATIONS_MAX} operations and ${BYTES_MAX} bytes; ` +
           'split it, or use a pipeline without MULTI',
       );
     }
     // An argument is a slice that keeps its whole chunk of input in memory, unless it is copied.
-    this.#queued.push({ command, request: structuredClone(request) });
+    this.#queued.push({ command, request: structuredClone(compact) });
     return simple('QUEUED');
   }
 
@@ -55,31 +74,58 @@ export class Transaction {
     this.#queued = [];
   }
 
-  /** Returns the plan of EXEC. */
-  plan(client: Client): Plan {
+  /** Returns the plan of EXEC. `watched` has each watched key, followed by its version. */
+  plan(client: Client, watched: readonly string[]): Reply | OperationsPlan | StepPlan {
     if (this.#isAborted)
       return error('EXECABORT Transaction discarded because of previous errors.');
     const before = settingsOf(client);
+    let plans: QueuedPlan[];
     try {
-      const plans = this.#queued.map(({ command, request }) =>
-        planQueued(command, request, client),
-      );
-      const after = settingsOf(client);
-      const changesClient = after.protocol !== before.protocol || after.name !== before.name;
-      const operations = linked(plans.flatMap((plan) => plan.operations));
-      if (operations.length === 0) return repliesOf(plans, []);
-      Object.assign(client, before);
-      const reply: OperationsPlan['reply'] = (results) => {
-        if (results.some(isMemoryFull)) return discarded(OOM_MESSAGE);
-        if (changesClient) Object.assign(client, after);
-        return repliesOf(plans, results);
-      };
-      return { operations, reply, changesClient };
+      plans = this.#queued.map(({ command, request }) => planQueued(command, request, client));
     } catch (thrown) {
       if (!(thrown instanceof LimitError)) throw thrown;
       Object.assign(client, before);
       return discarded(thrown.message);
     }
+    if (watched.length === 0 && plans.every(isReply)) return array(plans);
+    const after = settingsOf(client);
+    const changesClient = after.protocol !== before.protocol || after.name !== before.name;
+    const applySettings = (): void => {
+      if (changesClient) Object.assign(client, after);
+    };
+    const plan =
+      watched.length === 0 && plans.every(needsNoLeader)
+        ? planOperations(plans, applySettings)
+        : this.#planStep(plans, { client, watched, applySettings });
+    Object.assign(client, before);
+    return { ...plan, changesClient };
+  }
+
+  #planStep(
+    plans: readonly QueuedPlan[],
+    { client, watched, applySettings }: StepContext,
+  ): StepPlan {
+    const requests = this.#queued
+      .filter((_, at) => typeof plans[at] !== 'string')
+      .map(({ request }) => request);
+    const digests = plans.flatMap((plan) => (needsNoLeader(plan) ? [] : (plan.digests ?? [])));
+    return {
+      step: { protocol: client.protocol, requests, watched, digests: [...new Set(digests)] },
+      reply: ({ status, unsupported, replies }) => {
+        if (unsupported !== '') client.sentUnsupported(unsupported);
+        if (status === 'changed') return nilArray(client.protocol);
+        if (status !== 'done') return discarded(replies[0] ?? '');
+        applySettings();
+        let at = 0;
+        return array(
+          plans.map((plan) => {
+            const reply = isReply(plan) ? plan : (replies[at++] ?? '');
+            if (!needsNoLeader(plan)) plan.onReply?.(reply);
+            return reply;
+          }),
+        );
+      },
+    };
   }
 }
 
@@ -93,21 +139,43 @@ function settingsOf({ protocol, name }: Client): Pick<Client, 'protocol' | 'name
   return { protocol, name };
 }
 
-function repliesOf(plans: readonly OperationsPlan[], results: readonly Result[]): Reply {
-  let at = 0;
-  return array(plans.map((plan) => plan.reply(results.slice(at, (at += plan.operations.length)))));
+function isReply(plan: QueuedPlan): plan is Reply {
+  return typeof plan === 'string';
+}
+
+function needsNoLeader(plan: QueuedPlan): plan is Reply | OperationsPlan {
+  return isReply(plan) || 'operations' in plan;
+}
+
+function planOperations(
+  plans: readonly (Reply | OperationsPlan)[],
+  applySettings: () => void,
+): OperationsPlan {
+  return {
+    operations: linked(plans.flatMap((plan) => (isReply(plan) ? [] : plan.operations))),
+    reply: (results) => {
+      if (results.some(isMemoryFull)) return discarded(OOM_MESSAGE);
+      applySettings();
+      let at = 0;
+      return array(
+        plans.map((plan) =>
+          isReply(plan) ? plan : plan.reply(results.slice(at, (at += plan.operations.length))),
+        ),
+      );
+    },
+  };
 }
 
 /** @throws LimitError if only this server would reject the command. */
-function planQueued(command: Command, request: Request, client: Client): OperationsPlan {
-  let plan: Plan;
+function planQueued(command: Command, request: Request, client: Client): QueuedPlan {
   try {
-    plan = command.plan(request, client);
+    const plan: Plan = command.plan(request, client);
+    if (typeof plan === 'string' || !('query' in plan)) return plan;
+    throw new LimitError('ERR SCAN is not supported inside MULTI; send it on its own');
   } catch (thrown) {
-    if (thrown instanceof LimitError || !(thrown instanceof CommandError)) throw thrown;
-    plan = error(thrown.message);
+    if (!(thrown instanceof CommandError)) throw thrown;
+    if (!(thrown instanceof LimitError)) return error(thrown.message);
+    client.sentUnsupported(labelOf(request[0].toLowerCase()));
+    throw thrown;
   }
-  if (typeof plan === 'string') return { operations: [], reply: () => plan };
-  if ('operations' in plan) return plan;
-  throw new LimitError('ERR SCAN is not supported inside MULTI; send it on its own');
 }

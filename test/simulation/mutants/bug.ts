@@ -2,7 +2,7 @@ import type { decide } from '../../../proto/session/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { Formats } from '../../../server/atomic/service/format-check.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
-import type { Call, CounterService } from '../../../proto/counters/service.ts';
+import type { Call, CounterService, LinkService } from '../../../proto/counters/service.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { Clock } from '../../../server/raft/clock/clock.ts';
 import type { Lineage } from '../../../proto/model/ids.ts';
@@ -33,7 +33,7 @@ export type Bug = {
   /** Replaces the sender's barrier. */
   readonly barrier?: (sender: CounterService) => (call: Call<ResultColumns>) => void;
   /** Wraps the local service, which receives the senders' calls. */
-  readonly local?: (local: CounterService) => CounterService;
+  readonly local?: (local: LinkService) => LinkService;
   /** Replaces the fault tolerance that a leader reports. */
   readonly faultTolerance?: ReportedTolerance;
   /** Replaces the handler of the `reset_peer` command. */

@@ -1,5 +1,5 @@
 import { STOPPING, type Failure } from '../../../proto/counters/failure.ts';
-import type { Call, CounterService } from '../../../proto/counters/service.ts';
+import type { Call, LinkService } from '../../../proto/counters/service.ts';
 import { callMetadata } from '../../../proto/grpc/call-metadata.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { percentEncoded } from '../../../proto/model/lineage-path.ts';
@@ -16,7 +16,7 @@ import type { ProcessGate } from './process-gate.ts';
 
 /** The part of a running server that other members forward calls to. */
 export type ForwardingTarget = {
-  readonly local: CounterService;
+  readonly local: LinkService;
   readonly clock: Clock;
   readonly node: Pick<NodeApi<unknown>, 'origin' | 'commitPosition'>;
 };
@@ -56,6 +56,8 @@ class SimulatedConnection implements LeaderConnection {
   readonly #stream: LeaderStream = {
     write: (call) => this.#send(call, ({ local }, reply) => local.write({ ...call, ...reply })),
     read: (call) => this.#send(call, ({ local }, reply) => local.read({ ...call, ...reply })),
+    evaluate: (call) =>
+      this.#send(call, ({ local }, reply) => local.evaluate({ ...call, ...reply })),
     list: (call) => this.#send(call, ({ local }, reply) => local.list({ ...call, ...reply })),
     registerSession: (call) =>
       this.#send(call, ({ local }, reply) => local.registerSession({ ...call, ...reply })),

@@ -9,7 +9,12 @@ import { ForwardingRouter, type RouterOptions } from '../../../server/atomic/for
 import { detailOf } from '../../../proto/grpc/failure.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import type { Call, CounterPage, CounterService } from '../../../proto/counters/service.ts';
+import type {
+  Call,
+  CounterPage,
+  CounterService,
+  LinkService,
+} from '../../../proto/counters/service.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';
@@ -56,7 +61,7 @@ export class CounterFront {
   readonly core: AtomicServiceCore;
   readonly origin: OriginMetadata;
   /** The local service as the routers see it. */
-  readonly local: CounterService;
+  readonly local: LinkService;
   readonly #availability: Availability;
   readonly #router: ForwardingRouter;
   readonly #service: CounterService;

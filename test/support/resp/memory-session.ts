@@ -6,8 +6,12 @@ import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
 import { KeyTable } from '../../../server/atomic/state/key-table.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Batch } from '../../../server/ports/resp/batch.ts';
-import type { Plan } from '../../../server/ports/resp/commands/command.ts';
-import { Interpreter } from '../../../server/ports/resp/interpreter.ts';
+import { Draft } from '../../../server/atomic/service/draft.ts';
+import { silentLogger, systemClock } from '../../../server/raft/index.ts';
+import { StepEvaluator } from '../../../server/ports/resp/procedures/evaluator.ts';
+import { Procedure } from '../../../server/ports/resp/procedures/procedure.ts';
+import type { StepPlan } from '../../../server/ports/resp/procedures/step.ts';
+import { Interpreter, type RequestPlan } from '../../../server/ports/resp/interpreter.ts';
 import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
@@ -16,14 +20,22 @@ import { serverFacts } from './server-facts.ts';
 export class MemorySession {
   readonly state = {
     timeMs: 1,
-    settings: { memoryBudgetBytes: Infinity },
+    settings: { memoryBudgetBytes: Infinity, requestWindowMs: 0, requestBytesMax: 0 },
   };
   readonly counters = new Counters(new KeyTable(new KeyedHashing({ low: 1, high: 2 })), this.state);
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of plans that had operations. Each is part of a single log entry. */
   executions = 0;
+  /** The labels of the unsupported commands, in order. */
+  readonly unsupported: string[] = [];
+  readonly #server = serverFacts({ wallTimeMs: () => this.wallTimeMs });
+  readonly #evaluator = new StepEvaluator({
+    scripts: this.#server.scripts,
+    clock: systemClock,
+    logger: silentLogger,
+  });
   readonly #plans = new PlanReader(
-    new Interpreter(1, serverFacts({ wallTimeMs: () => this.wallTimeMs })),
+    new Interpreter(1, this.#server, { unsupported: (label) => this.unsupported.push(label) }),
   );
 
   call(...request: readonly string[]): string {
@@ -45,9 +57,10 @@ export class MemorySession {
     return replies;
   }
 
-  #execute(plan: Plan): string {
+  #execute(plan: RequestPlan): string {
     if (typeof plan === 'string') return plan;
     if ('query' in plan) return plan.reply({ counters: [], nextPosition: undefined });
+    if ('step' in plan) return this.#evaluate(plan);
     const forwarded = parseRows(encodeRows(plan.operations).bytes, 'member');
     const { bytes, count } = parseRows(
       withRelativeTimes(forwarded, this.wallTimeMs).bytes,
@@ -59,5 +72,22 @@ export class MemorySession {
     const batch = new Batch();
     batch.add(plan);
     return batch.replies(results.columns(0, count), 0);
+  }
+
+  #evaluate(plan: StepPlan): string {
+    const { state, counters, wallTimeMs } = this;
+    const procedure = new Procedure(0, this.#server.scripts);
+    procedure.add(plan);
+    let replies = '';
+    while (procedure.steps > 0) {
+      const draft = new Draft({ ...state, counters }, { timeMs: state.timeMs, wallTimeMs });
+      const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft);
+      if (evaluated === undefined) throw new Error('the evaluator has made no progress');
+      const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
+      counters.executeTransaction(rows, new Results(rows.count), 0);
+      if (rows.count > 0) this.executions++;
+      replies += procedure.takeReplies(evaluated.output);
+    }
+    return replies;
   }
 }

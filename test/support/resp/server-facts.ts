@@ -1,4 +1,5 @@
 import type { ServerFacts } from '../../../server/ports/resp/commands/command.ts';
+import { ScriptCache } from '../../../server/ports/resp/commands/script-cache.ts';
 
 /** Returns the facts of an idle member of a group of three that requires no password. */
 export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
@@ -14,6 +15,7 @@ export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
       expiringKeys: 0,
     }),
     received: { connections: 0, commands: 0 },
+    scripts: new ScriptCache(),
     acceptsPassword: undefined,
     ...overrides,
   };

@@ -383,6 +383,13 @@ export const OperationBatch_Kind = {
   KIND_PING: 4,
   /** KIND_REGISTER_MEMBER - Registers the session of a member. Only members may send it. */
   KIND_REGISTER_MEMBER: 5,
+  /**
+   * KIND_EVALUATE - Scripts and other procedures, packed in `operations`; see proto/counters/procedures.ts. Only
+   * members may send them.
+   */
+  KIND_EVALUATE: 6,
+  /** KIND_EVALUATE_AGAIN - As KIND_EVALUATE, after an attempt with an unknown outcome. */
+  KIND_EVALUATE_AGAIN: 7,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -395,6 +402,8 @@ export namespace OperationBatch_Kind {
   export type KIND_LIST = typeof OperationBatch_Kind.KIND_LIST;
   export type KIND_PING = typeof OperationBatch_Kind.KIND_PING;
   export type KIND_REGISTER_MEMBER = typeof OperationBatch_Kind.KIND_REGISTER_MEMBER;
+  export type KIND_EVALUATE = typeof OperationBatch_Kind.KIND_EVALUATE;
+  export type KIND_EVALUATE_AGAIN = typeof OperationBatch_Kind.KIND_EVALUATE_AGAIN;
   export type UNRECOGNIZED = typeof OperationBatch_Kind.UNRECOGNIZED;
 }
 
@@ -427,7 +436,11 @@ export interface BatchResult {
   /** The session that was registered. */
   sessionId: number;
   /** The result of KIND_LIST. */
-  page?: ListResponse | undefined;
+  page?:
+    | ListResponse
+    | undefined;
+  /** The packed outputs of procedures. */
+  outputs?: Uint8Array | undefined;
 }
 
 /**
@@ -3014,6 +3027,7 @@ function createBaseBatchResult(): BatchResult {
     ttls: new Uint8Array(0),
     sessionId: 0,
     page: undefined,
+    outputs: undefined,
   };
 }
 
@@ -3042,6 +3056,9 @@ export const BatchResult: MessageFns<BatchResult> = {
     }
     if (message.page !== undefined) {
       ListResponse.encode(message.page, writer.uint32(58).fork()).join();
+    }
+    if (message.outputs !== undefined) {
+      writer.uint32(66).bytes(message.outputs);
     }
     return writer;
   },
@@ -3115,6 +3132,14 @@ export const BatchResult: MessageFns<BatchResult> = {
             message.page = ListResponse.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.outputs = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3143,6 +3168,7 @@ export const BatchResult: MessageFns<BatchResult> = {
     message.page = (object.page !== undefined && object.page !== null)
       ? ListResponse.fromPartial(object.page)
       : undefined;
+    message.outputs = object.outputs ?? undefined;
     return message;
   },
 };

@@ -1,4 +1,6 @@
 import { TRANSACTION_OPERATIONS_MAX } from '../../../../proto/counters/operation.ts';
+import { unpackParts } from '../../../../proto/counters/procedures.ts';
+import type { EvaluateCall } from '../../../../proto/counters/service.ts';
 import { parseRows } from '../../../../proto/counters/row-reader.ts';
 import type { RowSource } from '../../../../proto/counters/rows.ts';
 import type { WriteBatch } from '../../../../proto/counters/write-batch.ts';
@@ -29,4 +31,19 @@ export function parseBatch(batch: OperationBatch, source: RowSource): ParsedBatc
   const writeId = writeIdOf(batch.firstWriteId, rows.count);
   const isRead = !rows.hasWrites && writeId === undefined && requestId === undefined;
   return { rows, transaction, requestId, writeId, isRead };
+}
+
+/**
+ * Splits a member's batch of procedures. The evaluator validates each of them.
+ *
+ * @throws ArgumentError
+ */
+export function parseProcedures(
+  batch: OperationBatch,
+): Pick<EvaluateCall, 'procedures' | 'writeId'> {
+  const procedures = unpackParts(batch.operations);
+  if (procedures === undefined) throw new ArgumentError('operations: are truncated or too many');
+  const writeId = writeIdOf(batch.firstWriteId, procedures.length);
+  if (writeId === undefined) throw new ArgumentError('first_write_id: procedures need a session');
+  return { procedures, writeId };
 }

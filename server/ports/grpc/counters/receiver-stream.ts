@@ -8,6 +8,7 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { packParts } from '../../../../proto/counters/procedures.ts';
 import { RowError } from '../../../../proto/counters/row-reader.ts';
 import type { ResultColumns } from '../../../../proto/counters/results.ts';
 import {
@@ -20,7 +21,7 @@ import type { RowSource } from '../../../../proto/counters/rows.ts';
 import type { Call, CounterPage, CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { ArgumentError, consistencyOf, listQueryOf } from './arguments.ts';
-import { parseBatch } from './batch.ts';
+import { parseBatch, parseProcedures } from './batch.ts';
 import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
 import { LINEAGE_CHANGED, checkPosition } from './origin.ts';
@@ -41,6 +42,7 @@ export type SessionCall = {
   end(): unknown;
 };
 
+const EVALUATE_KINDS: ReadonlySet<Kind> = new Set([Kind.KIND_EVALUATE, Kind.KIND_EVALUATE_AGAIN]);
 const NO_BYTES = new Uint8Array(0);
 const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
 /**
@@ -155,6 +157,7 @@ export class ReceiverStream {
     }
     try {
       if (batch.kind === Kind.KIND_UNSPECIFIED) this.#runOperations(batch, seen);
+      else if (EVALUATE_KINDS.has(batch.kind)) this.#runProcedures(batch);
       else if (this.#source === 'member' || this.#others < OTHER_BATCHES_MAX)
         this.#runOther(batch, seen);
       else this.#fail(batch.number, TOO_MANY_OTHERS);
@@ -183,6 +186,25 @@ export class ReceiverStream {
     } else {
       this.#service.write({ batch: parsed, deadline, seen, succeeded, failed });
     }
+  }
+
+  #runProcedures(batch: OperationBatch): void {
+    const { number } = batch;
+    if (this.#source !== 'member') throw new ArgumentError('kind: is only for members');
+    this.#core.evaluate({
+      ...parseProcedures(batch),
+      isResent: batch.kind === Kind.KIND_EVALUATE_AGAIN,
+      deadline: this.#core.deadlineAfter(batch.timeoutMs),
+      succeeded: (outputs, position) => {
+        this.#finish(
+          { ...NO_COLUMNS, number, sessionId: 0, outputs: packParts(outputs) },
+          position,
+        );
+      },
+      failed: (failure) => {
+        this.#fail(number, failure);
+      },
+    });
   }
 
   #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
@@ -260,8 +282,8 @@ export class ReceiverStream {
     if (this.#closed) return;
     this.#results.push(result);
     this.#position = laterPosition(this.#position, position);
-    // Several pages in one message could exceed the caller's size limit.
-    if (result.page !== undefined) this.#send();
+    // Several pages or outputs in one message could exceed the caller's size limit.
+    if (result.page !== undefined || result.outputs !== undefined) this.#send();
     // Use nextTick: in the next event loop turn, new input would be processed before these results.
     else if (this.#results.length === 1) process.nextTick(this.#send);
   }

@@ -1,10 +1,14 @@
 // Error messages that have no remedy are those of Valkey, because applications match them.
 import { Buffer, isUtf8 } from 'node:buffer';
+import { hash } from 'node:crypto';
 import { NAME_BYTES_MAX, canonicalKey } from '../../../../proto/counters/operation.ts';
+import { utf8Bytes } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { CommandError, LimitError } from './command.ts';
 
 const NON_ASCII = /[\x80-\xff]/;
+/** The part of an unusual key that stays readable, so that SCAN can match it. */
+const ALIAS_PREFIX_BYTES = 128;
 
 export function syntaxError(): CommandError {
   return new CommandError('ERR syntax error');
@@ -51,17 +55,20 @@ export function valueOf(text: string): bigint {
   );
 }
 
-/** Converts a key to the name of a counter. */
+/** Converts a key to the name of a counter. A key that is not a valid name gets an alias. */
 export function keyOf(bytes: string): string {
-  if (bytes.length === 0 || bytes.length > NAME_BYTES_MAX) {
-    throw new LimitError(
-      `ERR the key has ${bytes.length} bytes; use 1 to ${NAME_BYTES_MAX}, or a hash of a longer key`,
-    );
-  }
-  if (!NON_ASCII.test(bytes)) return bytes;
+  const hasValidLength = bytes.length > 0 && bytes.length <= NAME_BYTES_MAX;
+  if (hasValidLength && !NON_ASCII.test(bytes)) return bytes;
   const buffer = Buffer.from(bytes, 'latin1');
-  if (isUtf8(buffer)) return buffer.toString();
-  throw new LimitError('ERR the key is not valid UTF-8; encode binary keys as hex or Base64');
+  if (hasValidLength && isUtf8(buffer)) return buffer.toString();
+  // Each invalid sequence, including one that the cut creates, decodes to U+FFFD.
+  const prefix = buffer.toString('utf8', 0, ALIAS_PREFIX_BYTES).replaceAll('\ufffd', '?');
+  return `${prefix}#sha256:${hash('sha256', buffer)}`;
+}
+
+/** Returns a key of at most 512 bytes that names the same counter. */
+export function compactKey(bytes: string): string {
+  return bytes.length <= NAME_BYTES_MAX ? bytes : utf8Bytes(keyOf(bytes));
 }
 
 /** Returns the key of a command whose first argument is its only key. */

@@ -5,6 +5,7 @@ import { MEMORY_FULL_TEXT } from '../../../../proto/counters/failure.ts';
 import type { CounterPage, ListCall } from '../../../../proto/counters/service.ts';
 import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
+import type { ScriptCache } from './script-cache.ts';
 
 export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
 const OOM = error(OOM_MESSAGE);
@@ -31,8 +32,15 @@ export type ServerFacts = {
   readonly usage: () => ServerUsage;
   /** Totals for INFO since the server started, which the interpreters count. */
   readonly received: { connections: number; commands: number };
+  readonly scripts: ScriptCache;
   /** Checks a password, given as a byte string. Undefined if none is required. */
   readonly acceptsPassword: ((password: string) => boolean) | undefined;
+};
+
+/** What a command needs if it does not depend on its connection. */
+export type CommandContext = {
+  readonly protocol: Protocol;
+  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts'>;
 };
 
 /** The state of one connection that commands read and change. */
@@ -40,6 +48,8 @@ export type Client = {
   readonly id: number;
   readonly server: ServerFacts;
   readonly sentWrongPassword: () => void;
+  /** Reports a rejection that Valkey would not have given. The label is a command or `other`. */
+  readonly sentUnsupported: (label: string) => void;
   protocol: Protocol;
   isAuthenticated: boolean;
   name: string | undefined;
@@ -58,20 +68,83 @@ export type ScanPlan = {
   readonly reply: (page: CounterPage) => Reply;
 };
 
-/** How to execute a command. A `Reply` means that the command does not need the counters. */
-export type Plan = Reply | OperationsPlan | ScanPlan;
+/** The source of a script, and its SHA-1 digest in lowercase hex. */
+export type Script = { readonly source: string; readonly digest: string };
 
-export type Command = {
-  /** The length of a valid request. As in COMMAND INFO, -N stands for at least N. */
-  readonly arity: number;
-  /** Returns the number of keys in a request, if that can exceed 1. */
-  readonly keyCount?: (request: Request) => number;
-  /** @throws CommandError if the request is invalid. */
-  readonly plan: (request: Request, client: Client) => Plan;
+export type ScriptCall = {
+  readonly script: Script;
+  readonly keys: readonly string[];
+  /** ARGV. */
+  readonly parameters: readonly string[];
+  readonly protocol: Protocol;
+  readonly isReadOnly: boolean;
 };
 
-/** Commands by their lowercase names. */
+/** What a command can use at the leader. Time stands still, and no other command runs meanwhile. */
+export type Leader = {
+  /** Group time, and Unix time, in milliseconds. */
+  readonly timeMs: number;
+  readonly wallTimeMs: number;
+  /** @throws AbortError if the operations exceed the memory budget or another limit. */
+  execute(operations: readonly RowOperation[]): Result[];
+  /** @throws CommandError if the script does not compile. */
+  compile(script: Script): void;
+  /** @throws AbortError if the script exceeds a limit. */
+  runScript(call: ScriptCall): Reply;
+};
+
+/**
+ * A command that needs the leader's clock, or whose writes depend on what it reads. Its member
+ * sends the request to the leader, which plans it again and calls `run`.
+ */
+export type LeaderPlan = {
+  readonly run: (leader: Leader) => Reply;
+  /** The cached scripts that `run` looks up. */
+  readonly digests?: readonly string[];
+  /** Runs at the connection's member. */
+  readonly onReply?: (reply: Reply) => void;
+};
+
+/** How to execute a command. A `Reply` means that the command does not need the counters. */
+export type Plan = Reply | OperationsPlan | ScanPlan | LeaderPlan;
+
+/** The positions of keys in a request, as in COMMAND INFO. A `last` of -1 is the last argument. */
+type KeyRange = { readonly first?: number; readonly last: number; readonly step: number };
+
+export type Command<Context = Client> = {
+  /** The length of a valid request. As in COMMAND INFO, -N stands for at least N. */
+  readonly arity: number;
+  /** Undefined if the command does not use keys, or if that depends on a script. */
+  readonly access?: 'read' | 'write';
+  /** `first` is 1 by default. */
+  readonly keys?: KeyRange;
+  readonly isDeniedInScripts?: true;
+  /** @throws CommandError if the request is invalid. */
+  readonly plan: (request: Request, context: Context) => Plan;
+};
+
+/** Commands by their lowercase names. A subcommand is named `command|subcommand`, as in Redis. */
 export type Commands = Readonly<Record<string, Command>>;
+
+export type DataCommand = Command<CommandContext>;
+export type DataCommands = Readonly<Record<string, DataCommand>>;
+
+/** The traits of a command whose first argument is its only key. */
+export const READS_KEY = { access: 'read', keys: { last: 1, step: 1 } } as const;
+export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
+
+export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request): boolean {
+  return arity < 0 ? length >= -arity : length === arity;
+}
+
+/** Returns the positions of the keys in a request that has a valid length. */
+export function keyPositions({ keys }: Pick<Command, 'keys'>, request: Request): number[] {
+  if (keys === undefined) return [];
+  const positions: number[] = [];
+  const last = keys.last < 0 ? request.length - 1 : keys.last;
+  for (let at = keys.first ?? 1; at <= last; at += keys.step) positions.push(at);
+  return positions;
+}
 
 /** A command is rejected. The message is the error reply, including its code. */
 export class CommandError extends Error {
@@ -88,6 +161,12 @@ export class CommandError extends Error {
 
 /** A command is rejected because of a limit that Valkey lacks. It aborts a transaction. */
 export class LimitError extends CommandError {}
+
+/** A command is one that this server lacks. */
+export class UnsupportedError extends CommandError {}
+
+/** A script or a transaction ends at the leader without an effect. No script can catch this. */
+export class AbortError extends CommandError {}
 
 /** Returns the plan of a command that consists of one operation. */
 export function planOne(operation: RowOperation, reply: (result: Result) => Reply): OperationsPlan {
@@ -122,6 +201,6 @@ export function resultOf(results: readonly Result[], index: number): Result {
 }
 
 /** Returns a function that replies with a result's value as text, or with null if it is absent. */
-export function valueReply({ protocol }: Client): (result: Result) => Reply {
+export function valueReply({ protocol }: CommandContext): (result: Result) => Reply {
   return ({ exists, value }) => (exists ? bulk(String(value)) : nil(protocol));
 }

@@ -1,17 +1,19 @@
-import { DONE, KEY_ABSENT, NO_TTL } from '../../../../proto/counters/results.ts';
+import { DONE, KEY_ABSENT, NO_TTL, type Result } from '../../../../proto/counters/results.ts';
 import type { RowOperation } from '../../../../proto/counters/operation.ts';
 import { IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../../../../proto/counters/rows.ts';
-import { integer } from '../protocol/reply.ts';
+import { integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, syntaxError } from './arguments.ts';
 import {
   CommandError,
+  READS_KEY,
+  WRITES_KEY,
   planOne,
   resultOf,
   valueReply,
-  type Client,
-  type Command,
-  type Commands,
+  type CommandContext,
+  type DataCommand,
+  type DataCommands,
   type OperationsPlan,
   type Plan,
 } from './command.ts';
@@ -37,23 +39,26 @@ const CONDITIONS: ReadonlyMap<string, number> = new Map([
  */
 const MARGINS_MS: Readonly<Partial<Record<TimeUnit, number>>> = { exat: 500, pxat: 100 };
 
-export const EXPIRE_COMMANDS: Commands = {
+export const EXPIRE_COMMANDS: DataCommands = {
   expire: expireCommand('expire', 'ex'),
   pexpire: expireCommand('pexpire', 'px'),
   expireat: expireCommand('expireat', 'exat'),
   pexpireat: expireCommand('pexpireat', 'pxat'),
-  persist: { arity: 2, plan: planPersist },
-  getex: { arity: -2, plan: planGetAndExpire },
+  persist: { ...WRITES_KEY, arity: 2, plan: planPersist },
+  getex: { ...WRITES_KEY, arity: -2, plan: planGetAndExpire },
   ttl: ttlCommand(1000),
   pttl: ttlCommand(1),
+  expiretime: expiryTimeCommand(1000),
+  pexpiretime: expiryTimeCommand(1),
 };
 
-function expireCommand(name: string, unit: TimeUnit): Command {
+function expireCommand(name: string, unit: TimeUnit): DataCommand {
   return {
+    ...WRITES_KEY,
     arity: -3,
-    plan: (request, client) => {
+    plan: (request, context) => {
       const conditions = conditionsOf(request.slice(3));
-      const expiry = expiryOf({ unit, text: argument(request, 2) }, name, client);
+      const expiry = expiryOf({ unit, text: argument(request, 2) }, name, context);
       const key = firstKey(request);
       const marginMs = (conditions & (IF_LATER | IF_EARLIER)) === 0 ? undefined : MARGINS_MS[unit];
       const modifiers = expiry.modifiers | conditions;
@@ -90,13 +95,13 @@ function planPersist(request: Request): OperationsPlan {
   };
 }
 
-function planGetAndExpire(request: Request, client: Client): Plan {
+function planGetAndExpire(request: Request, context: CommandContext): Plan {
   const expiry = parseGetexOptions(request);
-  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'getex', client) : NO_EXPIRY;
+  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'getex', context) : NO_EXPIRY;
   const key = firstKey(request);
   const operation: RowOperation =
     expiry === undefined ? { type: 'get', key } : { type: 'expire', key, ...time };
-  return planOne(operation, valueReply(client));
+  return planOne(operation, valueReply(context));
 }
 
 function parseGetexOptions(request: Request): 'persist' | ExpiryTime | undefined {
@@ -112,13 +117,30 @@ function parseGetexOptions(request: Request): 'persist' | ExpiryTime | undefined
   return expiry;
 }
 
-function ttlCommand(unitMs: number): Command {
+function ttlCommand(unitMs: number): DataCommand {
   return {
+    ...READS_KEY,
     arity: 2,
     plan: (request) =>
-      planOne({ type: 'get', key: firstKey(request) }, ({ exists, ttlMs }) => {
-        if (!exists) return integer(KEY_ABSENT);
-        return integer(ttlMs === undefined ? NO_TTL : Math.round(ttlMs / unitMs));
-      }),
+      planOne({ type: 'get', key: firstKey(request) }, (result) => expiryReply(result, 0, unitMs)),
   };
+}
+
+/** Only the leader can convert group time to Unix time. */
+function expiryTimeCommand(unitMs: number): DataCommand {
+  return {
+    ...READS_KEY,
+    arity: 2,
+    plan: (request) => ({
+      run: (leader) => {
+        const results = leader.execute([{ type: 'get', key: firstKey(request) }]);
+        return expiryReply(resultOf(results, 0), leader.wallTimeMs, unitMs);
+      },
+    }),
+  };
+}
+
+function expiryReply({ exists, ttlMs }: Result, nowMs: number, unitMs: number): Reply {
+  if (!exists) return integer(KEY_ABSENT);
+  return integer(ttlMs === undefined ? NO_TTL : Math.round((nowMs + ttlMs) / unitMs));
 }

@@ -1,7 +1,7 @@
 import { INT64_MAX, INT64_MIN, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
 import { ABSOLUTE } from '../../../../proto/counters/rows.ts';
 import { integerOf } from './arguments.ts';
-import { CommandError, LimitError, type Client } from './command.ts';
+import { CommandError, LimitError, type CommandContext } from './command.ts';
 
 /** The unit of an expiry time, named after the option of SET that selects it. */
 export type TimeUnit = 'ex' | 'px' | 'exat' | 'pxat';
@@ -30,9 +30,13 @@ export function isTimeUnit(option: string): option is TimeUnit {
  *
  * @param command - the lowercase name for error messages.
  */
-export function expiryOf({ unit, text }: ExpiryTime, command: string, client: Client): RowExpiry {
+export function expiryOf(
+  { unit, text }: ExpiryTime,
+  command: string,
+  context: CommandContext,
+): RowExpiry {
   const { ms, isAbsolute } = UNITS[unit];
-  const now = BigInt(client.server.wallTimeMs());
+  const now = BigInt(context.server.wallTimeMs());
   const givenMs = integerOf(text) * ms;
   const expiresAt = isAbsolute ? givenMs : now + givenMs;
   if (givenMs < INT64_MIN || expiresAt > INT64_MAX) throw invalidTime(command);
@@ -45,9 +49,13 @@ export function expiryOf({ unit, text }: ExpiryTime, command: string, client: Cl
 }
 
 /** As `expiryOf`, for the options of SET and similar commands, which must be positive numbers. */
-export function optionExpiryOf(time: ExpiryTime, command: string, client: Client): RowExpiry {
+export function optionExpiryOf(
+  time: ExpiryTime,
+  command: string,
+  context: CommandContext,
+): RowExpiry {
   if (integerOf(time.text) <= 0n) throw invalidTime(command);
-  return expiryOf(time, command, client);
+  return expiryOf(time, command, context);
 }
 
 function invalidTime(command: string): CommandError {

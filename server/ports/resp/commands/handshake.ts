@@ -15,7 +15,6 @@ import { argument, integerBetween, integerOf, syntaxError } from './arguments.ts
 import { CommandError, LimitError, type Client, type Commands } from './command.ts';
 import { REDIS_VERSION } from './server.ts';
 
-/** A subcommand is named `command|subcommand`, as in Redis. */
 export const HANDSHAKE_COMMANDS: Commands = {
   hello: { arity: -1, plan: hello },
   auth: { arity: -2, plan: auth },

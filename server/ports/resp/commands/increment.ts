@@ -3,13 +3,17 @@ import { OVERFLOW, type Result } from '../../../../proto/counters/results.ts';
 import { error, integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, integerOf } from './arguments.ts';
-import { CommandError, planOne, type Commands, type Plan } from './command.ts';
+import { CommandError, WRITES_KEY, planOne, type DataCommands, type Plan } from './command.ts';
 
-export const INCREMENT_COMMANDS: Commands = {
-  incr: { arity: 2, plan: (request) => planAdd(request, 1n) },
-  decr: { arity: 2, plan: (request) => planAdd(request, -1n) },
-  incrby: { arity: 3, plan: (request) => planAdd(request, integerOf(argument(request, 2))) },
-  decrby: { arity: 3, plan: planDecrementBy },
+export const INCREMENT_COMMANDS: DataCommands = {
+  incr: { ...WRITES_KEY, arity: 2, plan: (request) => planAdd(request, 1n) },
+  decr: { ...WRITES_KEY, arity: 2, plan: (request) => planAdd(request, -1n) },
+  incrby: {
+    ...WRITES_KEY,
+    arity: 3,
+    plan: (request) => planAdd(request, integerOf(argument(request, 2))),
+  },
+  decrby: { ...WRITES_KEY, arity: 3, plan: planDecrementBy },
 };
 
 function planDecrementBy(request: Request): Plan {

@@ -8,16 +8,19 @@ import { argument, firstKey, integerOf, syntaxError } from './arguments.ts';
 import {
   CommandError,
   LimitError,
+  WRITES_KEY,
   planAll,
   planOne,
   resultOf,
-  type Client,
-  type Commands,
+  type CommandContext,
+  type DataCommands,
   type Plan,
 } from './command.ts';
 import { NO_EXPIRY, isTimeUnit, optionExpiryOf, type ExpiryTime } from './expiry-time.ts';
 
-export const INCREX_COMMANDS: Commands = { increx: { arity: -2, plan: planIncrex } };
+export const INCREX_COMMANDS: DataCommands = {
+  increx: { ...WRITES_KEY, arity: -2, plan: planIncrex },
+};
 
 type Options = {
   delta: bigint;
@@ -28,14 +31,14 @@ type Options = {
 
 const FLAGS: ReadonlySet<string> = new Set(['saturate', 'persist', 'enx']);
 
-function planIncrex(request: Request, client: Client): Plan {
+function planIncrex(request: Request, context: CommandContext): Plan {
   const options = parseOptions(request);
   const { delta, time, given } = options;
   const { min, max } = boundsOf(options);
   if (given.has('enx') && time === undefined) {
     throw new CommandError('ERR ENX flag requires an expiration');
   }
-  const expiry = time === undefined ? NO_EXPIRY : optionExpiryOf(time, 'increx', client);
+  const expiry = time === undefined ? NO_EXPIRY : optionExpiryOf(time, 'increx', context);
   const replacesTtl = given.has('persist') || (time !== undefined && !given.has('enx'));
   const modifiers =
     expiry.modifiers | (replacesTtl ? REPLACE_TTL : 0) | (given.has('saturate') ? SATURATE : 0);

@@ -1,62 +1,91 @@
 // Commands that read or delete keys.
 import { DONE, type Result } from '../../../../proto/counters/results.ts';
-import { array, integer, simple, type Reply } from '../protocol/reply.ts';
+import { counterBytes } from '../../../atomic/state/counters.ts';
+import { array, integer, nil, simple, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { argument, firstKey, keyOf, parseInteger } from './arguments.ts';
+import { argument, firstKey, integerOf, keyOf, parseInteger, syntaxError } from './arguments.ts';
 import {
+  READS_KEY,
+  WRITES_KEY,
   planOne,
   valueReply,
-  type Client,
-  type Command,
-  type Commands,
+  type CommandContext,
+  type DataCommand,
+  type DataCommands,
   type OperationsPlan,
   type Plan,
 } from './command.ts';
 
-export const KEY_COMMANDS: Commands = {
+export const KEY_COMMANDS: DataCommands = {
   get: onOneKey('get', valueReply),
   getdel: onOneKey('delete', valueReply),
   type: onOneKey('get', () => typeReply),
-  mget: onEachKey('get', (client) => {
-    const reply = valueReply(client);
+  strlen: onOneKey('get', () => lengthReply),
+  'memory|usage': {
+    arity: -3,
+    access: 'read',
+    keys: { first: 2, last: 2, step: 1 },
+    plan: planMemoryUsage,
+  },
+  mget: onEachKey('get', (context) => {
+    const reply = valueReply(context);
     return (results) => array(results.map(reply));
   }),
   exists: onEachKey('get', () => countExisting),
   del: onEachKey('delete', () => countExisting),
   unlink: onEachKey('delete', () => countExisting),
-  delifeq: { arity: 3, plan: planDeleteIfEqual },
+  delifeq: { ...WRITES_KEY, arity: 3, plan: planDeleteIfEqual },
   dbsize: {
     arity: 1,
+    access: 'read',
     plan: () => planOne({ type: 'count', key: 0n }, ({ value }) => integer(value)),
   },
 };
 
 function onOneKey(
   type: 'get' | 'delete',
-  replyFor: (client: Client) => (result: Result) => Reply,
-): Command {
+  replyFor: (context: CommandContext) => (result: Result) => Reply,
+): DataCommand {
   return {
+    ...(type === 'get' ? READS_KEY : WRITES_KEY),
     arity: 2,
-    plan: (request, client) => planOne({ type, key: firstKey(request) }, replyFor(client)),
+    plan: (request, context) => planOne({ type, key: firstKey(request) }, replyFor(context)),
   };
 }
 
 function onEachKey(
   type: 'get' | 'delete',
-  replyFor: (client: Client) => OperationsPlan['reply'],
-): Command {
+  replyFor: (context: CommandContext) => OperationsPlan['reply'],
+): DataCommand {
   return {
     arity: -2,
-    keyCount: (request) => request.length - 1,
-    plan: (request, client) => ({
+    access: type === 'get' ? 'read' : 'write',
+    keys: { last: -1, step: 1 },
+    plan: (request, context) => ({
       operations: request.slice(1).map((key) => ({ type, key: keyOf(key) })),
-      reply: replyFor(client),
+      reply: replyFor(context),
     }),
   };
 }
 
 function typeReply({ exists }: Result): Reply {
   return simple(exists ? 'string' : 'none');
+}
+
+function lengthReply({ exists, value }: Result): Reply {
+  return integer(exists ? String(value).length : 0);
+}
+
+/** Reports what the key counts towards the memory budget. */
+function planMemoryUsage(request: Request, { protocol }: CommandContext): Plan {
+  for (let at = 3; at < request.length; at += 2) {
+    if (argument(request, at).toLowerCase() !== 'samples') throw syntaxError();
+    if (integerOf(argument(request, at + 1)) < 0n) throw syntaxError();
+  }
+  const key = keyOf(argument(request, 2));
+  return planOne({ type: 'get', key }, ({ exists }) =>
+    exists ? integer(counterBytes(key)) : nil(protocol),
+  );
 }
 
 function countExisting(results: readonly Result[]): Reply {

@@ -2,10 +2,10 @@ import { NAME_BYTES_MAX } from '../../../../proto/counters/operation.ts';
 import { array, bulk, utf8Bytes, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, integerOf, syntaxError } from './arguments.ts';
-import { CommandError, LimitError, type Commands, type ScanPlan } from './command.ts';
+import { CommandError, LimitError, type DataCommands, type ScanPlan } from './command.ts';
 import { globMatcher } from './glob.ts';
 
-export const SCAN_COMMANDS: Commands = { scan: { arity: -2, plan: planScan } };
+export const SCAN_COMMANDS: DataCommands = { scan: { arity: -2, access: 'read', plan: planScan } };
 
 const DEFAULT_COUNT = 10n;
 const PAGE_SIZE_MAX = 1_000;

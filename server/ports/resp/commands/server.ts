@@ -3,14 +3,18 @@ import { INT64_MAX } from '../../../../proto/counters/operation.ts';
 import { array, bulk, integer, simple, verbatim, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, arityError, integerBetween, integerOf, parseInteger } from './arguments.ts';
-import { CommandError, type Client, type Commands } from './command.ts';
+import { CommandError, type Client, type Commands, type DataCommands } from './command.ts';
 
 /** Clients select their features by this version. Valkey reports the same one. */
 export const REDIS_VERSION = '7.2.4';
 
-export const SERVER_COMMANDS: Commands = {
+export const STATELESS_COMMANDS: DataCommands = {
   ping: { arity: -1, plan: ping },
   echo: { arity: 2, plan: (request) => bulk(argument(request, 1)) },
+  time: { arity: 1, plan: () => ({ run: ({ wallTimeMs }) => timeReply(wallTimeMs) }) },
+};
+
+export const SERVER_COMMANDS: Commands = {
   info: { arity: -1, plan: info },
   wait: { arity: 3, plan: wait },
   waitaof: { arity: 4, plan: waitForSync },
@@ -21,6 +25,11 @@ const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything
 function ping(request: Request): Reply {
   if (request.length > 2) throw arityError('ping');
   return request[1] === undefined ? simple('PONG') : bulk(request[1]);
+}
+
+/** Seconds and microseconds. */
+function timeReply(timeMs: number): Reply {
+  return array([Math.floor(timeMs / 1_000), (timeMs % 1_000) * 1_000].map(String).map(bulk));
 }
 
 /** Every member accepts writes, so each one reports the role `master`, which clients require. */

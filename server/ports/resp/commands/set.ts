@@ -13,13 +13,14 @@ import {
   valueOf,
 } from './arguments.ts';
 import {
+  WRITES_KEY,
   linked,
   planAll,
   planOne,
   valueReply,
-  type Client,
-  type Command,
-  type Commands,
+  type CommandContext,
+  type DataCommand,
+  type DataCommands,
   type Plan,
 } from './command.ts';
 import {
@@ -30,11 +31,14 @@ import {
   type TimeUnit,
 } from './expiry-time.ts';
 
-export const SET_COMMANDS: Commands = {
-  set: { arity: -3, plan: planSet },
+const WRITES_PAIRS = { access: 'write', keys: { last: -1, step: 2 } } as const;
+
+export const SET_COMMANDS: DataCommands = {
+  set: { ...WRITES_KEY, arity: -3, plan: planSet },
   setex: setWithTtl('setex', 'ex'),
   psetex: setWithTtl('psetex', 'px'),
   setnx: {
+    ...WRITES_KEY,
     arity: 3,
     plan: (request) =>
       planOne({ ...exchangeOf(request), ifAbsent: true }, ({ status }) =>
@@ -42,10 +46,12 @@ export const SET_COMMANDS: Commands = {
       ),
   },
   getset: {
+    ...WRITES_KEY,
     arity: 3,
-    plan: (request, client) => planOverwrite(exchangeOf(request), valueReply(client)),
+    plan: (request, context) => planOverwrite(exchangeOf(request), valueReply(context)),
   },
-  mset: { arity: -3, keyCount: (request) => Math.floor(request.length / 2), plan: planSetAll },
+  mset: { ...WRITES_PAIRS, arity: -3, plan: planSetAll },
+  msetnx: { ...WRITES_PAIRS, arity: -3, plan: planSetAllIfAbsent },
 };
 
 type Exchange = { readonly type: 'exchange'; readonly key: string; readonly value: bigint };
@@ -60,11 +66,12 @@ function exchangeOf(request: Request, valueAt = 2): Exchange {
   return { type: 'exchange', key: firstKey(request), value: valueOf(argument(request, valueAt)) };
 }
 
-function setWithTtl(name: string, unit: TimeUnit): Command {
+function setWithTtl(name: string, unit: TimeUnit): DataCommand {
   return {
+    ...WRITES_KEY,
     arity: 4,
-    plan: (request, client) => {
-      const expiry = optionExpiryOf({ unit, text: argument(request, 2) }, name, client);
+    plan: (request, context) => {
+      const expiry = optionExpiryOf({ unit, text: argument(request, 2) }, name, context);
       return planOne({ ...exchangeOf(request, 3), ...expiry }, () => OK);
     },
   };
@@ -75,12 +82,12 @@ function planOverwrite(exchange: Exchange, reply: (old: Result) => Reply): Plan 
   return planOne({ ...exchange, modifiers: REPLACE_TTL }, reply);
 }
 
-function planSet(request: Request, client: Client): Plan {
+function planSet(request: Request, context: CommandContext): Plan {
   const { condition, expiry, returnsOldValue } = parseOptions(request);
-  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'set', client) : NO_EXPIRY;
+  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'set', context) : NO_EXPIRY;
   const exchange = { ...exchangeOf(request), ...time };
-  const notSet = nil(client.protocol);
-  const oldValue = returnsOldValue ? valueReply(client) : undefined;
+  const notSet = nil(context.protocol);
+  const oldValue = returnsOldValue ? valueReply(context) : undefined;
   const reply = oldValue ?? (({ status }: Result) => (status === DONE ? OK : notSet));
   if (condition === undefined) {
     return expiry === undefined ? planOverwrite(exchange, reply) : planOne(exchange, reply);
@@ -120,8 +127,23 @@ function conflicts(option: string, { condition, expiry }: Options): boolean {
 }
 
 function planSetAll(request: Request): Plan {
-  if (request.length % 2 === 0) throw arityError('mset');
-  if (request.length === 3) return planOverwrite(exchangeOf(request), () => OK);
+  return planAll(linked(exchangesOf(request, 'mset')), () => OK);
+}
+
+function planSetAllIfAbsent(request: Request): Plan {
+  const exchanges = exchangesOf(request, 'msetnx');
+  return {
+    run: (leader) => {
+      const found = leader.execute(exchanges.map(({ key }) => ({ type: 'get', key })));
+      if (found.some(({ exists }) => exists)) return integer(0);
+      leader.execute(exchanges);
+      return integer(1);
+    },
+  };
+}
+
+function exchangesOf(request: Request, name: string): RowOperation[] {
+  if (request.length % 2 === 0) throw arityError(name);
   const operations: RowOperation[] = [];
   for (let at = 1; at < request.length; at += 2) {
     operations.push({
@@ -131,5 +153,5 @@ function planSetAll(request: Request): Plan {
       modifiers: REPLACE_TTL,
     });
   }
-  return planAll(linked(operations), () => OK);
+  return operations;
 }

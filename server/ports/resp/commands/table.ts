@@ -1,29 +1,72 @@
 import type { Request } from '../protocol/request-parser.ts';
 import { arityError } from './arguments.ts';
-import type { Command } from './command.ts';
+import { commandInfoCommands, type CommandTraits } from './command-info.ts';
+import { hasArity, type Command, type DataCommand } from './command.ts';
 import { EXPIRE_COMMANDS } from './expire.ts';
 import { HANDSHAKE_COMMANDS } from './handshake.ts';
 import { INCREMENT_COMMANDS } from './increment.ts';
 import { INCREX_COMMANDS } from './increx.ts';
 import { KEY_COMMANDS } from './keys.ts';
+import { RENAME_COMMANDS } from './rename.ts';
 import { SCAN_COMMANDS } from './scan.ts';
-import { SERVER_COMMANDS } from './server.ts';
+import { SCRIPT_COMMANDS } from './scripts.ts';
+import { SERVER_COMMANDS, STATELESS_COMMANDS } from './server.ts';
 import { SET_COMMANDS } from './set.ts';
-import { unknownSubcommandError, unsupportedError } from './unsupported.ts';
+import { isKnownUnsupported, unknownSubcommandError, unsupportedError } from './unsupported.ts';
+import { WATCH_COMMANDS } from './watch.ts';
 
-/** All commands except those that the interpreter handles itself, such as MULTI. */
-export const COMMANDS: ReadonlyMap<string, Command> = new Map(
+/** The commands that need no connection, which the leader can therefore execute. */
+export const DATA_COMMANDS: ReadonlyMap<string, DataCommand> = new Map(
   Object.entries({
     ...INCREMENT_COMMANDS,
     ...INCREX_COMMANDS,
     ...SET_COMMANDS,
     ...KEY_COMMANDS,
+    ...RENAME_COMMANDS,
     ...EXPIRE_COMMANDS,
     ...SCAN_COMMANDS,
-    ...HANDSHAKE_COMMANDS,
-    ...SERVER_COMMANDS,
+    ...SCRIPT_COMMANDS,
+    ...WATCH_COMMANDS,
+    ...STATELESS_COMMANDS,
   }),
 );
+
+/** All commands except those that the interpreter handles itself, such as MULTI. */
+export const COMMANDS: ReadonlyMap<string, Command> = new Map([
+  ...DATA_COMMANDS,
+  ...Object.entries({
+    ...HANDSHAKE_COMMANDS,
+    ...SERVER_COMMANDS,
+    ...commandInfoCommands(() => DESCRIBED),
+  }),
+]);
+
+/** The commands that have subcommands. */
+const PARENTS: ReadonlySet<string> = new Set(['client', 'command', 'memory', 'script']);
+
+const DESCRIBED: ReadonlyMap<string, CommandTraits> = new Map<string, CommandTraits>([
+  ...[...PARENTS].map((name) => [name, { arity: -2 }] as const),
+  ...['multi', 'exec', 'discard', 'reset'].map((name) => [name, { arity: 1 }] as const),
+  ['quit', { arity: -1 }],
+  ...COMMANDS,
+]);
+
+/** Returns the key of a request in `COMMANDS`, given the lowercase name of its command. */
+export function fullNameOf(name: string, request: Request): string {
+  if (name.includes('|')) return '';
+  const subcommand = PARENTS.has(name) ? request[1] : undefined;
+  return subcommand === undefined ? name : `${name}|${subcommand.toLowerCase()}`;
+}
+
+/** Whether a connection can use a command with this lowercase name. */
+export function isSupported(name: string): boolean {
+  return !name.includes('|') && DESCRIBED.has(name);
+}
+
+/** Returns a lowercase name if Redis has such a command, and otherwise `other`. */
+export function labelOf(name: string): string {
+  return isSupported(name) || isKnownUnsupported(name) ? name : 'other';
+}
 
 /**
  * Returns the command of a request, whose lowercase name is `name`.
@@ -31,23 +74,10 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
  * @throws CommandError if there is none, or if the number of arguments is wrong.
  */
 export function findCommand(name: string, request: Request): Command {
-  if (name === 'client') return findSubcommand(name, request);
-  const command = name.includes('|') ? undefined : COMMANDS.get(name);
-  if (command === undefined) throw unsupportedError(request);
-  return checkArity(name, command, request);
-}
-
-function findSubcommand(parent: string, request: Request): Command {
-  const [, subcommand] = request;
-  if (subcommand === undefined) throw arityError(parent);
-  const name = `${parent}|${subcommand.toLowerCase()}`;
-  const command = COMMANDS.get(name);
-  if (command === undefined) throw unknownSubcommandError(subcommand);
-  return checkArity(name, command, request);
-}
-
-function checkArity(name: string, command: Command, { length }: Request): Command {
-  const { arity } = command;
-  if (arity < 0 ? length < -arity : length !== arity) throw arityError(name);
-  return command;
+  const fullName = fullNameOf(name, request);
+  const command = COMMANDS.get(fullName);
+  if (command !== undefined && hasArity(command, request)) return command;
+  if (command !== undefined) throw arityError(fullName);
+  if (!PARENTS.has(name)) throw unsupportedError(request);
+  throw request[1] === undefined ? arityError(name) : unknownSubcommandError(name, request[1]);
 }

@@ -1,29 +1,24 @@
 import type { Request } from '../protocol/request-parser.ts';
-import { CommandError } from './command.ts';
+import { UnsupportedError } from './command.ts';
 
 /** Redis commands that this server lacks, with the reason and the alternative. */
 const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
-  [
-    'eval evalsha eval_ro evalsha_ro script fcall fcall_ro function',
-    'scripts are not supported; use INCREX for limits, SET with IFEQ to compare and set, or MULTI',
-  ],
-  ['watch unwatch', 'WATCH is not supported; use SET with IFEQ to compare and set, or INCREX'],
-  ['expiretime pexpiretime', 'absolute expiry times are not stored; use TTL or PTTL'],
+  ['fcall fcall_ro function', 'functions are not supported; use EVAL or EVALSHA'],
   ['incrbyfloat', 'only integers are supported; count in a smaller unit with INCRBY'],
   ['keys randomkey', 'this command is not supported; use SCAN'],
   ['flushdb flushall', 'this command is not supported; use SCAN and DEL'],
-  ['msetnx msetex', 'this command is not supported; use SET in MULTI'],
+  ['msetex', 'this command is not supported; use SET in MULTI'],
   ['delex', 'DELEX is not supported; use DEL or DELIFEQ'],
   [
-    'rename renamenx copy move swapdb dump restore migrate',
-    'keys cannot be moved or copied; use GET and PTTL, then SET with PX to keep the TTL',
+    'copy move swapdb dump restore migrate',
+    'keys cannot be copied or exported; use RENAME, or GET and PTTL and then SET with PX',
   ],
   [
     'sync psync replconf save bgsave bgrewriteaof',
     'RDB and AOF files and Redis replication are not supported; use `atomic admin backup`',
   ],
   [
-    'append strlen getrange setrange substr lcs digest setbit getbit bitcount bitpos bitop ' +
+    'append getrange setrange substr lcs digest setbit getbit bitcount bitpos bitop ' +
       'bitfield bitfield_ro',
     'values are integers, not text or bits; use GET, SET and INCRBY',
   ],
@@ -53,7 +48,7 @@ const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
     'This instance has cluster support disabled; connect to any member as a standalone server',
   ],
   [
-    'config acl replicaof slaveof failover shutdown monitor debug',
+    'config acl replicaof slaveof failover shutdown monitor debug slowlog commandlog latency module role lastsave',
     'administration commands are not supported; use the server flags and `atomic admin`',
   ],
 ];
@@ -65,20 +60,29 @@ const MESSAGES: ReadonlyMap<string, string> = new Map(
 /** An error quotes at most this many bytes of the name, and about as many of the arguments. */
 const QUOTED_BYTES_MAX = 128;
 
+/** Whether Redis has a command with this lowercase name, and this server lacks it. */
+export function isKnownUnsupported(name: string): boolean {
+  return MESSAGES.has(name);
+}
+
 /** Returns the error for a command that is not in the table. */
-export function unsupportedError([name, ...rest]: Request): CommandError {
+export function unsupportedError([name, ...rest]: Request): UnsupportedError {
   const message = MESSAGES.get(name.toLowerCase());
-  if (message !== undefined) return new CommandError(`ERR ${message}`);
+  if (message !== undefined) return new UnsupportedError(`ERR ${message}`);
   let quoted = '';
   for (const text of rest) {
     if (quoted.length >= QUOTED_BYTES_MAX) break;
     quoted += `'${text.slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
   }
   const shown = name.slice(0, QUOTED_BYTES_MAX);
-  return new CommandError(`ERR unknown command '${shown}', with args beginning with: ${quoted}`);
+  return new UnsupportedError(
+    `ERR unknown command '${shown}', with args beginning with: ${quoted}`,
+  );
 }
 
-export function unknownSubcommandError(name: string): CommandError {
+export function unknownSubcommandError(parent: string, name: string): UnsupportedError {
   const shown = name.slice(0, QUOTED_BYTES_MAX);
-  return new CommandError(`ERR unknown subcommand '${shown}'. Try CLIENT HELP.`);
+  return new UnsupportedError(
+    `ERR unknown subcommand '${shown}'. Try ${parent.toUpperCase()} HELP.`,
+  );
 }

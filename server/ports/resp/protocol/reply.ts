@@ -29,6 +29,10 @@ export function nil(protocol: Protocol): Reply {
   return protocol === 3 ? '_\r\n' : '$-1\r\n';
 }
 
+export function nilArray(protocol: Protocol): Reply {
+  return protocol === 3 ? '_\r\n' : '*-1\r\n';
+}
+
 export function array(elements: readonly Reply[]): Reply {
   return `*${elements.length}\r\n${elements.join('')}`;
 }

@@ -17,6 +17,9 @@ export type RequestLimits = {
   readonly bytesMax: number;
 };
 
+/** The limits of a command of an authenticated client, or of a script. */
+export const REQUEST_LIMITS: RequestLimits = { argumentsMax: 16_384, bytesMax: 1 << 20 };
+
 /** The memory that a parsed argument takes in addition to its content. */
 export const ARGUMENT_OVERHEAD_BYTES = 32;
 
@@ -140,7 +143,7 @@ export class RequestParser {
   }
 }
 
-function isRequest(words: readonly string[]): words is Request {
+export function isRequest(words: readonly string[]): words is Request {
   return words.length > 0;
 }
 

@@ -173,6 +173,7 @@ class Member {
     return {
       ping: record('ping', () => undefined),
       write: record('write', () => RESULTS),
+      evaluate: record('evaluate', () => []),
       read: record('read', () => RESULTS),
       list: record('list', () => ({ counters: [], nextPosition: undefined })),
       registerSession: (call) => {

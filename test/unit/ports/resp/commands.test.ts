@@ -1,5 +1,6 @@
 // The behaviour that test/system/resp-differential.test.ts cannot compare with Valkey.
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import { hash } from 'node:crypto';
 import { utf8Bytes } from '../../../../server/ports/resp/protocol/reply.ts';
 import { collectGarbage } from '../../../support/collect-garbage.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
@@ -36,10 +37,7 @@ describe.each([2, 3] as const)('the recorded sequences in RESP%i', (protocol) =>
 
 describe('a rejected command', () => {
   it.each([
-    ['EVAL "return 1" 0', 'use INCREX'],
-    ['EVALSHA 0 0', 'use INCREX'],
-    ['WATCH k', 'use SET with IFEQ'],
-    ['EXPIRETIME k', 'use TTL'],
+    ['FCALL f 0', 'use EVAL'],
     ['INCRBYFLOAT k 1.5', 'INCRBY'],
     ['INCREX k BYFLOAT 1.5', 'BYINT'],
     ['SELECT 1', 'DB index is out of range; .* key prefix'],
@@ -49,7 +47,7 @@ describe('a rejected command', () => {
     ...['SYNC', 'PSYNC ? -1', 'SAVE'].map((command) => [command, 'atomic admin backup']),
     ['KEYS *', 'use SCAN'],
     ['FLUSHDB', 'use SCAN and DEL'],
-    ['MSETNX k 1', 'use SET in MULTI'],
+    ['MSETEX 1 k 1', 'use SET in MULTI'],
     ['DELEX k', 'DELIFEQ'],
     ['APPEND k 1', 'use GET, SET and INCRBY'],
     ['hincrby k f 1', 'one counter per field'],
@@ -61,11 +59,6 @@ describe('a rejected command', () => {
       command,
       'only 64-bit integers',
     ]),
-    ...['INCR "\\xff"', 'DEL k "\\xc3"', 'MSET j 1 "\\xed\\xa0\\x80" 1'].map((command) => [
-      command,
-      'hex or Base64',
-    ]),
-    ['INCR ""', 'use 1 to 512'],
     ['SET k 2 EX 4000000000', 'at most 100 years'],
     ['PEXPIREAT k 9223372036854775807', 'at most 100 years'],
   ])('%s names an alternative and changes nothing', (command, alternative) => {
@@ -86,10 +79,17 @@ describe('a rejected command', () => {
 });
 
 describe('a key', () => {
-  it('may have 512 bytes, however many characters these are', () => {
-    for (const key of ['k'.repeat(512), utf8Bytes('é'.repeat(256))]) {
-      expect(session.call('INCR', key)).toBe(':1\r\n');
-      expect(session.call('INCR', `${key}k`)).toContain('the key has 513 bytes');
+  it('is its own name up to 512 bytes, and otherwise has an alias', () => {
+    for (const name of ['k'.repeat(512), 'é'.repeat(256)]) {
+      const key = utf8Bytes(name);
+      const digest = hash('sha256', `${name}k`);
+      const alias = `${key.slice(0, 128)}#sha256:${digest}`;
+      expect([key, `${key}k`, alias].map((each) => session.call('INCR', each))).toEqual([
+        ':1\r\n',
+        ':1\r\n',
+        ':2\r\n',
+      ]);
+      expect(session.counters.get(name)).toBe(1n);
     }
   });
 

@@ -54,6 +54,7 @@ async function open(
     stats,
     tls: undefined,
     memory: new MemoryBudget(budgetBytes),
+    onUnsupported: () => undefined,
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),
     sender: leaderSender(clock, {}),
     server: serverFacts({

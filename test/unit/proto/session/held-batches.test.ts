@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { exhausted } from '../../../../proto/counters/failure.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import type { CounterService, WriteCall } from '../../../../proto/counters/service.ts';
+import type { LinkService, WriteCall } from '../../../../proto/counters/service.ts';
 import { Sender } from '../../../../proto/session/sender.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
@@ -17,7 +17,7 @@ class Rig {
   linkRequests = 0;
 
   constructor() {
-    const link: Pick<CounterService, 'write'> = { write: (call) => this.sent.push(call) };
+    const link: Pick<LinkService, 'write'> = { write: (call) => this.sent.push(call) };
     this.sender = new Sender({
       clock: this.clock,
       role: 'client',
@@ -34,7 +34,7 @@ class Rig {
         linkFor: ({ operations }) => {
           this.linkRequests++;
           const fits = this.sender.operations.sent + operations <= this.capacity;
-          return fits ? (link as CounterService) : undefined;
+          return fits ? (link as LinkService) : undefined;
         },
         redirect: () => false,
         timeout: () => exhausted('EBUSY', 'timed out'),

@@ -1,0 +1,42 @@
+// A procedure is a request whose writes depend on what it reads, such as a script. The leader
+// evaluates it and logs its writes; see docs/design/scripts.md. To the sender and the service, a
+// procedure and its output are only bytes.
+import { Buffer } from 'node:buffer';
+import { readWord, writeWord } from './words.ts';
+
+/** The most procedures in one batch. */
+export const BATCH_PROCEDURES_MAX = 2_048;
+
+/** The output of a procedure that the leader had no time for. It had no effect; send it again. */
+export const DEFERRED: Uint8Array = new Uint8Array(0);
+
+const LENGTH_BYTES = 4;
+
+/** Returns the size of `packParts(parts)`. */
+export function packedBytes(parts: readonly Uint8Array[]): number {
+  return parts.reduce((bytes, { length }) => bytes + LENGTH_BYTES + length, 0);
+}
+
+/** Joins procedures or outputs, each after its length (4 bytes, little-endian). */
+export function packParts(parts: readonly Uint8Array[]): Uint8Array {
+  const packed = Buffer.allocUnsafe(packedBytes(parts));
+  let at = 0;
+  for (const part of parts) {
+    writeWord(packed, at, part.length);
+    packed.set(part, at + LENGTH_BYTES);
+    at += LENGTH_BYTES + part.length;
+  }
+  return packed;
+}
+
+/** Returns views of the packed parts, or undefined if they are truncated or too many. */
+export function unpackParts(packed: Uint8Array): Uint8Array[] | undefined {
+  const parts: Uint8Array[] = [];
+  for (let at = 0; at < packed.length;) {
+    const start = at + LENGTH_BYTES;
+    at = start + (readWord(packed, at) >>> 0);
+    if (at > packed.length || parts.length === BATCH_PROCEDURES_MAX) return undefined;
+    parts.push(packed.subarray(start, at));
+  }
+  return parts;
+}

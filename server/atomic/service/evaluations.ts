@@ -1,0 +1,233 @@
+import type { Failure } from '../../../proto/counters/failure.ts';
+import { DEFERRED, packParts, unpackParts } from '../../../proto/counters/procedures.ts';
+import { DONE } from '../../../proto/counters/results.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
+import type { EvaluateCall } from '../../../proto/counters/service.ts';
+import type { Load } from '../../../proto/session/lane.ts';
+import type { Term } from '../../raft/index.ts';
+import type { Proposal } from '../proposal.ts';
+import { encodeEvaluated } from '../state/command.ts';
+import { Results } from '../state/results.ts';
+import type { AdmittedLoad } from './admission.ts';
+import type { BatcherDependencies } from './batching.ts';
+import { Draft } from './draft.ts';
+import {
+  BATCH_FAILURES,
+  RESULT_LOST,
+  failureOfRead,
+  failureOfWrite,
+  notLeader,
+} from './failures.ts';
+import { PendingWrite } from './pending-write.ts';
+
+/** The output of a procedure, and the draft's mark after it. */
+export type Evaluated = { readonly output: Uint8Array; readonly mark: number };
+
+/**
+ * Evaluates the first procedures in order, as many as its limits on time and size allow, and at
+ * least one. It must not throw.
+ */
+export type Evaluator = (procedures: readonly Uint8Array[], draft: Draft) => readonly Evaluated[];
+
+/** The batches that were evaluated on one draft. */
+export type Round = {
+  readonly load: Load;
+  /** Whether the round has proposed writes. */
+  readonly isWriting: boolean;
+  /** Resolves when every batch has a response or waits again. It never rejects. */
+  readonly done: Promise<void>;
+};
+
+type PendingBatch = PendingWrite<readonly Uint8Array[], EvaluateCall>;
+
+type EvaluatedBatch = {
+  readonly pending: PendingBatch;
+  readonly outputs: readonly Uint8Array[];
+  /** Undefined if the batch needs no place in the log. */
+  readonly rows: Rows | undefined;
+};
+
+/** A round takes no further batch once it has this many bytes of procedures. */
+const ROUND_BYTES_MAX = 1 << 20;
+/** After a round that took longer, ordinary calls have the leader to themselves for as long. */
+const SLOW_ROUND_MS = 25;
+
+/**
+ * The procedures that wait at the leader. A round evaluates them on a draft of the applied state,
+ * and proposes what they wrote as ordinary operations. See docs/design/scripts.md.
+ */
+export class Evaluations {
+  readonly #deps: BatcherDependencies;
+  readonly #evaluator: Evaluator;
+  readonly #onRested: () => void;
+  #waiting: PendingBatch[] = [];
+  #isResting = false;
+
+  /** @param onRested - called when `ready` may have grown after a slow round. */
+  constructor(deps: BatcherDependencies, evaluator: Evaluator, onRested: () => void) {
+    this.#deps = deps;
+    this.#evaluator = evaluator;
+    this.#onRested = onRested;
+  }
+
+  /** The batches that a round could take now. */
+  get ready(): Load {
+    return loadOf(this.#isResting ? [] : this.#waiting);
+  }
+
+  /** Queues an admitted call. */
+  add(call: EvaluateCall, load: AdmittedLoad): void {
+    this.#waiting.push(new PendingWrite(call, load, this.#deps));
+  }
+
+  /**
+   * Starts a round. No entry that writes counters may be in flight, because the round's entry
+   * overwrites keys with values that follow from the applied state.
+   */
+  startRound(): Round | undefined {
+    const { stateMachine, groupClock, clock, leader } = this.#deps;
+    const term = stateMachine.leaderTerm;
+    const candidates = this.#takeCandidates();
+    if (term === undefined || candidates.length === 0) {
+      for (const pending of candidates) pending.fail(notLeader(leader()));
+      return undefined;
+    }
+    const startedAt = clock.now();
+    const draft = new Draft(stateMachine.state, {
+      wallTimeMs: Date.now(),
+      timeMs: groupClock.now(),
+    });
+    const batches = this.#evaluate(candidates, draft);
+    this.#restAfter(clock.now() - startedAt);
+    if (draft.wasFull) this.#deps.expiry.hurry();
+    const isWriting = batches.some(({ rows }) => rows !== undefined);
+    const load = loadOf(batches.map(({ pending }) => pending));
+    const done = isWriting
+      ? this.#commit(batches, draft, term)
+      : this.#confirm(batches, draft, term);
+    return { load, isWriting, done };
+  }
+
+  #takeCandidates(): PendingBatch[] {
+    const candidates: PendingBatch[] = [];
+    let bytes = 0;
+    while (bytes < ROUND_BYTES_MAX) {
+      const pending = this.#waiting.shift();
+      if (pending === undefined) break;
+      if (pending.hasExpired) {
+        pending.fail(RESULT_LOST);
+        continue;
+      }
+      candidates.push(pending);
+      bytes += pending.load.bytes;
+    }
+    return candidates;
+  }
+
+  /** Returns the batches that the evaluator has started. The others wait for the next round. */
+  #evaluate(candidates: readonly PendingBatch[], draft: Draft): EvaluatedBatch[] {
+    const procedures = candidates.flatMap(({ request }) => request.procedures);
+    const evaluated = this.#evaluator(procedures, draft);
+    const batches: EvaluatedBatch[] = [];
+    let at = 0;
+    let from = 0;
+    for (const pending of candidates) {
+      const { procedures: own, isResent } = pending.request;
+      const started = evaluated.slice(at, (at += own.length));
+      const to = started.at(-1)?.mark;
+      if (to === undefined) break;
+      // Another copy of a resent batch may have been applied, or may still be. The log decides.
+      const rows = to > from || isResent ? draft.writesBetween(from, to) : undefined;
+      batches.push({ pending, rows, outputs: own.map((_, n) => started[n]?.output ?? DEFERRED) });
+      from = to;
+    }
+    this.#waiting.unshift(...candidates.slice(batches.length));
+    return batches;
+  }
+
+  #restAfter(durationMs: number): void {
+    if (durationMs < SLOW_ROUND_MS) return;
+    this.#isResting = true;
+    this.#deps.clock.after(durationMs, () => {
+      this.#isResting = false;
+      this.#onRested();
+    });
+  }
+
+  /** Responds as to reads: the applied state was current if this member has remained the leader. */
+  async #confirm(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
+    const { node, stateMachine, expiry, leader } = this.#deps;
+    let failure: Failure | undefined;
+    try {
+      if (draft.needsStamp) await expiry.commitStamp(term, draft.timeMs);
+      else await node.readIndex({ consistency: 'linearizable' });
+      if (stateMachine.leaderTerm !== term) failure = notLeader(leader());
+    } catch (error) {
+      failure = failureOfRead(error, leader());
+    }
+    for (const { pending, outputs } of batches) {
+      if (failure === undefined) pending.succeed(outputs, node.commitPosition());
+      else pending.fail(failure);
+    }
+  }
+
+  async #commit(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
+    const { node, expiry, clock, leader, onLatency } = this.#deps;
+    const logged = batches.flatMap(({ pending, rows, outputs }) =>
+      rows ? [{ writeId: pending.request.writeId, rows, outputs: packParts(outputs) }] : [],
+    );
+    const operations = logged.reduce((sum, { rows }) => sum + rows.count, 0);
+    const proposal = { results: new Results(logged.length), applied: false, executed: 0 };
+    const startedAt = clock.now();
+    try {
+      const data = encodeEvaluated(draft.timeMs, logged);
+      const applying = node.apply({ data, context: proposal, expectedTerm: term });
+      expiry.recordWrites(operations);
+      await applying;
+    } catch (error) {
+      for (const { pending, rows } of batches) {
+        pending.fail((rows === undefined ? failureOfRead : failureOfWrite)(error, leader()));
+      }
+      return;
+    }
+    onLatency?.(clock.now() - startedAt, operations);
+    if (proposal.applied) this.#distribute(batches, proposal);
+    else for (const { pending } of batches) pending.fail(RESULT_LOST);
+  }
+
+  /** The batches after one that was not executed have read its writes, so they are evaluated again. */
+  #distribute(
+    batches: readonly EvaluatedBatch[],
+    { results, executed }: Required<Pick<Proposal, 'results' | 'executed'>>,
+  ): void {
+    const { node, counts } = this.#deps;
+    const position = node.commitPosition();
+    let left = executed;
+    for (const [at, { pending, rows, outputs }] of batches.entries()) {
+      if (rows !== undefined && left-- === 0) {
+        const isSettled = this.#settleSkipped(pending, results.statuses[executed]);
+        const repeated = batches.slice(isSettled ? at + 1 : at);
+        this.#waiting.unshift(...repeated.map((batch) => batch.pending));
+        return;
+      }
+      if (rows !== undefined) counts.record(rows, new Uint8Array(rows.count).fill(DONE));
+      pending.succeed(outputs, position);
+    }
+  }
+
+  /** Responds to a duplicate or to a batch that its session rejects. Returns false for any other. */
+  #settleSkipped(pending: PendingBatch, status: number | undefined): boolean {
+    const { node, stateMachine } = this.#deps;
+    const packed = stateMachine.outputs.get(pending.request.writeId);
+    const outputs = packed && unpackParts(packed);
+    const failure = status === DONE ? RESULT_LOST : BATCH_FAILURES.get(status);
+    if (status === DONE && outputs !== undefined) pending.succeed(outputs, node.commitPosition());
+    else if (failure !== undefined) pending.fail(failure);
+    return failure !== undefined;
+  }
+}
+
+function loadOf(batches: readonly PendingBatch[]): Load {
+  const operations = batches.reduce((sum, { load }) => sum + load.operations, 0);
+  return { requests: batches.length, operations };
+}

@@ -1,0 +1,126 @@
+import { Buffer } from 'node:buffer';
+import type { CounterTable } from './counters.ts';
+import { NO_RECORD, logicalBytes } from './key-chunk.ts';
+import type { KeyTable } from './key-table.ts';
+import { KEY_AT, WORD_BYTES, expiryOf, nameLength, recordEnd, valueAt } from './record.ts';
+
+/** The offset of the record in a change, because 0 is `NO_RECORD`. */
+export const RECORD_AT = 1;
+
+/** A write to an overlay. */
+export type Change = {
+  /** Identifies the key. */
+  readonly id: string;
+  /** Holds the record that was stored or removed, at `RECORD_AT`. */
+  readonly words: Int32Array;
+  readonly isRemoval: boolean;
+  /** The change to the same key that this one replaces. */
+  readonly previous: Change | undefined;
+  /** The totals of the table after the change. */
+  readonly size: number;
+  readonly logicalBytes: number;
+};
+
+/**
+ * A table with uncommitted changes. It never writes to its base, which must not change while the
+ * overlay is in use. `rollBack` also recovers from a method that was interrupted.
+ */
+export class TableOverlay implements CounterTable {
+  found: Int32Array;
+  /** The latest expiry time of the base's records that were looked up, up to `timeMs`. */
+  lastExpiryMs = 0;
+  readonly #base: KeyTable;
+  readonly #timeMs: number;
+  readonly #journal: Change[] = [];
+  readonly #latest = new Map<string, Change>();
+  // The result of the last `find`.
+  #id = '';
+  #foundAt = NO_RECORD;
+  /** The array of the last `find`, which is nearly always the same, and its bytes. */
+  #probe: { readonly words: Int32Array; readonly bytes: Buffer } | undefined;
+
+  constructor(base: KeyTable, timeMs: number) {
+    this.#base = base;
+    this.#timeMs = timeMs;
+    this.found = base.found;
+  }
+
+  get size(): number {
+    return (this.#journal.at(-1) ?? this.#base).size;
+  }
+
+  get logicalBytes(): number {
+    return (this.#journal.at(-1) ?? this.#base).logicalBytes;
+  }
+
+  /** The number of changes so far. */
+  get mark(): number {
+    return this.#journal.length;
+  }
+
+  find(words: Int32Array): number {
+    this.#id = this.#idOf(words);
+    const change = this.#latest.get(this.#id);
+    if (change !== undefined) {
+      this.found = change.words;
+      this.#foundAt = change.isRemoval ? NO_RECORD : RECORD_AT;
+      return this.#foundAt;
+    }
+    this.#foundAt = this.#base.find(words);
+    this.found = this.#base.found;
+    const expiresAt = this.#foundAt === NO_RECORD ? 0 : expiryOf(this.found, this.#foundAt);
+    if (expiresAt <= this.#timeMs) this.lastExpiryMs = Math.max(this.lastExpiryMs, expiresAt);
+    return this.#foundAt;
+  }
+
+  put(words: Int32Array): void {
+    this.#record(words, 0, this.#foundAt === NO_RECORD ? 1 : 0);
+  }
+
+  remove(): void {
+    const at = this.#foundAt;
+    if (at !== NO_RECORD) this.#record(this.found, at, -1);
+  }
+
+  /** Undoes the changes since `mark`. */
+  rollBack(mark: number): void {
+    for (const { id, previous } of this.#journal.splice(mark).reverse()) {
+      if (previous === undefined) this.#latest.delete(id);
+      else this.#latest.set(id, previous);
+    }
+  }
+
+  /** Returns the last change to each key between two marks. */
+  changesBetween(from: number, to: number): Change[] {
+    const changes = new Map<string, Change>();
+    for (const change of this.#journal.slice(from, to)) changes.set(change.id, change);
+    return [...changes.values()];
+  }
+
+  /** @param added - by how much the number of records changes. */
+  #record(source: Int32Array, at: number, added: -1 | 0 | 1): void {
+    const length = recordEnd(source, at) - at;
+    const words = new Int32Array(RECORD_AT + length);
+    for (let n = 0; n < length; n++) words[RECORD_AT + n] = source[at + n] ?? 0;
+    const id = this.#id;
+    const change: Change = {
+      id,
+      words,
+      isRemoval: added < 0,
+      previous: this.#latest.get(id),
+      size: this.size + added,
+      logicalBytes: this.logicalBytes + added * logicalBytes(1, length),
+    };
+    this.#journal.push(change);
+    this.#latest.set(id, change);
+  }
+
+  /** Names are padded with zeros, and may equal the bytes of an ID, so their length is included. */
+  #idOf(words: Int32Array): string {
+    if (this.#probe?.words !== words) {
+      this.#probe = { words, bytes: Buffer.from(words.buffer, words.byteOffset, words.byteLength) };
+    }
+    const end = valueAt(words, 0) * WORD_BYTES;
+    return `${nameLength(words, 0)} ${this.#probe.bytes.toString('latin1', KEY_AT * WORD_BYTES, end)}`;
+  }
+}

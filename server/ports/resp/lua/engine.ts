@@ -1,0 +1,185 @@
+import { randomInt } from 'node:crypto';
+import { AbortError, CommandError, type Script, type ScriptCall } from '../commands/command.ts';
+import { COMPILE_ERROR, digestOf } from '../commands/script-cache.ts';
+import { SizedCache } from '../commands/sized-cache.ts';
+import { error, type Protocol, type Reply } from '../protocol/reply.ts';
+import { REQUEST_LIMITS, isRequest, type Request } from '../protocol/request-parser.ts';
+import { ReplyBuilder, argumentAt, pushReply, pushTagged } from './conversions.ts';
+import { ENVIRONMENT, HOST_FUNCTIONS } from './environment.ts';
+import { HeapExhausted, LuaMachine, type LuaState, type MemoryImage } from './machine.ts';
+
+/** Executes a command of a script. An error is a reply. */
+export type CommandRunner = (request: Request, protocol: Protocol) => Reply;
+
+/** The reply of a script, and whether it is an error that the script raised. */
+export type ScriptEnd = { readonly reply: Reply; readonly hasRaised: boolean };
+
+/** An image takes about 90 KiB. */
+const IMAGES_BYTES_MAX = 4 << 20;
+/** An error message can be any string that fits in the heap. */
+const MESSAGE_BYTES_MAX = 16_384;
+const FULL_COLLECTION = 2;
+/** The first byte of precompiled code, which Lua loads without verifying it. */
+const BYTECODE_MARK = '\x1b';
+
+// The stack of an image. The compiled script is above these.
+const GLOBALS_AT = 1;
+const ERROR_HANDLER_AT = 2;
+
+/**
+ * Runs Lua scripts. Each run starts from an image of the memory just after the script was compiled,
+ * so it sees nothing of earlier runs, and may be interrupted anywhere. The caller limits the time.
+ */
+export class LuaEngine {
+  readonly #machine = new LuaMachine();
+  readonly #state: LuaState;
+  readonly #emptyImage: MemoryImage;
+  readonly #images = new SizedCache<MemoryImage>(
+    IMAGES_BYTES_MAX,
+    ({ statics, heap }) => statics.length + heap.length,
+  );
+  #runCommand: CommandRunner = () => '';
+  #protocol: Protocol = 2;
+
+  constructor() {
+    const machine = this.#machine;
+    const { api } = machine;
+    const L = (this.#state = api.luaL_newstate());
+    api.luaL_openlibs(L);
+    const isLoaded = machine.load(L, ENVIRONMENT, '=environment');
+    const functions = this.#hostFunctions();
+    if (isLoaded) for (const name of HOST_FUNCTIONS) machine.pushFunction(L, functions[name]);
+    if (!isLoaded || api.lua_pcall(L, HOST_FUNCTIONS.length, ERROR_HANDLER_AT, 0) !== 0) {
+      throw new Error(`cannot set up Lua: ${machine.stringAt(L, -1)}`);
+    }
+    api.lua_gc(L, FULL_COLLECTION, 0);
+    this.#emptyImage = machine.saveImage();
+  }
+
+  /** @throws CommandError if the script does not compile. */
+  compile(script: Script): void {
+    withinLimits(() => this.#imageOf(script));
+  }
+
+  /** @throws CommandError if the script does not compile, or AbortError if it exceeds a limit. */
+  run(call: ScriptCall, runCommand: CommandRunner): ScriptEnd {
+    const machine = this.#machine;
+    const L = this.#state;
+    return withinLimits(() => {
+      machine.restoreImage(this.#imageOf(call.script));
+      this.#runCommand = runCommand;
+      this.#protocol = 2;
+      this.#setGlobal('KEYS', call.keys);
+      this.#setGlobal('ARGV', call.parameters);
+      if (machine.api.lua_pcall(L, 0, 1, ERROR_HANDLER_AT) !== 0) {
+        return { reply: error(this.#message()), hasRaised: true };
+      }
+      const protocols = { client: call.protocol, script: this.#protocol };
+      return { reply: new ReplyBuilder(machine, L, protocols).pop(), hasRaised: false };
+    });
+  }
+
+  #imageOf({ digest, source }: Script): MemoryImage {
+    const cached = this.#images.get(digest);
+    if (cached !== undefined) return cached;
+    if (source.startsWith(BYTECODE_MARK)) {
+      throw new CommandError(`${COMPILE_ERROR}bytecode is not allowed; send the source text`);
+    }
+    this.#machine.restoreImage(this.#emptyImage);
+    // The line break of a shebang stays, so that line numbers are right.
+    if (!this.#machine.load(this.#state, source.replace(/^#!.*/, ''), '@user_script')) {
+      throw new CommandError(COMPILE_ERROR + this.#message());
+    }
+    const image = this.#machine.saveImage();
+    this.#images.set(digest, image);
+    return image;
+  }
+
+  #message(): string {
+    return (argumentAt(this.#machine, this.#state, -1) ?? 'ERR').slice(0, MESSAGE_BYTES_MAX);
+  }
+
+  #setGlobal(name: string, elements: readonly string[]): void {
+    const machine = this.#machine;
+    const L = this.#state;
+    machine.pushString(L, name);
+    machine.api.lua_createtable(L, elements.length, 0);
+    for (const [index, element] of elements.entries()) {
+      machine.pushString(L, element);
+      machine.api.lua_rawseti(L, -2, index + 1);
+    }
+    machine.api.lua_rawset(L, GLOBALS_AT);
+  }
+
+  /** Each receives the state of the calling coroutine, and returns the number of its results. */
+  #hostFunctions(): Record<(typeof HOST_FUNCTIONS)[number], (L: LuaState) => number> {
+    const machine = this.#machine;
+    const { api } = machine;
+    const raise = (L: LuaState, message: string): number => {
+      pushTagged(machine, L, 'err', `ERR ${message}`);
+      return api.lua_error(L);
+    };
+    return {
+      call: (L) => (this.#call(L) ? 1 : api.lua_error(L)),
+      pcall: (L) => {
+        this.#call(L);
+        return 1;
+      },
+      sha1hex: (L) => {
+        if (api.lua_gettop(L) !== 1) return raise(L, 'wrong number of arguments');
+        const isText = api.lua_tolstring(L, 1, 0) !== 0;
+        machine.pushString(L, digestOf(isText ? machine.stringAt(L, 1) : ''));
+        return 1;
+      },
+      setresp: (L) => {
+        if (api.lua_gettop(L) !== 1) return raise(L, 'server.setresp() requires one argument.');
+        const version = api.lua_tonumber(L, 1);
+        if (version !== 2 && version !== 3) return raise(L, 'RESP version must be 2 or 3.');
+        this.#protocol = version;
+        return 0;
+      },
+      seed: (L) => {
+        api.lua_pushnumber(L, randomInt(2 ** 31));
+        return 1;
+      },
+    };
+  }
+
+  /** Executes the command on the stack, and pushes its reply. Returns false if that is an error. */
+  #call(L: LuaState): boolean {
+    const reply = this.#replyToCall(L);
+    pushReply(this.#machine, L, reply);
+    return !reply.startsWith('-');
+  }
+
+  #replyToCall(L: LuaState): Reply {
+    const request: string[] = [];
+    const count = this.#machine.api.lua_gettop(L);
+    let bytes = 0;
+    for (let index = 1; index <= count; index++) {
+      const text = argumentAt(this.#machine, L, index);
+      if (text === undefined) return error('ERR Command arguments must be strings or integers');
+      bytes += text.length;
+      if (bytes > REQUEST_LIMITS.bytesMax) {
+        throw new AbortError(`ERR a command may have at most ${REQUEST_LIMITS.bytesMax} bytes`);
+      }
+      request.push(text);
+    }
+    if (isRequest(request)) return this.#runCommand(request, this.#protocol);
+    return error('ERR Please specify at least one argument for this call');
+  }
+}
+
+/** Converts the exceptions with which WebAssembly ends a run. */
+function withinLimits<Result>(run: () => Result): Result {
+  try {
+    return run();
+  } catch (thrown) {
+    if (thrown instanceof HeapExhausted) {
+      throw new AbortError('ERR the script needs more than 12 MiB of memory; keep less data in it');
+    }
+    // V8 reports a stack overflow as a RangeError.
+    if (!(thrown instanceof RangeError || thrown instanceof WebAssembly.RuntimeError)) throw thrown;
+    throw new AbortError(`ERR the script was stopped (${thrown.message}); use less recursion`);
+  }
+}

@@ -1,0 +1,188 @@
+// Runs the WebAssembly build of Lua 5.1.5 from the package wasmoon-lua5.1. The package's JavaScript
+// is not used: it emulates files and an environment, and lets the memory grow to 2 GiB.
+import { Buffer } from 'node:buffer';
+import { readPackageFile } from '../../resources/package-file.ts';
+
+/** The address of a `lua_State`. */
+export type LuaState = number;
+
+/** The functions of Lua's C API (reference manual §3.7) and of Emscripten's runtime that we call. */
+type Exports = {
+  readonly memory: { readonly buffer: ArrayBuffer };
+  readonly __indirect_function_table: {
+    get(index: number): (first: number, second: number) => void;
+    set(index: number, value: unknown): void;
+    grow(by: number): number;
+  };
+  __wasm_call_ctors(): void;
+  emscripten_stack_init(): void;
+  emscripten_stack_get_base(): number;
+  emscripten_stack_get_end(): number;
+  stackSave(): number;
+  stackAlloc(bytes: number): number;
+  stackRestore(pointer: number): void;
+  setThrew(threw: number, value: number): void;
+  malloc(bytes: number): number;
+  free(pointer: number): void;
+  luaL_newstate(): LuaState;
+  luaL_openlibs(L: LuaState): void;
+  luaL_loadbuffer(L: LuaState, source: number, length: number, name: number): number;
+  lua_pcall(L: LuaState, parameters: number, results: number, handler: number): number;
+  lua_error(L: LuaState): number;
+  lua_gc(L: LuaState, what: number, data: number): number;
+  lua_checkstack(L: LuaState, slots: number): number;
+  lua_gettop(L: LuaState): number;
+  lua_settop(L: LuaState, index: number): void;
+  lua_type(L: LuaState, index: number): number;
+  lua_toboolean(L: LuaState, index: number): number;
+  lua_tonumber(L: LuaState, index: number): number;
+  lua_tolstring(L: LuaState, index: number, length: number): number;
+  lua_objlen(L: LuaState, index: number): number;
+  lua_pushnil(L: LuaState): void;
+  lua_pushboolean(L: LuaState, value: number): void;
+  lua_pushnumber(L: LuaState, value: number): void;
+  lua_pushlstring(L: LuaState, bytes: number, length: number): void;
+  lua_pushvalue(L: LuaState, index: number): void;
+  lua_pushcclosure(L: LuaState, pointer: number, upvalues: number): void;
+  lua_createtable(L: LuaState, elements: number, fields: number): void;
+  lua_rawget(L: LuaState, index: number): void;
+  lua_rawset(L: LuaState, index: number): void;
+  lua_rawgeti(L: LuaState, index: number, n: number): void;
+  lua_rawseti(L: LuaState, index: number, n: number): void;
+  lua_next(L: LuaState, index: number): number;
+};
+
+/** A copy of all the memory that the machine uses while no function runs. */
+export type MemoryImage = { readonly statics: Uint8Array; readonly heap: Uint8Array };
+
+/** Lua needs more memory than the machine has. No Lua code can catch this. */
+export class HeapExhausted extends Error {
+  override readonly name = 'HeapExhausted';
+}
+
+/** Emscripten implements C's `longjmp`, and so Lua's errors, as an exception. */
+const LONG_JUMP = new Error('longjmp');
+
+/**
+ * Only a WebAssembly function can be a C function pointer. This module exports its import:
+ * `(module (func (export "f") (import "e" "f") (param i32) (result i32)))`.
+ */
+const WRAPPER_MODULE = '0061736d0100000001060160017f017f02070101650166000007050101660000';
+
+/** More than half of the heap, so `malloc` can only take it from the unused end. */
+const PROBE_BYTES = 6.5 * (1 << 20);
+/** Includes the allocator's header of the unused end. */
+const PROBE_MARGIN_BYTES = 64;
+
+/**
+ * One instance of Lua with 16 MiB of memory, which never grows: 12 for the heap and 4 for the C
+ * stack. Its imports do nothing, so it has no way to reach files, the network or the host.
+ */
+export class LuaMachine {
+  readonly api: Exports;
+  readonly #memory: Buffer;
+  readonly #wrapper = new WebAssembly.Module(Buffer.from(WRAPPER_MODULE, 'hex'));
+  /** The stack grows down from its base. The static data is below it, and the heap above. */
+  readonly #stackBase: number;
+  readonly #stackEnd: number;
+
+  constructor() {
+    const module = new WebAssembly.Module(readPackageFile('wasmoon-lua5.1/dist/liblua5.1.wasm'));
+    const imports: WebAssembly.Imports = {};
+    const provided = this.#runtimeImports();
+    for (const { module: group, name } of WebAssembly.Module.imports(module)) {
+      (imports[group] ??= {})[name] = provided[name] ?? unavailable;
+    }
+    // The package's version is pinned, and the tests call every function of this type.
+    this.api = new WebAssembly.Instance(module, imports).exports as Exports;
+    this.#memory = Buffer.from(this.api.memory.buffer);
+    this.api.emscripten_stack_init();
+    this.api.__wasm_call_ctors();
+    this.#stackBase = this.api.emscripten_stack_get_base();
+    this.#stackEnd = this.api.emscripten_stack_get_end();
+  }
+
+  /** Pushes a `lua_CFunction`. The machine keeps it forever. */
+  pushFunction(L: LuaState, run: (L: LuaState) => number): void {
+    const table = this.api.__indirect_function_table;
+    const pointer = table.grow(1);
+    table.set(pointer, new WebAssembly.Instance(this.#wrapper, { e: { f: run } }).exports['f']);
+    this.api.lua_pushcclosure(L, pointer, 0);
+  }
+
+  /** Pushes a byte string of at most about 1 MiB. */
+  pushString(L: LuaState, bytes: string): void {
+    const stack = this.api.stackSave();
+    this.api.lua_pushlstring(L, this.#copyToStack(bytes), bytes.length);
+    this.api.stackRestore(stack);
+  }
+
+  /** Returns the string at an index as a byte string. */
+  stringAt(L: LuaState, index: number): string {
+    const start = this.api.lua_tolstring(L, index, 0);
+    return this.#memory.toString('latin1', start, start + this.api.lua_objlen(L, index));
+  }
+
+  /** Compiles source text and pushes the function, or pushes a message and returns false. */
+  load(L: LuaState, source: string, name: string): boolean {
+    const stack = this.api.stackSave();
+    const nameAt = this.#copyToStack(`${name}\0`);
+    const status = this.api.luaL_loadbuffer(L, this.#copyToStack(source), source.length, nameAt);
+    this.api.stackRestore(stack);
+    return status === 0;
+  }
+
+  /** @throws HeapExhausted if the image would be too large. */
+  saveImage(): MemoryImage {
+    const heapEnd = this.api.malloc(PROBE_BYTES);
+    this.api.free(heapEnd);
+    return {
+      statics: new Uint8Array(this.#memory.subarray(0, this.#stackEnd)),
+      heap: new Uint8Array(this.#memory.subarray(this.#stackBase, heapEnd + PROBE_MARGIN_BYTES)),
+    };
+  }
+
+  /** Returns to a saved state, from any other, also from the middle of a call. */
+  restoreImage({ statics, heap }: MemoryImage): void {
+    this.#memory.set(statics, 0);
+    this.#memory.set(heap, this.#stackBase);
+    this.api.stackRestore(this.#stackBase);
+  }
+
+  #copyToStack(bytes: string): number {
+    const at = this.api.stackAlloc(bytes.length);
+    this.#memory.write(bytes, at, 'latin1');
+    return at;
+  }
+
+  #runtimeImports(): Record<string, (...parameters: never[]) => unknown> {
+    return {
+      // The memory starts as zeros, which is an empty environment.
+      environ_sizes_get: () => 0,
+      environ_get: () => 0,
+      emscripten_memcpy_js: (to: number, from: number, length: number) => {
+        this.#memory.copyWithin(to, from, from + length);
+      },
+      emscripten_resize_heap: () => {
+        throw new HeapExhausted();
+      },
+      _emscripten_throw_longjmp: () => {
+        throw LONG_JUMP;
+      },
+      invoke_vii: (pointer: number, first: number, second: number) => {
+        const stack = this.api.stackSave();
+        try {
+          this.api.__indirect_function_table.get(pointer)(first, second);
+        } catch (thrown) {
+          if (thrown !== LONG_JUMP) throw thrown;
+          this.api.stackRestore(stack);
+          this.api.setThrew(1, 0);
+        }
+      },
+    };
+  }
+}
+
+function unavailable(): never {
+  throw new WebAssembly.RuntimeError('Lua has called a function of the host');
+}

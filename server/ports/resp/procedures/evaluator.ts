@@ -1,0 +1,142 @@
+import { Buffer } from 'node:buffer';
+import { messageOf } from '../../../../proto/model/error.ts';
+import type { Clock, Logger } from '../../../raft/index.ts';
+import type { Draft } from '../../../atomic/service/draft.ts';
+import type { Evaluated, Evaluator } from '../../../atomic/service/evaluations.ts';
+import type { ScriptCache } from '../commands/script-cache.ts';
+import { LuaEngine } from '../lua/engine.ts';
+import { StepRun } from './step-run.ts';
+import { decodeSteps, encodeOutcome, type Step } from './step.ts';
+import { TimeLimit } from './time-limit.ts';
+
+/** A round starts no further step after this time, these changes or this much output. */
+const ROUND_MS = 10;
+const ROUND_CHANGES = 2_048;
+const ROUND_OUTPUT_BYTES = 256 * 1_024;
+/** The time after which a round is interrupted. It is a tenth of the default election timeout. */
+const TIME_LIMIT_MS = 100;
+/** An interrupted round that had less processor time was throttled, so its step is tried again. */
+const GUILTY_CPU_MS = 25;
+
+const BUG_LOG_INTERVAL_MS = 10_000;
+
+const USES_LUA = /^(?:eval|script)/i;
+
+const TIMED_OUT = aborted(
+  `ERR the script ran for more than ${TIME_LIMIT_MS} ms and had no effect; make it do less`,
+);
+const FAILED = aborted("ERR internal error; the command had no effect; see the leader's log");
+
+/** The state of a round after a step. */
+type Progress = { readonly outcome: string; readonly mark: number; readonly owner: number };
+
+/** A step, and the position of its procedure. The step is undefined if that is malformed. */
+type QueuedStep = { readonly step: Step | undefined; readonly owner: number };
+
+export type StepEvaluatorOptions = {
+  readonly scripts: ScriptCache;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger: Logger;
+};
+
+/** Evaluates the procedures of the Redis port at the leader. It loads Lua on first use. */
+export class StepEvaluator {
+  readonly #options: StepEvaluatorOptions;
+  #timeLimit: TimeLimit | undefined;
+  #engine: LuaEngine | undefined;
+  #bugLoggedAt = -Infinity;
+
+  constructor(options: StepEvaluatorOptions) {
+    this.#options = options;
+  }
+
+  readonly evaluate: Evaluator = (procedures, draft) => {
+    const queue = procedures.flatMap((procedure, owner) => this.#decode(procedure, owner));
+    const done: Progress[] = [];
+    const stop = (outcome: string): void => {
+      const mark = done.at(-1)?.mark ?? 0;
+      draft.rollBack(mark);
+      const owner = queue[done.length]?.owner;
+      if (owner !== undefined) done.push({ outcome, mark, owner });
+    };
+    try {
+      // Loading must not count towards a script's time.
+      if (this.#engine === undefined && queue.some(usesLua)) this.#loadEngine();
+      this.#timeLimit ??= new TimeLimit();
+      const cpuMs = this.#timeLimit.run(() => {
+        this.#runSteps(queue, draft, done);
+      }, TIME_LIMIT_MS);
+      if (cpuMs !== undefined) stop(cpuMs < GUILTY_CPU_MS ? '' : TIMED_OUT);
+    } catch (thrown) {
+      this.#logBug(thrown);
+      stop(FAILED);
+    }
+    return outputsOf(done);
+  };
+
+  readonly #loadEngine = (): LuaEngine => (this.#engine ??= new LuaEngine());
+
+  #logBug(thrown: unknown): void {
+    const { clock, logger } = this.#options;
+    if (clock.now() - this.#bugLoggedAt < BUG_LOG_INTERVAL_MS) return;
+    this.#bugLoggedAt = clock.now();
+    const stack = thrown instanceof Error ? thrown.stack : undefined;
+    logger.error('cannot evaluate a Redis command', { error: stack ?? messageOf(thrown) });
+  }
+
+  #decode(procedure: Uint8Array, owner: number): QueuedStep[] {
+    try {
+      const steps = decodeSteps(procedure);
+      if (steps.length > 0) return steps.map((step) => ({ step, owner }));
+    } catch (thrown) {
+      this.#logBug(thrown);
+    }
+    return [{ step: undefined, owner }];
+  }
+
+  /** Each step becomes final with one `push`, because the time limit can interrupt this anywhere. */
+  #runSteps(queue: readonly QueuedStep[], draft: Draft, done: Progress[]): void {
+    const { scripts, clock } = this.#options;
+    const deps = { draft, scripts, engine: this.#loadEngine };
+    const endsAt = clock.now() + ROUND_MS;
+    let bytes = 0;
+    let waitingOwner: number | undefined;
+    for (const { step, owner } of queue) {
+      const { mark } = draft;
+      // The later steps of a connection must not overtake the one that waits for its scripts.
+      if (owner === waitingOwner) {
+        done.push({ outcome: '', mark, owner });
+        continue;
+      }
+      const outcome = step && new StepRun(deps).evaluate(step);
+      if (outcome?.status !== 'done') draft.rollBack(mark);
+      const encoded = outcome === undefined ? FAILED : encodeOutcome(outcome);
+      done.push({ outcome: encoded, mark: draft.mark, owner });
+      bytes += encoded.length;
+      if (outcome?.status === 'needsScripts') waitingOwner = owner;
+      if (bytes >= ROUND_OUTPUT_BYTES || draft.mark >= ROUND_CHANGES) return;
+      if (clock.now() >= endsAt) return;
+    }
+  }
+}
+
+function aborted(message: string): string {
+  return encodeOutcome({ status: 'aborted', unsupported: '', replies: [message] });
+}
+
+function usesLua({ step }: QueuedStep): boolean {
+  return step?.requests.some(([name]) => USES_LUA.test(name)) === true;
+}
+
+/** Joins the outcomes of each procedure's steps. */
+function outputsOf(done: readonly Progress[]): Evaluated[] {
+  const evaluated: Evaluated[] = [];
+  let output = '';
+  for (const [at, { outcome, mark, owner }] of done.entries()) {
+    output += outcome;
+    if (done[at + 1]?.owner === owner) continue;
+    evaluated.push({ output: Buffer.from(output, 'latin1'), mark });
+    output = '';
+  }
+  return evaluated;
+}

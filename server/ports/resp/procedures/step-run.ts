@@ -1,0 +1,163 @@
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import type { Result } from '../../../../proto/counters/results.ts';
+import type { Draft } from '../../../atomic/service/draft.ts';
+import {
+  AbortError,
+  CommandError,
+  LimitError,
+  OOM_MESSAGE,
+  hasArity,
+  isMemoryFull,
+  type CommandContext,
+  type DataCommand,
+  type Leader,
+  type Script,
+  type ScriptCall,
+} from '../commands/command.ts';
+import type { ScriptCache } from '../commands/script-cache.ts';
+import { DATA_COMMANDS, fullNameOf, isSupported, labelOf } from '../commands/table.ts';
+import { isKnownUnsupported, unsupportedError } from '../commands/unsupported.ts';
+import { versionsOf } from '../commands/watch.ts';
+import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
+import type { LuaEngine } from '../lua/engine.ts';
+import { error, type Protocol, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request-parser.ts';
+import type { Outcome, Step } from './step.ts';
+
+/** Bounds the size of a log entry. Most commands take one operation for each of their keys. */
+const OPERATIONS_MAX = 8_192;
+
+export type StepRunDependencies = {
+  readonly draft: Draft;
+  readonly scripts: ScriptCache;
+  readonly engine: () => LuaEngine;
+};
+
+/** The evaluation of one step on the leader's draft. */
+export class StepRun implements Leader {
+  readonly timeMs: number;
+  readonly wallTimeMs: number;
+  readonly #deps: StepRunDependencies;
+  readonly #server: CommandContext['server'];
+  #operations = 0;
+  #unsupported = '';
+  /** The number of commands that have failed where Valkey would have executed them. */
+  #limitsHit = 0;
+
+  constructor(deps: StepRunDependencies) {
+    const { draft, scripts } = deps;
+    this.#deps = deps;
+    this.timeMs = draft.timeMs;
+    this.wallTimeMs = draft.wallTimeMs;
+    this.#server = { scripts, wallTimeMs: () => draft.wallTimeMs };
+  }
+
+  /** The caller rolls the draft back unless the status is `done`. */
+  evaluate(step: Step): Outcome {
+    const { scripts } = this.#deps;
+    for (const source of step.sources) scripts.add(source);
+    const lacksScript = step.digests.some((digest) => scripts.get(digest) === undefined);
+    if (lacksScript && step.sources.length === 0) return this.#outcome('needsScripts', []);
+    try {
+      if (this.#hasChanged(step.watched)) return this.#outcome('changed', []);
+      return this.#outcome('done', this.#runRequests(step));
+    } catch (thrown) {
+      if (!(thrown instanceof AbortError)) throw thrown;
+      return this.#outcome('aborted', [thrown.message]);
+    }
+  }
+
+  execute(operations: readonly RowOperation[]): Result[] {
+    this.#count(operations.length);
+    const results = this.#deps.draft.execute(operations);
+    if (results.some(isMemoryFull)) throw new AbortError(OOM_MESSAGE);
+    return results;
+  }
+
+  compile(script: Script): void {
+    this.#deps.engine().compile(script);
+  }
+
+  runScript(call: ScriptCall): Reply {
+    const limitsHit = this.#limitsHit;
+    const { reply, hasRaised } = this.#deps
+      .engine()
+      .run(call, (request, protocol) => this.#callFromScript(request, protocol, call.isReadOnly));
+    // Its author could not expect the script to stop halfway at such a command.
+    if (hasRaised && this.#limitsHit > limitsHit) throw new AbortError(reply.slice(1).trimEnd());
+    return reply;
+  }
+
+  #outcome(status: Outcome['status'], replies: readonly Reply[]): Outcome {
+    return { status, unsupported: this.#unsupported, replies };
+  }
+
+  #hasChanged(watched: readonly string[]): boolean {
+    if (watched.length === 0) return false;
+    const keys = watched.filter((_, at) => at % 2 === 0);
+    return versionsOf(this, keys).some((version, at) => version !== watched[2 * at + 1]);
+  }
+
+  #runRequests({ requests, protocol }: Step): Reply[] {
+    let bytes = 0;
+    return requests.map((request) => {
+      const name = request[0].toLowerCase();
+      const command = DATA_COMMANDS.get(fullNameOf(name, request));
+      if (command === undefined) {
+        throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
+      }
+      const reply = this.#run(command, request, protocol);
+      bytes += reply.length;
+      if (bytes > REPLY_BYTES_MAX) throw replyTooLarge();
+      return reply;
+    });
+  }
+
+  #callFromScript(request: Request, protocol: Protocol, isReadOnly: boolean): Reply {
+    const name = request[0].toLowerCase();
+    const command = DATA_COMMANDS.get(fullNameOf(name, request));
+    if (command === undefined && !isSupported(name)) return this.#rejectUnknown(name, request);
+    if (command !== undefined && !hasArity(command, request)) {
+      return error('ERR Wrong number of args calling command from script');
+    }
+    if (command === undefined || command.isDeniedInScripts === true) {
+      return error('ERR This Valkey command is not allowed from script');
+    }
+    if (isReadOnly && command.access === 'write') {
+      return error('ERR Write commands are not allowed from read-only scripts.');
+    }
+    return this.#run(command, request, protocol);
+  }
+
+  #rejectUnknown(name: string, request: Request): Reply {
+    this.#unsupported = labelOf(name);
+    if (!isKnownUnsupported(name)) return error('ERR Unknown command called from script');
+    this.#limitsHit++;
+    return error(unsupportedError(request).message);
+  }
+
+  #run(command: DataCommand, request: Request, protocol: Protocol): Reply {
+    try {
+      const plan = command.plan(request, { protocol, server: this.#server });
+      if (typeof plan === 'string') return plan;
+      if ('run' in plan) return plan.run(this);
+      if ('operations' in plan) return plan.reply(this.execute(plan.operations));
+      throw new LimitError('ERR SCAN is not supported in scripts; send it on its own');
+    } catch (thrown) {
+      if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
+      if (thrown instanceof LimitError) {
+        this.#unsupported = labelOf(request[0].toLowerCase());
+        this.#limitsHit++;
+      }
+      return error(thrown.message);
+    }
+  }
+
+  #count(operations: number): void {
+    this.#operations += operations;
+    if (this.#operations <= OPERATIONS_MAX) return;
+    throw new AbortError(
+      `ERR a script or a transaction may execute at most ${OPERATIONS_MAX} operations on keys; split it`,
+    );
+  }
+}

@@ -1,0 +1,55 @@
+import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { compactKey } from './commands/arguments.ts';
+import { LimitError } from './commands/command.ts';
+import type { StepPlan } from './procedures/step.ts';
+import { OK, error, type Protocol } from './protocol/reply.ts';
+import type { Request } from './protocol/request-parser.ts';
+
+const KEYS_MAX = 1_024;
+/** Equals no version, so EXEC fails after a WATCH that has failed. */
+const UNKNOWN = 'unknown';
+
+/** The keys that one connection watches, with the versions that they had; see commands/watch.ts. */
+export class WatchedKeys {
+  readonly #versions = new Map<string, string>();
+
+  /** An upper estimate of the memory. */
+  get bytes(): number {
+    return this.#versions.size * NAME_BYTES_MAX;
+  }
+
+  /**
+   * Returns the plan of WATCH. A key that is already watched keeps its first version.
+   *
+   * @throws LimitError if the connection would watch too many keys.
+   */
+  plan(request: Request, protocol: Protocol): StepPlan {
+    const keys = [...new Set(request.slice(1).map(compactKey))].filter(
+      (key) => !this.#versions.has(key),
+    );
+    if (this.#versions.size + keys.length > KEYS_MAX) {
+      this.#versions.set('', UNKNOWN);
+      throw new LimitError(`ERR a connection may watch at most ${KEYS_MAX} keys; watch fewer`);
+    }
+    // An argument keeps its whole chunk of input in memory, unless it is copied.
+    for (const key of structuredClone(keys)) this.#versions.set(key, UNKNOWN);
+    return {
+      step: { protocol, requests: [['watch', ...keys]], watched: [], digests: [] },
+      changesClient: true,
+      reply: ({ status, replies: [reply = ''] }) => {
+        if (status !== 'done') return error(reply);
+        const versions = reply.split(' ');
+        for (const [at, key] of keys.entries()) this.#versions.set(key, versions[at] ?? UNKNOWN);
+        return OK;
+      },
+    };
+  }
+
+  /** Stops watching, and returns each key followed by its version. */
+  take(): string[] {
+    if (this.#versions.size === 0) return [];
+    const watched = [...this.#versions].flat();
+    this.#versions.clear();
+    return watched;
+  }
+}

@@ -1,0 +1,72 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
+import { ClusterProcess } from '../support/cluster-process.ts';
+import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
+
+const cluster = new ClusterProcess({ size: 3, firstPort: 21_760, resp: true });
+
+const INCREMENT = `
+  local next = (tonumber(redis.call('GET', KEYS[1])) or 0) + 1
+  redis.call('SET', KEYS[1], next)
+  return next`;
+
+beforeAll(() => cluster.start());
+afterAll(() => cluster.stop());
+
+async function connectToFollower(offset = 1): Promise<RawClient> {
+  const { number } = await cluster.leader();
+  return RawClient.connect(cluster.server((number + offset) % 3).respPort);
+}
+
+it('keeps the order of a long pipeline of scripts and other commands', async () => {
+  using client = await connectToFollower();
+  const requests = Array.from({ length: 900 }, (_, n) =>
+    n % 3 === 1 ? ['INCR', 'piped'] : ['EVAL', INCREMENT, '1', 'piped'],
+  );
+  client.write(requests.map(encodeRequest).join(''));
+  expect(await client.replies(900)).toEqual(requests.map((_, n) => `:${n + 1}\r\n`));
+});
+
+it('serves the commands around a script that exceeds its time', async () => {
+  using client = await connectToFollower();
+  const slow = 'redis.call("INCR", "around") for i = 1, 1e11 do end';
+  const requests = [slow, INCREMENT].map((source) => ['EVAL', source, '1', 'around']);
+  client.write([...requests, ...requests].map(encodeRequest).join(''));
+  const limit = expect.stringContaining('100 ms');
+  expect(await client.replies(4)).toEqual([limit, ':1\r\n', limit, ':2\r\n']);
+});
+
+it('counts and logs an unsupported command, without its arguments', async () => {
+  const server = cluster.server(0);
+  using client = await RawClient.connect(server.respPort);
+  await client.call('CLIENT', 'SETNAME', 'shop');
+  await client.call('EVAL', 'redis.call("SET", KEYS[1], "secret")', '1', 'secret');
+  const metrics = await (await cluster.http(server, '/metrics'))?.text();
+  expect(metrics).toContain('atomic_resp_unsupported_commands_total{command="set"} 1');
+  const log = (): string => readFileSync(server.log, 'utf8');
+  await cluster.until('the server logs it', () =>
+    Promise.resolve(/"peer":".*127.0.0.1","command":"set","client":"shop"/.test(log())),
+  );
+  expect(log()).not.toContain('"secret');
+});
+
+it('runs a loaded script at every member, and at its own member after a failover', async () => {
+  using first = await connectToFollower(1);
+  using second = await connectToFollower(2);
+  const sources = [`${INCREMENT} -- 1`, `${INCREMENT} -- 2`] as const;
+  const run = (client: RawClient, source: string): Promise<string> =>
+    client.call('EVALSHA', digestOf(source), '1', 'loaded');
+  await first.call('SCRIPT', 'LOAD', sources[0]);
+  await second.call('SCRIPT', 'LOAD', sources[1]);
+  expect(await run(second, sources[0])).toBe(':1\r\n');
+  await cluster.kill(await cluster.leader());
+  await cluster.until('both members serve', async () => {
+    const replies = [await first.call('INCR', 'other'), await second.call('INCR', 'other')];
+    return replies.every((reply) => reply.startsWith(':'));
+  });
+  expect([await run(first, sources[0]), await run(second, sources[1])]).toEqual([
+    ':2\r\n',
+    ':3\r\n',
+  ]);
+});

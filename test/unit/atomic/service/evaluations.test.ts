@@ -1,0 +1,157 @@
+import { describe, expect, it } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import type { Failure } from '../../../../proto/counters/failure.ts';
+import type { EvaluateCall } from '../../../../proto/counters/service.ts';
+import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
+import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
+import { RaftError, Term } from '../../../../server/raft/index.ts';
+import { OTHER, applyData } from '../../../support/atomic-node.ts';
+import { ServiceRig } from '../../../support/service-rig.ts';
+
+/** Each procedure is a number. It raises `k` by 1 unless `k` has reached it, and outputs `k`. */
+const countUpTo: Evaluator = (procedures, draft) =>
+  procedures.map((procedure) => {
+    const max = BigInt(Buffer.from(procedure).toString());
+    const [result] = draft.execute([{ type: 'add', key: 'k', delta: 1n, max }]);
+    return { output: Buffer.from(String(result?.value)), mark: draft.mark };
+  });
+
+type Attempt = { readonly sequence: number } & Partial<Pick<EvaluateCall, 'isResent' | 'writeId'>>;
+
+class Rig {
+  readonly service: ServiceRig;
+  readonly sessionId = 7;
+
+  constructor(service: ServiceRig) {
+    this.service = service;
+  }
+
+  static async create(evaluator = countUpTo): Promise<Rig> {
+    const rig = new Rig(await ServiceRig.configured({ evaluator, drawSessionId: () => 7 }));
+    await rig.settle(rig.service.call<number>((call) => rig.service.core.registerSession(call)));
+    return rig;
+  }
+
+  async evaluate(limits: readonly number[], attempt: Attempt): Promise<string[] | Failure> {
+    const { sequence, isResent = false } = attempt;
+    const { writeId = { sessionId: this.sessionId, sequence, lowestPending: 1 } } = attempt;
+    const procedures = limits.map((limit) => Buffer.from(String(limit)));
+    const result = await this.service.call<readonly Uint8Array[]>((call) => {
+      this.service.core.evaluate({ ...call, procedures, writeId, isResent });
+    });
+    return 'reason' in result ? result : result.map((output) => Buffer.from(output).toString());
+  }
+
+  async settle<Value>(pending: Promise<Value>): Promise<Value> {
+    for (let turn = 0; turn < 5; turn++) await this.service.clock.advance(11);
+    return pending;
+  }
+
+  get value(): bigint | undefined {
+    return this.service.machine.state.counters.get('k');
+  }
+
+  get entries(): number {
+    return this.service.node.proposed.length;
+  }
+}
+
+describe('procedures at the leader', () => {
+  it('share one entry, from which another member gets the same state without evaluating', async () => {
+    const rig = await Rig.create();
+    const before = rig.entries;
+    const both = [rig.evaluate([9, 9], { sequence: 1 }), rig.evaluate([9], { sequence: 3 })];
+    expect(await rig.settle(Promise.all(both))).toEqual([['1', '2'], ['3']]);
+    expect(rig.entries).toBe(before + 1);
+    const follower = new AtomicStateMachine();
+    for (const [at, { data }] of rig.service.node.proposed.entries())
+      applyData(follower, at + 1, data);
+    expect(follower.state.hash()).toBe(rig.service.machine.state.hash());
+  });
+
+  it('wait for the writes in flight, and later writes wait for them', async () => {
+    const rig = await Rig.create();
+    const { service } = rig;
+    service.node.held = true;
+    const first = service.write([{ type: 'add', key: 'k', delta: 10n }]);
+    await rig.settle(Promise.resolve());
+    const evaluated = rig.evaluate([999], { sequence: 1 });
+    const last = service.write([{ type: 'add', key: 'k', delta: 100n }]);
+    await rig.settle(Promise.resolve());
+    service.node.release();
+    expect(await rig.settle(evaluated)).toEqual(['11']);
+    await Promise.all([first, last]);
+    expect(rig.value).toBe(111n);
+  });
+
+  it('add no entry if they write nothing, and confirm the leadership instead', async () => {
+    const rig = await Rig.create();
+    const before = rig.entries;
+    expect(await rig.settle(rig.evaluate([0], { sequence: 1 }))).toEqual(['0']);
+    rig.service.node.readError = new RaftError('EPERM', 'deposed');
+    const failed = await rig.settle(rig.evaluate([0], { sequence: 2 }));
+    expect(failed).toMatchObject({ outcome: 'notProposed' });
+    expect(rig.entries).toBe(before);
+  });
+
+  it('do not report what an earlier term has read', async () => {
+    const rig = await Rig.create();
+    const { node, machine } = rig.service;
+    node.held = true;
+    const evaluated = rig.evaluate([0], { sequence: 1 });
+    await rig.settle(Promise.resolve());
+    node.stepDown(OTHER);
+    machine.onLeaderStart(Term(3));
+    node.release();
+    expect(await evaluated).toMatchObject({ outcome: 'notProposed' });
+  });
+
+  it('commit a stamp before they report that a key has expired', async () => {
+    const rig = await Rig.create();
+    const { service } = rig;
+    // After the first sweep, the next one is a second away.
+    await rig.settle(service.write([{ type: 'exchange', key: 'j', value: 5n, ttlMs: 9_000 }]));
+    await service.clock.advance(300);
+    await rig.settle(service.write([{ type: 'exchange', key: 'k', value: 5n, ttlMs: 70 }]));
+    await rig.settle(Promise.resolve());
+    expect(rig.value).toBe(5n);
+    expect(await rig.settle(rig.evaluate([0], { sequence: 1 }))).toEqual(['0']);
+    expect(rig.value).toBeUndefined();
+  });
+
+  it('return the first outputs of a resent batch, and evaluate the batches behind it again', async () => {
+    const rig = await Rig.create();
+    await rig.settle(rig.evaluate([9], { sequence: 1 }));
+    const resent = rig.evaluate([9], { sequence: 1, isResent: true });
+    const behind = [rig.evaluate([0], { sequence: 2 }), rig.evaluate([9], { sequence: 3 })];
+    expect(await rig.settle(Promise.all([resent, ...behind]))).toEqual([['1'], ['1'], ['2']]);
+    expect(rig.value).toBe(2n);
+  });
+
+  it('never apply a delayed copy of a batch that was reported to have written nothing', async () => {
+    const rig = await Rig.create();
+    const { service } = rig;
+    await rig.settle(service.write([{ type: 'exchange', key: 'k', value: 9n }]));
+    expect(await rig.settle(rig.evaluate([9], { sequence: 1, isResent: true }))).toEqual(['9']);
+    await rig.settle(service.write([{ type: 'exchange', key: 'k', value: 0n }]));
+    await rig.settle(rig.evaluate([9], { sequence: 1 }));
+    expect(rig.value).toBe(0n);
+  });
+
+  it('hide the writes of a batch whose session has expired', async () => {
+    const rig = await Rig.create();
+    const writeId = { sessionId: 8, sequence: 1, lowestPending: 1 };
+    const both = [rig.evaluate([9], { sequence: 1, writeId }), rig.evaluate([9], { sequence: 1 })];
+    expect(await rig.settle(Promise.all(both))).toMatchObject([
+      { reason: 'SESSION_EXPIRED' },
+      ['1'],
+    ]);
+    expect(rig.service.core.operationsInFlight).toBe(0);
+  });
+
+  it('are deferred within a batch, and wait in later batches, when the evaluator stops', async () => {
+    const rig = await Rig.create((procedures, draft) => countUpTo(procedures.slice(0, 1), draft));
+    const both = [rig.evaluate([9, 9], { sequence: 1 }), rig.evaluate([9], { sequence: 3 })];
+    expect(await rig.settle(Promise.all(both))).toEqual([['1', ''], ['2']]);
+  });
+});
