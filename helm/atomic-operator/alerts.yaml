@@ -199,6 +199,23 @@ groups:
         annotations:
           summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
           runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
+      # Clients and exporters probe a server with the excluded commands, and expect an error. A series
+      # appears with its first rejection, which `increase` misses.
+      - alert: AtomicRedisCommandsUnsupported
+        expr: |
+          sum by (namespace, atomicraft_dev_cluster, command) (
+            increase(atomic_resp_unsupported_commands_total{command!~"acl|client|cluster|command|commandlog|config|latency|memory|module|role|sentinel|slowlog"}[15m]) > 0
+            or (
+              atomic_resp_unsupported_commands_total{command!~"acl|client|cluster|command|commandlog|config|latency|memory|module|role|sentinel|slowlog"}
+              unless atomic_resp_unsupported_commands_total offset 15m
+            )
+          ) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} rejects the Redis command {{ $labels.command }} as unsupported, so a rate limiter may allow every request.'
+          runbook_url: docs/runbooks/alerts.md#atomicrediscommandsunsupported
       # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
       - alert: AtomicMemberUnresponsive
         expr: |

@@ -1,14 +1,19 @@
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import { randomUUID } from 'node:crypto';
+import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
 import { MEMORY_FULL, resultAt, type Result } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { REPLACE_TTL, type Rows } from '../../../proto/counters/rows.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
+import type { KeyVersions } from '../state/key-versions.ts';
 import { Counters } from '../state/counters.ts';
 import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from '../state/record.ts';
 import { Results } from '../state/results.ts';
 import { RECORD_AT, TableOverlay } from '../state/table-overlay.ts';
 import { withRelativeTimes } from './absolute-times.ts';
+
+const PROCESS_ID = randomUUID().slice(-12);
+let versionsDrawn = 0;
 
 /** The instant at which procedures are evaluated, in milliseconds. */
 export type DraftTime = {
@@ -28,6 +33,7 @@ export class Draft implements DraftTime {
   /** Whether an operation has exceeded the memory budget. */
   wasFull = false;
   readonly #appliedTimeMs: number;
+  readonly #versions: KeyVersions;
   readonly #overlay: TableOverlay;
   readonly #counters: Counters<TableOverlay>;
   #results = new Results(1);
@@ -37,6 +43,7 @@ export class Draft implements DraftTime {
     this.timeMs = timeMs;
     this.wallTimeMs = wallTimeMs;
     this.#appliedTimeMs = state.timeMs;
+    this.#versions = state.counters.versions;
     this.#overlay = new TableOverlay(state.counters.table, timeMs);
     this.#counters = new Counters(this.#overlay, { timeMs, settings: state.settings });
   }
@@ -59,6 +66,15 @@ export class Draft implements DraftTime {
     const results = operations.map((_, at) => resultAt(this.#results, at));
     this.wasFull ||= results.some(({ status }) => status === MEMORY_FULL);
     return results;
+  }
+
+  /** Returns a word that changes when the key is written or expires, and differs at other members. */
+  versionOf(key: Key): string {
+    const exists = this.execute([{ type: 'get', key }])[0]?.exists;
+    const { isChanged, position } = this.#overlay;
+    const unused = `${PROCESS_ID}.${++versionsDrawn}`;
+    const version = isChanged ? unused : this.#versions.versionAt(position, unused);
+    return exists === true ? version : `${version}.absent`;
   }
 
   rollBack(mark: number): void {

@@ -36,6 +36,7 @@ import { readInt64, readWord } from '../../../proto/counters/words.ts';
 import { fail } from '../../raft/index.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { KeyTable } from './key-table.ts';
+import { KeyVersions } from './key-versions.ts';
 import {
   INT64_WORDS,
   KEY_AT,
@@ -52,7 +53,10 @@ import {
 import { Results } from './results.ts';
 
 /** The part of `KeyTable` that operations use. */
-export type CounterTable = Pick<KeyTable, 'size' | 'logicalBytes' | 'found' | 'remove'> & {
+export type CounterTable = Pick<
+  KeyTable,
+  'size' | 'logicalBytes' | 'found' | 'position' | 'remove'
+> & {
   find(record: Int32Array): number;
   put(record: Int32Array): void;
 };
@@ -88,6 +92,7 @@ export class Counters<Table extends CounterTable = KeyTable> {
   readonly table: Table;
   /** Increases whenever an operation stores or removes a counter and is not rolled back. */
   changes = 0;
+  readonly versions = new KeyVersions();
   readonly #environment: Environment;
   /** The record of the current operation's key. */
   readonly #record = new Int32Array(KEY_AT + NAME_BYTES_MAX / WORD_BYTES + INT64_WORDS);
@@ -326,6 +331,7 @@ export class Counters<Table extends CounterTable = KeyTable> {
     record[value] = low;
     record[value + 1] = high;
     this.table.put(record);
+    this.versions.recordWrite(this.table);
     this.changes++;
     return true;
   }
@@ -333,6 +339,7 @@ export class Counters<Table extends CounterTable = KeyTable> {
   #remove(): void {
     if (!this.#exists) return;
     this.table.remove();
+    this.versions.recordWrite(this.table);
     this.changes++;
   }
 

@@ -53,6 +53,16 @@ export class TableOverlay implements CounterTable {
     return (this.#journal.at(-1) ?? this.#base).logicalBytes;
   }
 
+  /** Whether the overlay has changed the key of the last `find`. */
+  get isChanged(): boolean {
+    return this.#latest.has(this.#id);
+  }
+
+  /** The hash position of the key of the last `find`, unless `isChanged`. */
+  get position(): number {
+    return this.#base.position;
+  }
+
   /** The number of changes so far. */
   get mark(): number {
     return this.#journal.length;

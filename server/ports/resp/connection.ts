@@ -376,7 +376,8 @@ export class Connection implements MemoryHolder {
 
   #peekStep(): Reply | StepPlan | undefined {
     const plan = this.#plans.peek();
-    if (plan === undefined || typeof plan === 'string' || 'step' in plan) return plan;
+    if (plan === undefined || typeof plan === 'string') return plan;
+    if ('step' in plan) return plan.startsProcedure === true ? undefined : plan;
     const isSmall = 'operations' in plan && plan.operations.length <= LARGE_BATCH_OPERATIONS;
     return isSmall ? this.#plans.peekAsStep() : undefined;
   }

@@ -36,6 +36,8 @@ export class WatchedKeys {
     return {
       step: { protocol, requests: [['watch', ...keys]], watched: [], digests: [] },
       changesClient: true,
+      // A write in the same round would count as a later one.
+      startsProcedure: true,
       reply: ({ status, replies: [reply = ''] }) => {
         if (status !== 'done') return error(reply);
         const versions = reply.split(' ');

@@ -82,11 +82,12 @@ export type ScriptCall = {
 
 /** What a command can use at the leader. Time stands still, and no other command runs meanwhile. */
 export type Leader = {
-  /** Group time, and Unix time, in milliseconds. */
-  readonly timeMs: number;
+  /** Unix time in milliseconds. */
   readonly wallTimeMs: number;
   /** @throws AbortError if the operations exceed the memory budget or another limit. */
   execute(operations: readonly RowOperation[]): Result[];
+  /** Returns a word that changes when the key is written or expires, or another member leads. */
+  versionOf(key: string): string;
   /** @throws CommandError if the script does not compile. */
   compile(script: Script): void;
   /** @throws AbortError if the script exceeds a limit. */

@@ -13,13 +13,6 @@ export const WATCH_COMMANDS: DataCommands = {
   unwatch: { arity: 1, isDeniedInScripts: true, plan: () => OK },
 };
 
-/**
- * Returns a word for each key that changes with its value and its expiry. It has the expiry in group
- * time, which stays the same as time passes and when the leader changes.
- */
 export function versionsOf(leader: Leader, keys: readonly string[]): string[] {
-  const results = leader.execute(keys.map((key) => ({ type: 'get', key: keyOf(key) })));
-  return results.map(({ exists, value, ttlMs }) =>
-    exists ? `${value}@${ttlMs === undefined ? '' : leader.timeMs + ttlMs}` : 'absent',
-  );
+  return keys.map((key) => leader.versionOf(keyOf(key)));
 }

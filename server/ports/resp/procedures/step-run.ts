@@ -35,7 +35,6 @@ export type StepRunDependencies = {
 
 /** The evaluation of one step on the leader's draft. */
 export class StepRun implements Leader {
-  readonly timeMs: number;
   readonly wallTimeMs: number;
   readonly #deps: StepRunDependencies;
   readonly #server: CommandContext['server'];
@@ -47,7 +46,6 @@ export class StepRun implements Leader {
   constructor(deps: StepRunDependencies) {
     const { draft, scripts } = deps;
     this.#deps = deps;
-    this.timeMs = draft.timeMs;
     this.wallTimeMs = draft.wallTimeMs;
     this.#server = { scripts, wallTimeMs: () => draft.wallTimeMs };
   }
@@ -72,6 +70,10 @@ export class StepRun implements Leader {
     const results = this.#deps.draft.execute(operations);
     if (results.some(isMemoryFull)) throw new AbortError(OOM_MESSAGE);
     return results;
+  }
+
+  versionOf(key: string): string {
+    return this.#deps.draft.versionOf(key);
   }
 
   compile(script: Script): void {

@@ -39,6 +39,8 @@ export type StepPlan = {
   readonly reply: (outcome: Outcome) => Reply;
   /** See `OperationsPlan`. */
   readonly changesClient?: boolean;
+  /** The earlier commands of the connection must be applied before the step is sent. */
+  readonly startsProcedure?: boolean;
 };
 
 /** Above what a connection can cause: 1 MiB of requests, with watched keys and scripts. */

@@ -189,6 +189,16 @@ describe('a transaction', () => {
     ['another key changes', (session) => session.call('INCR', 'other'), true],
     ['the key expires', (session) => (session.state.timeMs += 1_000), false],
     ['its value changes', (session) => session.call('INCR', 'k'), false],
+    [
+      'it changes and changes back',
+      (session) => [session.call('INCR', 'k'), session.call('DECR', 'k')],
+      false,
+    ],
+    [
+      'a script stores the same value',
+      (session) => session.call('EVAL', 'redis.call("INCRBY", "k", 0)', '0'),
+      false,
+    ],
     ['its expiry changes', (session) => session.call('PEXPIRE', 'k', '2000'), false],
     ['an absent key becomes 0', (session) => session.call('SET', 'absent', '0'), false],
     [
