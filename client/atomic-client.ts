@@ -417,7 +417,7 @@ export class AtomicClient implements AsyncDisposable {
   #run<Value>(
     draft: Draft,
     options: GetOptions & WriteOptions,
-    convert: (result: Result) => Value,
+    convert: (result: Result, operation: object) => Value,
     build = methodOperation,
   ): Promise<Value> {
     const request = (): Request => {
@@ -425,7 +425,9 @@ export class AtomicClient implements AsyncDisposable {
       const path = isRead(operation) ? consistencyOf(options) : 'write';
       return { operations: [operation], path, transaction: false, requestId: requestIdOf(options) };
     };
-    return this.#submit(request, options, (results, at) => convert(resultAt(results, at)));
+    return this.#submit(request, options, (results, at, { operations: [operation = draft] }) =>
+      convert(resultAt(results, at), operation),
+    );
   }
 
   #submit<Value>(

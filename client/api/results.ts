@@ -17,8 +17,8 @@ export function transactionResult(
   return {
     applied: failed === -1,
     failedIndex: failed === -1 ? undefined : failed,
-    results: operations.map(({ type }, index) =>
-      CLIENT_OPERATIONS[type].api.result(resultOf(index)),
+    results: operations.map((operation, index) =>
+      CLIENT_OPERATIONS[operation.type].api.result(resultOf(index), operation),
     ),
   };
 }

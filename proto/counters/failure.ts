@@ -65,3 +65,7 @@ export const STOPPING: Failure = notProposed({
 export const MEMORY_FULL_TEXT =
   "the key is new and the group's memory budget is used up; delete keys, give them a TTL, or " +
   'raise the memory budget';
+
+export const RESERVATION_MEMORY_FULL_TEXT =
+  "the reservation does not fit in the group's memory budget; settle reservations, delete keys, " +
+  'or raise the memory budget';

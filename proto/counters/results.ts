@@ -13,6 +13,8 @@ export const OVERFLOW = 3;
 export const MEMORY_FULL = 4;
 /** Another operation of the transaction failed. */
 export const CANCELLED = 5;
+/** The arguments do not match the reservation that has their ID. */
+export const MISMATCH = 11;
 
 // These statuses apply to all operations of a batch. The service reports them as a failure of the
 // batch, so clients do not receive them.
@@ -27,6 +29,8 @@ export const REQUEST_TABLE_FULL = 8;
 export const SEQUENCE_REUSED = 9;
 /** The batch ends beyond the window of its session (proto/session/window.ts). */
 export const WINDOW_EXCEEDED = 10;
+/** A key may hold amounts of expired reservations that have not been returned yet. */
+export const RELEASE_PENDING = 12;
 
 /** Values of the `ttls` column that are not a remaining time. They are those of Redis's PTTL. */
 export const NO_TTL = -1;
@@ -34,7 +38,7 @@ export const KEY_ABSENT = -2;
 
 /**
  * The results of consecutive operations. `values` and `ttls` are int64 columns that describe the key
- * after a get, add or expire, and before any other operation.
+ * after a get, add, expire or hold, and before most other operations; see their definitions.
  */
 export type ResultColumns = {
   readonly statuses: Uint8Array;

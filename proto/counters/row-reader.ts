@@ -94,6 +94,12 @@ export class RowReader {
     return this.layout.ttl && this.duration(this.layout.ttl);
   }
 
+  /** The number of following rows that belong to this one. */
+  get parts(): number {
+    const { parts } = this.layout;
+    return parts === undefined ? 0 : readUnsigned(this.bytes, this.offsetOf(parts.field));
+  }
+
   /**
    * Advances to the next row. Returns false at the end.
    *
@@ -166,6 +172,8 @@ export function parseRows(
   let count = 0;
   let hasWrites = false;
   let hasAbsoluteTimes = false;
+  let partsLeft = 0;
+  let partType: string | undefined;
   while (row.next()) {
     count++;
     hasWrites ||= !row.layout.isRead;
@@ -174,7 +182,16 @@ export function parseRows(
     if (row.hasName) checkName(row);
     if ((row.fieldBits & row.layout.durationBits) !== 0) checkDurations(row, source);
     checkOrder(row);
+    if (row.layout.boundedFields.length > 0) checkMinima(row);
+    if (partsLeft > 0 || row.layout.isPart) {
+      if (partsLeft-- === 0 || row.layout.type !== partType) throw misplacedPart(row);
+    } else if (row.layout.parts !== undefined) {
+      partsLeft = row.parts;
+      partType = row.layout.parts.type;
+      if (partsLeft > row.layout.parts.countMax) throw misplacedPart(row);
+    }
   }
+  if (partsLeft > 0) throw misplacedPart(row);
   return { bytes, count, hasWrites, hasAbsoluteTimes };
 }
 
@@ -224,14 +241,27 @@ function checkName(row: RowReader): void {
 
 function checkDurations(row: RowReader, source: RowSource): void {
   const { fields, ttl } = row.layout;
-  const msMin = source === 'member' ? 0 : 1;
   for (const field of fields) {
     if (field.kind !== 'duration' || (field === ttl && row.has(ABSOLUTE))) continue;
     const ms = row.duration(field);
+    // Only a TTL that may be omitted can be 0.
+    const msMin = source === 'member' && !field.isAlwaysSet ? 0 : 1;
     if (ms !== undefined && (ms < msMin || ms > TTL_MS_MAX)) {
       throw row.error(`${field.name} is not valid; use ${msMin} ms to 100 years`);
     }
   }
+}
+
+function checkMinima(row: RowReader): void {
+  for (const field of row.layout.boundedFields) {
+    const { name, min = 0n } = field;
+    if ((row.int64(field) ?? min) < min)
+      throw row.error(`${name} is not valid; use at least ${min}`);
+  }
+}
+
+function misplacedPart(row: RowReader): RowError {
+  return row.error('a row must be followed by exactly the parts that it announces, at most 16');
 }
 
 function checkOrder(row: RowReader): void {

@@ -24,8 +24,6 @@ export const IF_LATER = 1 << 4;
 export const IF_EARLIER = 1 << 5;
 /** The row's TTL replaces the key's. If the row has none, the key no longer expires. */
 export const REPLACE_TTL = 1 << 6;
-/** Limits the sum to the bounds and to int64. The status is OVERFLOW if the change exceeds int64. */
-export const SATURATE = 1 << 7;
 /** If one of a run of linked rows, or the row after them, exceeds the memory budget, none applies. */
 export const LINKED = 1 << 8;
 /** The field `ttlMs` is a Unix time. The leader converts it, so no row in the log has this flag. */

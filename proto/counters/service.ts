@@ -1,3 +1,4 @@
+import type { ReservationInfo } from './reservations.ts';
 import type { ResultColumns } from './results.ts';
 import type { Rows } from './rows.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
@@ -75,6 +76,10 @@ export type CounterPage = {
   }[];
   /** The position of the next page, or undefined after the last one. */
   readonly nextPosition: number | undefined;
+};
+
+export type ReservationPage = Pick<CounterPage, 'nextPosition'> & {
+  readonly reservations: readonly ReservationInfo[];
 };
 
 /**

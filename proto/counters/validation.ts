@@ -4,10 +4,16 @@ import {
   NAME_BYTES_MAX,
   TTL_MS_MAX,
   type Key,
-  type Operation,
+  type RowOperation,
 } from './operation.ts';
 import { findField, type Field } from './operations/layout.ts';
-import { layoutOf, type OperationType } from './operations/table.ts';
+import {
+  CLIENT_OPERATIONS,
+  isOperationType,
+  layoutOf,
+  type OperationType,
+  type RowType,
+} from './operations/table.ts';
 import { INT64_MAX, INT64_MIN } from './words.ts';
 
 /** How an API reports an invalid argument. */
@@ -19,7 +25,11 @@ export type Dialect = {
 };
 
 /** A new object with the type and the key of an operation, and a caller's values for its fields. */
-export type Draft = { readonly type: OperationType; readonly key: Key; [field: string]: unknown };
+export type Draft<Type extends RowType = OperationType> = {
+  readonly type: Type;
+  readonly key: Key;
+  [field: string]: unknown;
+};
 
 /**
  * Turns a draft into an operation, in place: validates the values, including their types, converts
@@ -27,7 +37,10 @@ export type Draft = { readonly type: OperationType; readonly key: Key; [field: s
  *
  * @throws the dialect's error for the first invalid argument.
  */
-export function operationOf(draft: Draft, dialect: Dialect): Operation {
+export function operationOf<Type extends RowType>(
+  draft: Draft<Type>,
+  dialect: Dialect,
+): Extract<RowOperation, { type: Type }> {
   const { clientFields, alwaysSetBits, ordered } = layoutOf(draft.type);
   reject('key', checkKey(draft.key), dialect);
   let bits = 0;
@@ -36,14 +49,17 @@ export function operationOf(draft: Draft, dialect: Dialect): Operation {
     const value = draft[name];
     if (name === 'type' || name === 'key' || value === undefined) continue;
     const field = findField(clientFields, name);
-    if (isSafeInteger(field, value)) draft[name] = BigInt(value);
-    else reject(name, checkField(field, value), dialect);
+    const converted = isSafeInteger(field, value) ? (draft[name] = BigInt(value)) : value;
+    reject(name, checkField(field, converted), dialect);
     bits |= field?.bit ?? 0;
   }
   if ((alwaysSetBits & ~bits) !== 0) fillInDefaults(draft, dialect);
   if (ordered !== undefined && (bits & ordered.low.bit) !== 0) checkOrder(draft, ordered, dialect);
+  const { type }: Draft<RowType> = draft;
+  const conflict = isOperationType(type) ? CLIENT_OPERATIONS[type].api.check?.(draft) : undefined;
+  if (conflict !== undefined) reject(...conflict, dialect);
   // The draft now has the fields from which this type is derived.
-  return draft as Operation;
+  return draft as unknown as Extract<RowOperation, { type: Type }>;
 }
 
 /** Returns the cause and the remedy if a key is invalid. Also checks its type, for JavaScript. */
@@ -76,10 +92,17 @@ function isSafeInteger(field: Field | undefined, value: unknown): value is numbe
   return field?.kind === 'int64' && Number.isSafeInteger(value);
 }
 
-function fillInDefaults(draft: Draft, dialect: Dialect): void {
-  for (const { name, isAlwaysSet, defaultValue } of layoutOf(draft.type).clientFields) {
+function fillInDefaults(draft: Draft<RowType>, dialect: Dialect): void {
+  for (const { name, kind, min, isAlwaysSet, defaultValue } of layoutOf(draft.type).clientFields) {
     if (!isAlwaysSet || draft[name] !== undefined) continue;
-    if (defaultValue === undefined) reject(name, 'is required; set it, even if it is 0', dialect);
+    if (defaultValue === undefined)
+      reject(
+        name,
+        min === undefined && kind === 'int64'
+          ? 'is required; set it, even if it is 0'
+          : 'is required; set it',
+        dialect,
+      );
     draft[name] = defaultValue;
   }
 }
@@ -89,7 +112,7 @@ function checkField(field: Field | undefined, value: unknown): string | undefine
     case undefined:
       return 'is not a field of this operation; omit it';
     case 'int64':
-      return checkInt64(value);
+      return checkInt64(value, field.min);
     case 'duration':
       return checkDuration(value);
     case 'boolean':
@@ -97,11 +120,12 @@ function checkField(field: Field | undefined, value: unknown): string | undefine
   }
 }
 
-function checkInt64(value: unknown): string | undefined {
+function checkInt64(value: unknown, min?: bigint): string | undefined {
   if (typeof value === 'number') {
     return `${value} is not a safe integer; use a whole number, or a bigint beyond 2^53`;
   }
   if (typeof value !== 'bigint') return `expected a bigint or an integer, got ${typeName(value)}`;
+  if (min !== undefined && value < min) return `${value} is not valid; use at least ${min}`;
   if (BigInt.asIntN(64, value) === value) return undefined;
   return `${value} is outside int64; use ${INT64_MIN} to ${INT64_MAX}`;
 }
@@ -113,7 +137,7 @@ function checkDuration(ms: unknown): string | undefined {
 }
 
 function checkOrder(
-  draft: Draft,
+  draft: Draft<RowType>,
   fields: { readonly low: Field; readonly high: Field },
   { nameOf, error }: Dialect,
 ): void {

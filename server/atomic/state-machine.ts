@@ -331,7 +331,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   #applyTick({ stampMs, sweep }: CommandOf<'tick'>, proposal: Proposal | undefined): void {
-    this.#state.advanceTime(stampMs);
+    this.#state.applyStamp(stampMs);
     const reclaimed = this.#state.sweep(sweep);
     if (proposal !== undefined) proposal.reclaimed = reclaimed;
   }
@@ -343,7 +343,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     proposal: Proposal | undefined,
   ): void {
     const results = proposal?.results ?? new Results(batches.length);
-    this.#state.advanceTime(stampMs);
+    this.#state.applyStamp(stampMs);
     for (const [at, batch] of batches.entries()) {
       const written = executeEvaluated(this.#state, { batch, index, results, at });
       if (written === undefined) return;
@@ -366,7 +366,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       fail(`entry ${index} has ${operations} operations, but ${requested.statuses.length} results`);
     }
     const results = requested ?? (this.#logAppliedTask ? new Results(operations) : undefined);
-    this.#state.advanceTime(stampMs);
+    this.#state.applyStamp(stampMs);
     this.#state.applyWrites(batches, index, results);
     this.#appliedOperations += operations;
     if (this.#logAppliedTask && results) logWrites(this.#logger, { batches, index, results });

@@ -1,6 +1,6 @@
 import { FIRST_FORMAT } from '../format.ts';
 import { DONE } from '../results.ts';
-import { ABSOLUTE, REPLACE_TTL, SATURATE } from '../rows.ts';
+import { ABSOLUTE, REPLACE_TTL } from '../rows.ts';
 import { INT64_MAX, INT64_MIN } from '../words.ts';
 import { defineOperation } from './define.ts';
 import type { LookupResult } from './get.ts';
@@ -9,8 +9,27 @@ import type { LookupResult } from './get.ts';
 export type AddResult = LookupResult & {
   /** False if the sum would be outside the bounds. Nothing has changed then. */
   readonly applied: boolean;
+  /** Only with `saturate`: the amount by which the value has changed. */
+  readonly added?: bigint;
 };
 
+type Sum = {
+  readonly delta: bigint;
+  readonly min?: bigint | undefined;
+  readonly max?: bigint | undefined;
+};
+
+/** Returns the sum of a saturating add, which is limited to the bounds and to int64. */
+export function saturatedSum(
+  value: bigint,
+  { delta, min = INT64_MIN, max = INT64_MAX }: Sum,
+): bigint {
+  const sum = value + delta;
+  if (sum > max) return max;
+  return sum < min ? min : sum;
+}
+
+/** The result's value is that after the add, or with `saturate` that before it. */
 export const add = defineOperation({
   type: 'add',
   code: 4,
@@ -25,16 +44,21 @@ export const add = defineOperation({
     max: { kind: 'int64' },
     /** Time to live in whole milliseconds, from 1 ms to 100 years. Set only if the key has none. */
     ttlMs: { kind: 'duration' },
+    /** Stores the bound instead of rejecting a sum beyond it, even if the value was beyond it too. */
+    saturate: { kind: 'boolean' },
   },
   ordered: ['min', 'max'],
-  modifiers: REPLACE_TTL | SATURATE | ABSOLUTE,
-  result: ({ status, value, exists, ttlMs }): AddResult => {
-    return { value, applied: status === DONE, exists, ttlMs };
+  modifiers: REPLACE_TTL | ABSOLUTE,
+  result: ({ status, value, exists, ttlMs }, operation): AddResult => {
+    const applied = status === DONE;
+    if (operation.saturate !== true) return { value, applied, exists, ttlMs };
+    const sum = applied ? saturatedSum(value, operation) : value;
+    return { value: sum, applied, exists, ttlMs, added: sum - value };
   },
-  change: ({ delta, min = INT64_MIN, max = INT64_MAX, modifiers = 0 }, sum) => {
-    const mayHaveSaturated = (modifiers & SATURATE) !== 0 && (sum === min || sum === max);
-    return [mayHaveSaturated ? undefined : sum - delta, sum];
-  },
+  change: (operation, value) =>
+    operation.saturate === true
+      ? [value, saturatedSum(value, operation)]
+      : [value - operation.delta, value],
   command: {
     summary: 'Add to a counter and print the new value.',
     help: {
@@ -42,6 +66,7 @@ export const add = defineOperation({
       min: 'change nothing if the result would be lower (exit code 7)',
       max: 'change nothing if the result would be higher (exit code 7)',
       ttlMs: 'set a TTL, such as 30s or 1h30m, if the key has none',
+      saturate: 'stop at --min or --max instead of changing nothing',
     },
     explain: ({ delta, min, max }, value) => {
       const sum = value + delta;

@@ -44,8 +44,10 @@ export type Arguments<Fields> = Properties<
  * @typeParam Returned - what the client returns.
  */
 export type Presentation<Given, Help, Returned> = {
-  readonly result: (result: Result) => Returned;
-  /** The gRPC response, if it is not `result`. In either, `ttlMs` becomes the duration `ttl`. */
+  /** Returns a field, and the cause and the remedy, if valid fields do not fit together. */
+  check?(operation: Given): readonly [field: string, problem: string] | undefined;
+  result(this: void, result: Result, operation: Given): Returned;
+  /** The gRPC response, if it is not `result`. In either, `xMs` becomes the duration `x`. */
   readonly response?: (result: Result) => object;
   /**
    * Returns the key's values before and after the operation has succeeded, for the log of applied
@@ -72,6 +74,14 @@ export function defineMemberOperation<const Type extends string, const Fields ex
   return { since, fields, layout: new Layout<Type, keyof Fields & string>(spec, true) };
 }
 
+/** Defines a row that clients may send, but that the APIs present as part of a larger call. */
+export function defineRow<const Type extends string, const Fields extends FieldSpecs>(
+  spec: LayoutSpec<Type, Fields>,
+) {
+  const { since, fields } = spec;
+  return { since, fields, layout: new Layout<Type, keyof Fields & string>(spec, false) };
+}
+
 /** Defines an operation of all APIs. */
 export function defineOperation<
   const Type extends string,
@@ -86,6 +96,5 @@ export function defineOperation<
     >,
 ) {
   const api: Presentation<object, Partial<Record<string, string>>, Returned> = spec;
-  const { since, fields } = spec;
-  return { since, fields, layout: new Layout<Type, keyof Fields & string>(spec, false), api };
+  return { ...defineRow<Type, Fields>(spec), api };
 }

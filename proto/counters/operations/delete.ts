@@ -11,7 +11,7 @@ export const deletion = defineOperation({
     /** Deletes the key only if it has this value. An absent key equals 0. */
     expectedValue: { kind: 'int64' },
   },
-  result: (result): ChangeResult => exchange.api.result(result),
+  result: (result, operation): ChangeResult => exchange.api.result(result, operation),
   change: (_, oldValue) => [oldValue, 0n],
   command: {
     summary: 'Delete a counter and print its value; 0 if it was absent.',

@@ -15,7 +15,7 @@ export const expire = defineOperation({
     marginMs: { kind: 'duration', memberOnly: true },
   },
   modifiers: IF_TTL | IF_NO_TTL | IF_LATER | IF_EARLIER | ABSOLUTE,
-  result: (result): LookupResult => get.api.result(result),
+  result: (result, operation): LookupResult => get.api.result(result, operation),
   change: (_, value) => [value, value],
   command: {
     summary: 'Set or clear the time to live (TTL) of a counter, and print it.',

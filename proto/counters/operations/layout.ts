@@ -7,6 +7,8 @@ export type FieldSpec = {
   readonly required?: true;
   /** The value if the caller omits the field. */
   readonly default?: bigint;
+  /** The lowest valid value of an int64. */
+  readonly min?: bigint;
   /**
    * The client's method and the command take the field as an argument and not as an option. Implied
    * by `required` and by `default`.
@@ -34,6 +36,10 @@ export type LayoutSpec<Type extends string, Fields, Name = keyof Fields & string
   readonly ordered?: readonly [Name, Name];
   /** The modifiers that a member may set, other than LINKED; see rows.ts. */
   readonly modifiers?: number;
+  /** As many rows of this type as the field `parts` says follow the row, and belong to it. */
+  readonly parts?: { readonly type: string; readonly countMax: number };
+  /** The row is only valid as such a part. */
+  readonly isPart?: true;
 };
 
 /** A field with its place in a row. */
@@ -43,6 +49,7 @@ export type Field = {
   /** Whether every row has the field. */
   readonly isAlwaysSet: boolean;
   readonly defaultValue: bigint | undefined;
+  readonly min: bigint | undefined;
   readonly isPositional: boolean;
   /** Its position in the definition, and its bit in a row's field bits. */
   readonly index: number;
@@ -65,6 +72,10 @@ export class Layout<Type extends string = string, Name extends string = never> {
   readonly ordered: { readonly low: Field; readonly high: Field } | undefined;
   /** The field `ttlMs`. */
   readonly ttl: Field | undefined;
+  readonly parts: (LayoutSpec<Type, unknown>['parts'] & { readonly field: Field }) | undefined;
+  readonly isPart: boolean;
+  /** The fields that have a `min`. */
+  readonly boundedFields: readonly Field[];
   /** Undefined if the operation is member-only. */
   readonly forClients: Allowed | undefined;
   readonly forMembers: Allowed;
@@ -96,6 +107,10 @@ export class Layout<Type extends string = string, Name extends string = never> {
       high: this.field[spec.ordered[1]],
     };
     this.ttl = fields.find(({ name }) => name === 'ttlMs');
+    const partsField = findField(fields, 'parts');
+    this.parts = spec.parts && partsField && { ...spec.parts, field: partsField };
+    this.isPart = spec.isPart === true;
+    this.boundedFields = fields.filter(({ min }) => min !== undefined);
     this.forClients = isMemberOnly
       ? undefined
       : { flags: NAME, fieldBits: bitsOf(this.clientFields) };
@@ -114,8 +129,8 @@ export function findField(fields: readonly Field[], name: string): Field | undef
 function fieldOf([name, spec]: [string, FieldSpec], index: number): Field {
   const isAlwaysSet = spec.required === true || spec.default !== undefined;
   const isPositional = isAlwaysSet || spec.positional === true;
-  const { kind, default: defaultValue } = spec;
-  return { name, kind, isAlwaysSet, defaultValue, isPositional, index, bit: 1 << index };
+  const { kind, default: defaultValue, min } = spec;
+  return { name, kind, isAlwaysSet, defaultValue, min, isPositional, index, bit: 1 << index };
 }
 
 function bitsOf(fields: readonly Field[]): number {

@@ -6,6 +6,8 @@ import { exchange } from './exchange.ts';
 import { expire } from './expire.ts';
 import { get } from './get.ts';
 import type { Layout } from './layout.ts';
+import { extend, hold, reserve, settle, settlement } from './reservation-rows.ts';
+import { throttle } from './throttle.ts';
 
 /** Written out, because an inferred type would lose the fields' docstrings in the client package. */
 type ClientOperations = {
@@ -15,6 +17,7 @@ type ClientOperations = {
   readonly compareExchange: typeof compareExchange;
   readonly delete: typeof deletion;
   readonly expire: typeof expire;
+  readonly throttle: typeof throttle;
 };
 
 /** The operations of all APIs by their type, in the order in which help texts list them. */
@@ -25,10 +28,19 @@ export const CLIENT_OPERATIONS: ClientOperations = {
   compareExchange,
   delete: deletion,
   expire,
+  throttle,
 };
 
-/** All operations by their type, including the member-only ones. */
-export const OPERATIONS = { ...CLIENT_OPERATIONS, count };
+/** All operations by their type, including the member-only ones and the rows of reservations. */
+export const OPERATIONS = {
+  ...CLIENT_OPERATIONS,
+  count,
+  reserve,
+  hold,
+  settle,
+  settlement,
+  extend,
+};
 
 export type OperationType = keyof typeof CLIENT_OPERATIONS;
 export type RowType = keyof typeof OPERATIONS;
@@ -38,6 +50,11 @@ export const LAYOUTS: readonly Layout<RowType>[] = Object.values(OPERATIONS).map
 );
 
 export const OPERATION_TYPES = Object.values(CLIENT_OPERATIONS).map(({ layout }) => layout.type);
+
+/** Whether a row is a whole operation of all APIs, with an entry in `CLIENT_OPERATIONS`. */
+export function isOperationType(type: RowType): type is OperationType {
+  return Object.hasOwn(CLIENT_OPERATIONS, type);
+}
 
 export function layoutOf(type: RowType): Layout<RowType> {
   return OPERATIONS[type].layout;

@@ -1,15 +1,16 @@
+import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
 import { MEMORY_FULL, resultAt, type Result } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import { REPLACE_TTL, type Rows } from '../../../proto/counters/rows.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
-import type { KeyVersions } from '../state/key-versions.ts';
 import { Counters } from '../state/counters.ts';
-import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from '../state/record.ts';
+import type { KeyVersions } from '../state/key-versions.ts';
+import { dueReservations } from '../state/reservations.ts';
 import { Results } from '../state/results.ts';
-import { RECORD_AT, TableOverlay } from '../state/table-overlay.ts';
+import { TableOverlay } from '../state/table-overlay.ts';
 import { withRelativeTimes } from './absolute-times.ts';
 
 const PROCESS_ID = randomUUID().slice(-12);
@@ -23,6 +24,19 @@ export type DraftTime = {
   readonly wallTimeMs: number;
 };
 
+/** Operations that have changed the draft, with its marks after them. */
+type Write = {
+  readonly rows: Rows;
+  readonly mark: number;
+  readonly counterMark: number;
+  readonly reservationMark: number;
+};
+
+/** An operation must wait for a later draft; see the status RELEASE_PENDING. */
+export class ReleasePending extends Error {
+  override readonly name = 'ReleasePending';
+}
+
 /**
  * The counters at one instant, with changes that are not in the log yet. It is valid only within
  * the event loop turn that created it.
@@ -32,37 +46,62 @@ export class Draft implements DraftTime {
   readonly wallTimeMs: number;
   /** Whether an operation has exceeded the memory budget. */
   wasFull = false;
+  /** Whether `ReleasePending` was thrown. */
+  wasBlocked = false;
   readonly #appliedTimeMs: number;
   readonly #versions: KeyVersions;
-  readonly #overlay: TableOverlay;
   readonly #counters: Counters<TableOverlay>;
+  readonly #hasReleasesPending: boolean;
+  readonly #start: Write;
+  readonly #writes: Write[] = [];
   #results = new Results(1);
 
   constructor(state: Pick<AtomicState, 'counters' | 'settings' | 'timeMs'>, time: DraftTime) {
     const { timeMs, wallTimeMs } = time;
+    const { table, reservationTable, versions } = state.counters;
     this.timeMs = timeMs;
     this.wallTimeMs = wallTimeMs;
     this.#appliedTimeMs = state.timeMs;
-    this.#versions = state.counters.versions;
-    this.#overlay = new TableOverlay(state.counters.table, timeMs);
-    this.#counters = new Counters(this.#overlay, { timeMs, settings: state.settings });
+    this.#versions = versions;
+    const counters = new TableOverlay(table, timeMs);
+    const reservations = new TableOverlay(reservationTable, timeMs);
+    this.#counters = new Counters({ counters, reservations }, { timeMs, settings: state.settings });
+    // The stamp of the round's entry will end the same reservations.
+    const { records, isComplete } = dueReservations(reservationTable, timeMs);
+    if (isComplete) this.#counters.expireReservations(records);
+    this.#hasReleasesPending = !isComplete;
+    this.#start = this.#writeOf({ bytes: new Uint8Array(0), count: 0 }, 0);
   }
 
-  /** The number of changes so far, for `rollBack` and `writesBetween`. */
+  /** The size of the writes so far in bytes, for `rollBack` and `writesBetween`. */
   get mark(): number {
-    return this.#overlay.mark;
+    return this.#writes.at(-1)?.mark ?? 0;
   }
 
-  /** Whether a key was read as expired that the applied state still has; see ADR 11. */
+  /** Whether something was read as expired that the applied state still has; see ADR 11. */
   get needsStamp(): boolean {
-    return this.#overlay.lastExpiryMs > this.#appliedTimeMs;
+    const { table, reservationTable } = this.#counters;
+    const lastExpiryMs = Math.max(table.lastExpiryMs, reservationTable.lastExpiryMs);
+    return lastExpiryMs > this.#appliedTimeMs || this.#start.reservationMark > 0;
   }
 
-  /** Executes valid operations as the state machine would. */
+  /**
+   * Executes valid operations as the state machine would.
+   *
+   * @throws ReleasePending
+   */
   execute(operations: readonly RowOperation[]): Result[] {
-    const { bytes, count } = withRelativeTimes(encodeRows(operations), this.wallTimeMs);
-    if (this.#results.statuses.length < count) this.#results = new Results(count);
-    this.#counters.execute(new RowReader(bytes), count, this.#results, 0);
+    const rows = withRelativeTimes(encodeRows(operations), this.wallTimeMs);
+    if (this.#hasReleasesPending && this.#counters.touchesHolds(rows)) {
+      this.wasBlocked = true;
+      throw new ReleasePending();
+    }
+    if (this.#results.statuses.length < rows.count) this.#results = new Results(rows.count);
+    const { changes } = this.#counters;
+    this.#counters.execute(new RowReader(rows.bytes), rows.count, this.#results, 0);
+    if (this.#counters.changes !== changes) {
+      this.#writes.push(this.#writeOf(rows, this.mark + rows.bytes.length));
+    }
     const results = operations.map((_, at) => resultAt(this.#results, at));
     this.wasFull ||= results.some(({ status }) => status === MEMORY_FULL);
     return results;
@@ -71,32 +110,31 @@ export class Draft implements DraftTime {
   /** Returns a word that changes when the key is written or expires, and differs at other members. */
   versionOf(key: Key): string {
     const exists = this.execute([{ type: 'get', key }])[0]?.exists;
-    const { isChanged, position } = this.#overlay;
+    const { isChanged, position } = this.#counters.table;
     const unused = `${PROCESS_ID}.${++versionsDrawn}`;
     const version = isChanged ? unused : this.#versions.versionAt(position, unused);
     return exists === true ? version : `${version}.absent`;
   }
 
+  /** Undoes everything since `mark`, including an operation that was interrupted. */
   rollBack(mark: number): void {
-    this.#overlay.rollBack(mark);
+    while (this.mark > mark) this.#writes.pop();
+    const { counterMark, reservationMark } = this.#writes.at(-1) ?? this.#start;
+    this.#counters.table.rollBack(counterMark);
+    this.#counters.reservationTable.rollBack(reservationMark);
   }
 
-  /** Returns one operation for each key that changed between two marks, to apply at `timeMs`. */
+  /** Returns the writes between two marks. At `timeMs`, the state machine repeats their effects. */
   writesBetween(from: number, to: number): Rows {
-    const deletes: RowOperation[] = [];
-    const exchanges: RowOperation[] = [];
-    for (const { words, isRemoval } of this.#overlay.changesBetween(from, to)) {
-      const key = keyText(words, RECORD_AT);
-      const expiresAt = expiryOf(words, RECORD_AT);
-      if (isRemoval || isExpired(expiresAt, this.timeMs)) {
-        deletes.push({ type: 'delete', key });
-        continue;
-      }
-      const value = int64At(words, valueAt(words, RECORD_AT));
-      const ttlMs = expiresAt === NEVER ? undefined : expiresAt - this.timeMs;
-      exchanges.push({ type: 'exchange', key, value, ttlMs, modifiers: REPLACE_TTL });
-    }
-    // The new keys may need the memory of the deleted ones.
-    return encodeRows([...deletes, ...exchanges]);
+    const writes = this.#writes.filter(({ mark }) => mark > from && mark <= to);
+    return {
+      bytes: Buffer.concat(writes.map(({ rows }) => rows.bytes)),
+      count: writes.reduce((count, { rows }) => count + rows.count, 0),
+    };
+  }
+
+  #writeOf(rows: Rows, mark: number): Write {
+    const { table, reservationTable } = this.#counters;
+    return { rows, mark, counterMark: table.mark, reservationMark: reservationTable.mark };
   }
 }

@@ -51,6 +51,8 @@ type EvaluatedBatch = {
 const ROUND_BYTES_MAX = 1 << 20;
 /** After a round that took longer, ordinary calls have the leader to themselves for as long. */
 const SLOW_ROUND_MS = 25;
+/** The pause before procedures that wait for expired reservations are tried again. */
+const BLOCKED_REST_MS = 20;
 
 /**
  * The procedures that wait at the leader. A round evaluates them on a draft of the applied state,
@@ -82,7 +84,7 @@ export class Evaluations {
 
   /**
    * Starts a round. No entry that writes counters may be in flight, because the round's entry
-   * overwrites keys with values that follow from the applied state.
+   * holds writes that follow from the applied state.
    */
   startRound(): Round | undefined {
     const { stateMachine, groupClock, clock, leader } = this.#deps;
@@ -98,7 +100,10 @@ export class Evaluations {
       timeMs: groupClock.now(),
     });
     const batches = this.#evaluate(candidates, draft);
-    this.#restAfter(clock.now() - startedAt);
+    const durationMs = clock.now() - startedAt;
+    if (durationMs >= SLOW_ROUND_MS) this.#rest(durationMs);
+    else if (draft.wasBlocked) this.#rest(BLOCKED_REST_MS);
+    if (draft.wasBlocked) this.#deps.expiry.endReservations();
     if (draft.wasFull) this.#deps.expiry.hurry();
     const isWriting = batches.some(({ rows }) => rows !== undefined);
     const load = loadOf(batches.map(({ pending }) => pending));
@@ -145,8 +150,7 @@ export class Evaluations {
     return batches;
   }
 
-  #restAfter(durationMs: number): void {
-    if (durationMs < SLOW_ROUND_MS) return;
+  #rest(durationMs: number): void {
     this.#isResting = true;
     this.#deps.clock.after(durationMs, () => {
       this.#isResting = false;

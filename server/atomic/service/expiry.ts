@@ -28,7 +28,7 @@ const NEARLY_FULL = 0.9;
 const GOLDEN_RATIO_32 = 0x9e3779b9;
 const NO_SWEEP = { from: 0, to: 0 };
 
-/** Proposes the leader's ticks, which advance group time and reclaim expired keys and request IDs. */
+/** Proposes the leader's ticks, which advance group time and reclaim what has expired. */
 export class Expiry {
   readonly #deps: ExpiryDependencies;
   #term: Term | undefined;
@@ -38,6 +38,7 @@ export class Expiry {
   #intervalMs = INTERVAL_MS_MAX;
   #sweptAt = -Infinity;
   #sweepsInFlight = 0;
+  #isEndingReservations = false;
   #operationsSinceSweep = 0;
   #stamp: { readonly ms: number; readonly applied: Promise<unknown> } | undefined;
 
@@ -52,6 +53,7 @@ export class Expiry {
     groupClock.now();
     const term = this.#sweepingTerm();
     if (term === undefined) return Infinity;
+    if (this.#deps.stateMachine.state.hasReleasesPending) this.endReservations();
     const isDue = clock.now() - this.#sweptAt >= this.#intervalMs;
     if (isDue && this.#sweepsInFlight === 0) void this.#sweep(term);
     return Math.max(INTERVAL_MS_MIN, this.#sweptAt + this.#intervalMs - clock.now());
@@ -67,6 +69,24 @@ export class Expiry {
       this.#operationsSinceSweep -= OPERATIONS_PER_SWEEP;
       void this.#sweep(term);
     }
+  }
+
+  /** Commits one stamp after another while more reservations have expired than one entry ends. */
+  endReservations(): void {
+    if (this.#isEndingReservations) return;
+    this.#isEndingReservations = true;
+    this.#stampWhilePending()
+      // The group is read-only, busy or has another leader. The next poll tries again.
+      .catch(() => undefined)
+      .finally(() => (this.#isEndingReservations = false));
+  }
+
+  async #stampWhilePending(): Promise<void> {
+    const { stateMachine, groupClock } = this.#deps;
+    do {
+      if (stateMachine.leaderTerm === undefined) return;
+      await this.commitStamp(stateMachine.leaderTerm, groupClock.now());
+    } while (stateMachine.state.hasReleasesPending);
   }
 
   /** Sweeps sooner, because a write was rejected for memory that expired items may hold. */
@@ -96,8 +116,8 @@ export class Expiry {
   #sweepingTerm(): Term | undefined {
     const { leaderTerm, state } = this.#deps.stateMachine;
     if (leaderTerm === undefined) return undefined;
-    const { expiringKeys, requestIds } = state.usage();
-    return expiringKeys + requestIds > 0 ? leaderTerm : undefined;
+    const { expiringKeys, reservations, requestIds } = state.usage();
+    return expiringKeys + reservations + requestIds > 0 ? leaderTerm : undefined;
   }
 
   async #sweep(term: Term): Promise<void> {

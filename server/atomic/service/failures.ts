@@ -56,12 +56,19 @@ const REQUEST_TABLE_FULL: Failure = exhausted(
     'request_window_s at the servers',
 );
 
+export const RELEASE_PENDING: Failure = notProposed({
+  code: 'unavailable',
+  reason: 'EAGAIN',
+  message: 'the group is still returning the amounts of many expired reservations; try again',
+});
+
 /** The failures for the statuses that apply to a whole batch. */
 export const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
   [status.SESSION_UNKNOWN, SESSION_EXPIRED],
   [status.SEQUENCE_REUSED, SEQUENCE_REUSED],
   [status.WINDOW_EXCEEDED, WINDOW_EXCEEDED],
   [status.REQUEST_ID_REUSED, REQUEST_ID_REUSED],
+  [status.RELEASE_PENDING, RELEASE_PENDING],
   [status.REQUEST_TABLE_FULL, REQUEST_TABLE_FULL],
 ]);
 

@@ -3,7 +3,9 @@ import {
   CANCELLED,
   DONE,
   MEMORY_FULL,
+  MISMATCH,
   NOT_APPLIED,
+  RELEASE_PENDING,
   OVERFLOW,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
@@ -21,6 +23,8 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [OVERFLOW, 'overflow'],
   [MEMORY_FULL, 'memory_full'],
   [CANCELLED, 'cancelled'],
+  [MISMATCH, 'mismatch'],
+  [RELEASE_PENDING, 'release_pending'],
   [SESSION_UNKNOWN, 'session_expired'],
   [SEQUENCE_REUSED, 'sequence_reused'],
   [WINDOW_EXCEEDED, 'window_exceeded'],
@@ -55,7 +59,7 @@ export class OperationCounts {
 
   /** Returns the number of operations for every kind and status. */
   results(): readonly { readonly kind: string; readonly status: string; readonly count: number }[] {
-    return LAYOUTS.flatMap(({ type, code }) =>
+    return LAYOUTS.filter(({ isPart }) => !isPart).flatMap(({ type, code }) =>
       [...STATUS_NAMES].map(([statusCode, status]) => {
         const count = this.#counts[cellOf(code, statusCode)] ?? 0;
         return { kind: wordsOf(type, '_'), status, count };

@@ -1,8 +1,9 @@
 import type { RowOperation } from '../../../proto/counters/operation.ts';
-import { CLIENT_OPERATIONS } from '../../../proto/counters/operations/table.ts';
-import { DONE, SESSION_UNKNOWN, resultAt } from '../../../proto/counters/results.ts';
+import { CLIENT_OPERATIONS, isOperationType } from '../../../proto/counters/operations/table.ts';
+import { DONE, resultAt } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import type { Logger } from '../../raft/index.ts';
+import { BATCH_FAILURES } from './failures.ts';
 import type { Results } from '../state/results.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
@@ -22,11 +23,11 @@ export function logWrites(
   const operations = batches.flatMap(({ rows }) => decodeRows(rows));
   for (const [at, operation] of operations.entries()) {
     const { status, value } = resultAt(results, at);
-    if (status >= SESSION_UNKNOWN) continue;
+    if (BATCH_FAILURES.has(status) || operation.type === 'settlement') continue;
     const { type } = operation;
     const name = type === 'compareExchange' ? 'cas' : type;
     const [oldValue = 'unknown', newValue] =
-      status === DONE && type !== 'count'
+      status === DONE && isOperationType(type)
         ? CLIENT_OPERATIONS[type].api.change(operation, value)
         : [value, value];
     logger.info(

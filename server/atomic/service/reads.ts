@@ -1,10 +1,11 @@
-import type { ReadConsistency, Term } from '../../raft/index.ts';
+import type { CommitPosition, ReadConsistency, Term } from '../../raft/index.ts';
+import type { AtomicState } from '../state/atomic-state.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { Call, ListCall, ReadCall } from '../../../proto/counters/service.ts';
+import type { Call, ListQuery, ReadCall } from '../../../proto/counters/service.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
 import type { Waiting } from './deadlines.ts';
 import { DEADLINE_PASSED, type Failure } from '../../../proto/counters/failure.ts';
-import { failureOfRead, notLeader } from './failures.ts';
+import { RELEASE_PENDING, failureOfRead, notLeader } from './failures.ts';
 
 /** The group cannot write, so its time stands still and no key expires. */
 const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOSPC']);
@@ -12,7 +13,13 @@ const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOS
 /** A call that reads nothing. It succeeds if the confirmed state contains `seen`. */
 type PositionQuery = Call<void>;
 
-type ReadRequest = ReadCall | ListCall | PositionQuery;
+/** A call for one page of a list. `respond` reads the page and completes the call. */
+export type PageRequest = Omit<Call<never>, 'succeeded'> &
+  Pick<ListQuery, 'signal'> & {
+    readonly respond: (state: AtomicState, position: CommitPosition | undefined) => void;
+  };
+
+type ReadRequest = ReadCall | PageRequest | PositionQuery;
 
 /** Returns the number of operations that a request counts as. */
 function operationsOf(request: ReadRequest): number {
@@ -28,7 +35,7 @@ export class ReadBatcher {
     member: [],
   };
   /** Confirmed list calls that wait for their turn, oldest first. */
-  readonly #lists = new Map<PendingRead, ListCall>();
+  readonly #lists = new Map<PendingRead, PageRequest>();
 
   constructor(deps: BatcherDependencies) {
     this.#deps = deps;
@@ -79,7 +86,7 @@ export class ReadBatcher {
       read.fail(lost);
     } else if ('rows' in request) {
       return this.#serveRows(read, request, nowMs);
-    } else if ('prefix' in request) {
+    } else if ('respond' in request) {
       if (this.#lists.size === 0) this.#deps.clock.afterPendingInput(this.#serveList);
       this.#lists.set(read, request);
     } else {
@@ -116,7 +123,7 @@ export class ReadBatcher {
       if (read.isFinished) continue;
       read.finish();
       const { node, stateMachine } = this.#deps;
-      request.succeeded(stateMachine.state.list(request), node.commitPosition());
+      request.respond(stateMachine.state, node.commitPosition());
       break;
     }
     if (this.#lists.size > 0) this.#deps.clock.afterPendingInput(this.#serveList);
@@ -131,8 +138,12 @@ export class ReadBatcher {
       const failure = failureOfRead(error, leader());
       if (!CANNOT_STAMP.has(failure.reason)) for (const read of reads) read.fail(failure);
     }
-    // No key is due by the applied time.
-    for (const read of reads) if (!read.isFinished) this.#serve(read, stateMachine.state.timeMs);
+    // By the applied time, only reservations can be due: more of them than one entry ends.
+    for (const read of reads) {
+      if (!read.isFinished && this.#serve(read, stateMachine.state.timeMs) === 'due') {
+        read.fail(RELEASE_PENDING);
+      }
+    }
   }
 }
 

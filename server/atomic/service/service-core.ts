@@ -26,8 +26,10 @@ import type {
   EvaluateCall,
   LinkService,
   ListCall,
+  ListQuery,
   ReadCall,
   RegisterCall,
+  ReservationPage,
   WriteCall,
 } from '../../../proto/counters/service.ts';
 import { DeadlineSweep } from './deadlines.ts';
@@ -53,7 +55,7 @@ import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
 import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
-import { ReadBatcher } from './reads.ts';
+import { ReadBatcher, type PageRequest } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
 import { WriteBatcher } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
@@ -246,6 +248,25 @@ export class AtomicServiceCore implements LinkService {
 
   /** Lists at any member. Expiry and remaining TTLs follow the last applied stamp. */
   list(call: ListCall): void {
+    this.#readPage({
+      ...call,
+      respond: (state, position) => {
+        call.succeeded(state.list(call), position);
+      },
+    });
+  }
+
+  /** As `list`. */
+  listReservations(call: Call<ReservationPage> & ListQuery): void {
+    this.#readPage({
+      ...call,
+      respond: (state, position) => {
+        call.succeeded(state.listReservations(call), position);
+      },
+    });
+  }
+
+  #readPage(call: PageRequest): void {
     const rejection = this.#checkAvailable(call.deadline) ?? this.#admission.admit(1);
     if (rejection !== undefined) this.#reject(call, rejection);
     else this.#reads.add(call, 'member');

@@ -11,15 +11,16 @@ import { RESULT_WORDS, type SessionImage } from '../state/session.ts';
 // A snapshot file is a sequence of blocks. A block is: type (1 byte), payload length (4), CRC32C of
 // type, length and payload (4), payload. All numbers are little-endian. The order of the blocks is:
 //
-//   header, one per session, keys, requests, end
+//   header, one per session, keys, reservations, requests, end
 //
-// Key and request blocks hold records (state/record.ts), in hash order. Types 3 and 5 are retired.
+// Key, reservation and request blocks hold records (state/record.ts), in hash order. Types 3 and 5 are retired.
 
 export const HEADER_BLOCK = 1;
 export const SESSION_BLOCK = 2;
 export const END_BLOCK = 4;
 export const KEYS_BLOCK = 6;
 export const REQUESTS_BLOCK = 7;
+export const RESERVATIONS_BLOCK = 8;
 
 export const BLOCK_HEADER_BYTES = 9;
 /** A block ends with the record that reaches this size, so equal states produce identical files. */

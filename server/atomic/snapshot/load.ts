@@ -21,6 +21,7 @@ export async function loadSnapshot(chunks: FileChunks, budget: TurnBudget): Prom
     return {
       state,
       counters: state.counters.table,
+      reservations: state.counters.reservationTable,
       requests: state.requests.table,
       sessions: state.sessions,
       hash: () => state.hash(),

@@ -8,6 +8,7 @@ import {
   KEYS_BLOCK,
   RECORDS_BLOCK_BYTES,
   REQUESTS_BLOCK,
+  RESERVATIONS_BLOCK,
   SESSION_BLOCK,
   SnapshotFormatError,
   decodeBlock,
@@ -27,6 +28,7 @@ export type SessionSink = { restore(session: SessionImage): void };
 /** Receives the content of a snapshot file. */
 export type SnapshotSink = {
   readonly counters: RecordSink;
+  readonly reservations: RecordSink;
   readonly requests: RecordSink;
   readonly sessions: SessionSink;
   /** Returns the state hash of everything that was received. */
@@ -123,6 +125,7 @@ class BlockParser<Sink extends SnapshotSink> {
 function restoreBlock(sink: SnapshotSink, type: number, payload: Uint8Array): void {
   if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
   else if (type === KEYS_BLOCK) storeRecords(sink.counters, payload);
+  else if (type === RESERVATIONS_BLOCK) storeRecords(sink.reservations, payload);
   else if (type === REQUESTS_BLOCK) storeRecords(sink.requests, payload);
   else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
 }

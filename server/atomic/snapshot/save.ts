@@ -15,6 +15,7 @@ import {
   KEYS_BLOCK,
   RECORDS_BLOCK_BYTES,
   REQUESTS_BLOCK,
+  RESERVATIONS_BLOCK,
   SESSION_BLOCK,
   encodeBlock,
   encodeHeader,
@@ -28,6 +29,7 @@ export type FrozenState = {
   readonly expected: ExpectedState;
   readonly sessions: readonly SessionImage[];
   readonly counters: FrozenTable;
+  readonly reservations: FrozenTable;
   readonly requests: FrozenTable;
   release(): void;
 };
@@ -41,15 +43,18 @@ export function freezeState(state: AtomicState): FrozenState {
     hash: state.hash(),
   });
   const counters = state.counters.table.freeze();
+  const reservations = state.counters.reservationTable.freeze();
   const requests = state.requests.table.freeze();
   return {
     header,
     expected: expectedState(state),
     sessions: state.sessions.freeze(),
     counters,
+    reservations,
     requests,
     release: () => {
       counters.release();
+      reservations.release();
       requests.release();
     },
   };
@@ -57,7 +62,9 @@ export function freezeState(state: AtomicState): FrozenState {
 
 /** Returns the approximate size of the snapshot file. Sessions are not counted. */
 export function snapshotBytes({ counters, requests }: AtomicState): number {
-  return counters.table.recordBytes + requests.table.recordBytes;
+  return (
+    counters.table.recordBytes + counters.reservationTable.recordBytes + requests.table.recordBytes
+  );
 }
 
 /**
@@ -81,7 +88,7 @@ function* verificationSteps(frozen: FrozenState): Generator<void, void> {
     verifier.sessions.count(session, 1);
     yield;
   }
-  for (const table of ['counters', 'requests'] as const) {
+  for (const table of ['counters', 'reservations', 'requests'] as const) {
     for (const chunk of frozen[table].chunks) {
       verifier[table].addChunk(chunk);
       yield;
@@ -108,6 +115,7 @@ export async function* snapshotBlocks(
     if (budget.spent) await budget.pause();
   }
   yield* recordBlocks(frozen.counters, verifier.counters, KEYS_BLOCK, budget);
+  yield* recordBlocks(frozen.reservations, verifier.reservations, RESERVATIONS_BLOCK, budget);
   yield* recordBlocks(frozen.requests, verifier.requests, REQUESTS_BLOCK, budget);
   verifier.finish();
   yield encodeBlock(END_BLOCK, new Uint8Array(0));

@@ -19,14 +19,22 @@ export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): 
   const sink = await parseSnapshot(chunks, budget, (header) => {
     const hashing = new KeyedHashing(header.seed);
     const counters = new RecordValidator(hashing);
+    const reservations = new RecordValidator(hashing);
     const requests = new RecordValidator(hashing);
     const sessions = new SessionValidator();
     const digests = {
       counters: counters.digest,
+      reservations: reservations.digest,
       requests: requests.digest,
       sessions: sessions.digest,
     };
-    return { counters, requests, sessions, hash: () => combinedHash(digests, header) };
+    return {
+      counters,
+      reservations,
+      requests,
+      sessions,
+      hash: () => combinedHash(digests, header),
+    };
   });
   return sink.counters.size;
 }

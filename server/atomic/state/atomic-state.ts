@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rows } from '../../../proto/counters/rows.ts';
-import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
+import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
 import { fail } from '../../raft/index.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
@@ -9,8 +9,9 @@ import type { LoggedBatch } from './fingerprint.ts';
 import { KeyedHashing, type Seed } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
-import { listPage } from './list.ts';
+import { listCounters, listReservations } from './list.ts';
 import { Requests } from './requests.ts';
+import { dueReservations } from './reservations.ts';
 import { Results } from './results.ts';
 import { sessionBytes } from './session.ts';
 import { Sessions } from './sessions.ts';
@@ -24,12 +25,16 @@ type Usage = {
   readonly keys: number;
   /** Keys that have a TTL. */
   readonly expiringKeys: number;
-  /** Logical size of the keys, which `memoryBudgetBytes` limits. */
+  /** Includes expired ones whose amounts have not been returned yet. */
+  readonly reservations: number;
+  /** Logical size of the reservations. It is part of `keyBytes`. */
+  readonly reservationBytes: number;
+  /** Logical size of the keys and reservations, which `memoryBudgetBytes` limits. */
   readonly keyBytes: number;
   readonly requestIds: number;
   /** Logical size of the request IDs and their results, which `requestBytesMax` limits. */
   readonly requestBytes: number;
-  /** Memory of both tables on this member. Unlike the other fields, it is not replicated. */
+  /** Memory of the tables on this member. Unlike the other fields, it is not replicated. */
   readonly allocatedBytes: number;
   /** Sessions of clients. */
   readonly sessions: number;
@@ -38,7 +43,7 @@ type Usage = {
 };
 
 /**
- * The replicated state: counters, request IDs, sessions, settings and the group time. The effect of
+ * The replicated state: counters, reservations, request IDs, sessions, settings and the group time. The effect of
  * an entry depends only on this state and the entry, so all members reach the same state.
  */
 export class AtomicState {
@@ -52,6 +57,8 @@ export class AtomicState {
   counters: Counters;
   requests = new Requests(NO_SEED, this);
   readonly sessions = new Sessions();
+  /** Whether more reservations had expired at the last stamp than one entry may end. */
+  hasReleasesPending = false;
   readonly #capacity: number;
   // The digests do not cover these fields, so a second copy reveals their corruption.
   #timeCopyMs = 0;
@@ -63,20 +70,23 @@ export class AtomicState {
   /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
     this.#capacity = capacity;
-    this.counters = new Counters(new KeyTable(new KeyedHashing(NO_SEED), capacity), this);
+    this.counters = this.#countersOf(NO_SEED, new KeyTable(new KeyedHashing(NO_SEED), capacity));
   }
 
   usage(): Usage {
     const keys = this.counters.table;
+    const reservations = this.counters.reservationTable;
     const requests = this.requests.table;
     const { clients, members } = this.sessions.digest;
     return {
       keys: keys.size,
       expiringKeys: keys.expiring,
-      keyBytes: keys.logicalBytes,
+      reservations: reservations.expiring,
+      reservationBytes: reservations.logicalBytes,
+      keyBytes: keys.logicalBytes + reservations.logicalBytes,
       requestIds: requests.size,
       requestBytes: requests.logicalBytes,
-      allocatedBytes: keys.allocatedBytes + requests.allocatedBytes,
+      allocatedBytes: keys.allocatedBytes + reservations.allocatedBytes + requests.allocatedBytes,
       sessions: clients.sessions,
       sessionBytes: sessionBytes(clients) + sessionBytes(members),
     };
@@ -90,6 +100,7 @@ export class AtomicState {
   digests(): StateDigests {
     return {
       counters: this.counters.table.digest,
+      reservations: this.counters.reservationTable.digest,
       requests: this.requests.table.digest,
       sessions: this.sessions.digest,
     };
@@ -111,15 +122,35 @@ export class AtomicState {
 
   /** Reads the keys of `rows`, as of the applied time. Remaining TTLs count from `nowMs`. */
   read(rows: Rows, nowMs: number): ReadResult {
-    return this.counters.read(rows, nowMs);
+    const result = this.counters.read(rows, nowMs);
+    if (!result.hasHolds) return result;
+    // A held amount expires like a key. Which keys are affected is not known before it is returned.
+    const isDue =
+      result.isDue || this.counters.reservationTable.hasExpired(Math.max(nowMs, this.timeMs));
+    return { ...result, hasTtl: true, isDue };
   }
 
   /** Returns one page of the counters, as of the applied time. */
   list(query: ListQuery): CounterPage {
-    return listPage(this.counters.table, query, this);
+    return listCounters(this.counters.table, query, this);
   }
 
-  /** Applies a stamp. Group time never decreases. */
+  /** Returns one page of the reservations, as of the applied time. */
+  listReservations(query: ListQuery): ReservationPage {
+    return listReservations(this.counters.reservationTable, query, this);
+  }
+
+  /** Applies an entry's stamp, and ends as many expired reservations as one entry may. */
+  applyStamp(stampMs: number): void {
+    this.advanceTime(stampMs);
+    this.hasReleasesPending = false;
+    if (this.counters.reservationTable.size === 0) return;
+    const { records, isComplete } = dueReservations(this.counters.reservationTable, this.timeMs);
+    this.counters.expireReservations(records);
+    this.hasReleasesPending = !isComplete;
+  }
+
+  /** Group time never decreases. */
   advanceTime(stampMs: number): void {
     if (stampMs <= this.timeMs) return;
     // Adding the step preserves a difference between the two, which assigning would erase.
@@ -185,12 +216,16 @@ export class AtomicState {
 
   /** Sets the group's seed. `table` holds the counters and is keyed with `seed`. */
   setSeed(seed: Seed, table: KeyTable): void {
-    const { size } = this.requests.table;
-    if (size > 0) fail(`a new seed would drop ${size} request IDs`);
-    this.counters = new Counters(table, this);
+    const size = this.requests.table.size + this.counters.reservationTable.size;
+    if (size > 0) fail(`a new seed would drop ${size} request IDs and reservations`);
+    this.counters = this.#countersOf(seed, table);
     this.requests = new Requests(seed, this);
     this.seed = seed;
     this.#seedCopy = { ...seed };
+  }
+
+  #countersOf(seed: Seed, counters: KeyTable): Counters {
+    return new Counters({ counters, reservations: new KeyTable(new KeyedHashing(seed)) }, this);
   }
 
   #scratchResults(count: number): Results {

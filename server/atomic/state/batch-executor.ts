@@ -1,4 +1,4 @@
-import { CANCELLED, DONE, MEMORY_FULL } from '../../../proto/counters/results.ts';
+import { CANCELLED, DONE, MEMORY_FULL, RELEASE_PENDING } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { EvaluatedWrites } from './command.ts';
 import type { Counters } from './counters.ts';
@@ -11,6 +11,7 @@ type Tables = {
   readonly counters: Counters;
   readonly requests: Requests;
   readonly sessions: Sessions;
+  readonly hasReleasesPending: boolean;
 };
 
 /** A batch, the index of its log entry, and the position of its first result in `results`. */
@@ -25,6 +26,11 @@ export type Execution = {
 export function executeBatch(tables: Tables, execution: Execution): void {
   const { batch, index, results, at } = execution;
   const { writeId, rows } = batch;
+  // No session or request ID records this, so the sender's next attempt is executed.
+  if (tables.hasReleasesPending && tables.counters.touchesHolds(rows)) {
+    results.reject(at, rows.count, RELEASE_PENDING);
+    return;
+  }
   if (writeId === undefined) {
     executeRequest(tables, execution);
     return;
@@ -52,8 +58,7 @@ export function executeEvaluated(
   const session = sessions.admit(writeId, numbered, index);
   if (session === undefined) return undefined;
   const written = new Results(rows.count);
-  counters.executeTransaction(rows, written, 0);
-  const isDone = written.statuses.every((status) => status === DONE);
+  const isDone = counters.executeAtomically(rows, written, 0, 'atMemoryFull');
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;
   sessions.record(session, numbered);
@@ -65,7 +70,7 @@ function executeRequest({ counters, requests }: Tables, execution: Execution): v
   const { requestId, rows } = batch;
   if (requestId !== undefined && !requests.admit(requestId, batch, results, at)) return;
   const { changes } = counters;
-  if (batch.transaction === true) counters.executeTransaction(rows, results, at);
+  if (batch.transaction === true) counters.executeAtomically(rows, results, at, 'atAnyFailure');
   else counters.execute(new RowReader(rows.bytes), rows.count, results, at);
   if (requestId === undefined) return;
   // A request that only lacked memory is not recorded, so that its retry can succeed.

@@ -1,20 +1,14 @@
 import { Buffer } from 'node:buffer';
-import {
-  INT64_MAX,
-  INT64_MIN,
-  NAME_BYTES_MAX,
-  canonicalKey,
-  type Key,
-} from '../../../proto/counters/operation.ts';
+import { INT64_MAX, INT64_MIN, canonicalKey, type Key } from '../../../proto/counters/operation.ts';
+import { saturatedSum } from '../../../proto/counters/operations/add.ts';
 import type { Field } from '../../../proto/counters/operations/layout.ts';
-import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import { OPERATIONS, type OperationType } from '../../../proto/counters/operations/table.ts';
+import { NANOS_PER_MS, Rate } from '../../../proto/counters/rate.ts';
 import {
   CANCELLED,
   DONE,
-  KEY_ABSENT,
   MEMORY_FULL,
   NOT_APPLIED,
-  NO_TTL,
   OVERFLOW,
   resultAt,
   type ResultColumns,
@@ -29,43 +23,18 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-  SATURATE,
   type Rows,
 } from '../../../proto/counters/rows.ts';
 import { readInt64, readWord } from '../../../proto/counters/words.ts';
 import { fail } from '../../raft/index.ts';
-import { NO_RECORD, logicalBytes } from './key-chunk.ts';
-import type { KeyTable } from './key-table.ts';
-import { KeyVersions } from './key-versions.ts';
-import {
-  INT64_WORDS,
-  KEY_AT,
-  NEVER,
-  WORD_BYTES,
-  expiryOf,
-  isExpired,
-  recordEnd,
-  setExpiry,
-  setHeader,
-  setKey,
-  valueAt,
-} from './record.ts';
+import { CounterCursor, type Environment, type Tables } from './counter-cursor.ts';
+import { logicalBytes } from './key-chunk.ts';
+import type { KeyTable, RecordTable } from './key-table.ts';
+import type { KeyVersions } from './key-versions.ts';
+import { INT64_WORDS, KEY_AT, NEVER, isExpired, keyWords } from './record.ts';
+import { Reservations, reportPlain } from './reservations.ts';
 import { Results } from './results.ts';
-
-/** The part of `KeyTable` that operations use. */
-export type CounterTable = Pick<
-  KeyTable,
-  'size' | 'logicalBytes' | 'found' | 'position' | 'remove'
-> & {
-  find(record: Int32Array): number;
-  put(record: Int32Array): void;
-};
-
-/** The parts of the replicated state that operations depend on. */
-type Environment = {
-  readonly timeMs: number;
-  readonly settings: { readonly memoryBudgetBytes: number } | undefined;
-};
+import { UndoLog } from './undo-log.ts';
 
 export type ReadResult = {
   readonly results: ResultColumns;
@@ -73,6 +42,8 @@ export type ReadResult = {
   readonly hasTtl: boolean;
   /** True if one of the keys will be expired once a stamp of the read's time is applied. */
   readonly isDue: boolean;
+  /** True if reservations hold amounts in one of the keys. */
+  readonly hasHolds: boolean;
 };
 
 const ADD = OPERATIONS.add.layout.field;
@@ -80,33 +51,41 @@ const EXCHANGE = OPERATIONS.exchange.layout.field;
 const COMPARE_EXCHANGE = OPERATIONS.compareExchange.layout.field;
 const DELETE = OPERATIONS.delete.layout.field;
 const EXPIRE = OPERATIONS.expire.layout.field;
+const THROTTLE = OPERATIONS.throttle.layout.field;
 
-/** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
-const PAST = -1;
+/** The rows whose key is not that of a counter. */
+const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
+  'count',
+  'reserve',
+  'settle',
+  'settlement',
+  'extend',
+]);
 
-/** The record that a transaction replaced, or only its key if there was none. */
-type Undo = { readonly record: Int32Array; readonly existed: boolean };
+/** When a unit of rows is undone. */
+type Atomicity = 'atAnyFailure' | 'atMemoryFull';
 
-/** Defines the operations on counters. Executing one outside a transaction allocates nothing. */
-export class Counters<Table extends CounterTable = KeyTable> {
+/** Defines the operations on counters. Executing a plain one outside a transaction allocates nothing. */
+export class Counters<Table extends RecordTable = KeyTable> {
   readonly table: Table;
-  /** Increases whenever an operation stores or removes a counter and is not rolled back. */
-  changes = 0;
-  readonly versions = new KeyVersions();
+  readonly reservationTable: Table;
   readonly #environment: Environment;
-  /** The record of the current operation's key. */
-  readonly #record = new Int32Array(KEY_AT + NAME_BYTES_MAX / WORD_BYTES + INT64_WORDS);
-  /** Offset of the key's record in the table, which may be expired, or `NO_RECORD`. */
-  #storedAt = NO_RECORD;
-  // The counter as the current operation reports it.
-  #exists = false;
-  #low = 0;
-  #high = 0;
-  #expiresAt = NEVER;
+  readonly #undo = new UndoLog();
+  /** The counter of the current operation. */
+  readonly #current: CounterCursor;
+  readonly #reservations: Reservations;
 
-  constructor(table: Table, environment: Environment) {
-    this.table = table;
+  constructor(tables: Tables<Table>, environment: Environment) {
+    this.table = tables.counters;
+    this.reservationTable = tables.reservations;
     this.#environment = environment;
+    this.#current = new CounterCursor(tables, environment, this.#undo);
+    this.#reservations = new Reservations({
+      table: tables.reservations,
+      counter: this.#current,
+      environment,
+      undo: this.#undo,
+    });
   }
 
   /** Number of keys, including expired ones that have not been swept. */
@@ -114,46 +93,87 @@ export class Counters<Table extends CounterTable = KeyTable> {
     return this.table.size;
   }
 
+  /** Increases whenever an operation changes a counter or a reservation and is not undone. */
+  get changes(): number {
+    return this.#current.changes;
+  }
+
+  get versions(): KeyVersions {
+    return this.#current.versions;
+  }
+
   /** Executes the next `count` rows, and writes their results from `at`. */
   execute(row: RowReader, count: number, results: Results, at: number): void {
     checkCapacity(results, at, count);
-    for (let index = 0; index < count; index++) {
+    for (let index = 0; index < count;) {
       if (!row.next()) fail(`the batch has only ${index} of ${count} rows`);
+      const { parts } = row;
       if (row.has(LINKED)) {
         const linked = linkedRows(row, count - index);
-        this.#executeAtomically(linked, results, at + index, (status) => status === MEMORY_FULL);
-        index += linked.count - 1;
+        this.executeAtomically(linked, results, at + index, 'atMemoryFull');
+        index += linked.count;
       } else {
-        this.#find(row);
-        this.#report(results, at + index, this.#apply(row));
+        this.#run(row, results, at + index);
+        index += 1 + parts;
       }
     }
   }
 
-  /** Executes all rows or, if one of them fails, none. */
-  executeTransaction(rows: Rows, results: Results, at: number): void {
+  /** Executes all rows or none. Returns whether it has executed them. */
+  executeAtomically(rows: Rows, results: Results, at: number, atomicity: Atomicity): boolean {
     checkCapacity(results, at, rows.count);
-    this.#executeAtomically(rows, results, at, (status) => status !== DONE);
+    const { changes } = this;
+    const start = this.#undo.begin();
+    let index = 0;
+    for (const row = new RowReader(rows.bytes); row.next();) {
+      const end = index + 1 + row.parts;
+      const status = this.#run(row, results, at + index);
+      if (atomicity === 'atAnyFailure' ? status !== DONE : status === MEMORY_FULL) {
+        this.#undo.end(start, 'undo');
+        this.#current.changes = changes;
+        this.#cancel(rows, results, at, { from: index, to: end });
+        return false;
+      }
+      index = end;
+    }
+    this.#undo.end(start, 'keep');
+    checkCount(rows, index);
+    return true;
+  }
+
+  /** Ends expired reservations; see `dueReservations`. */
+  expireReservations(records: readonly Int32Array[]): void {
+    for (const record of records) this.#reservations.expire(record);
+  }
+
+  /** Whether the result of a row could depend on an amount that a reservation holds. */
+  touchesHolds({ bytes }: Rows): boolean {
+    for (const row = new RowReader(bytes); row.next();) {
+      if (WITHOUT_COUNTER.has(row.layout.type)) continue;
+      this.#current.find(row);
+      if (this.#current.holds > 0) return true;
+    }
+    return false;
   }
 
   /** Reads the keys of `rows`. Remaining TTLs count from `nowMs` and are at least 1 ms. */
   read(rows: Rows, nowMs: number): ReadResult {
+    const current = this.#current;
     const results = new Results(rows.count);
     const timeMs = Math.max(nowMs, this.#environment.timeMs);
     let hasTtl = false;
     let isDue = false;
+    let hasHolds = false;
     let index = 0;
     for (const row = new RowReader(rows.bytes); row.next(); index++) {
-      this.#find(row);
       if (!row.layout.isRead) fail(`row ${index} of a read is the write ${row.layout.type}`);
-      const status = this.#apply(row);
-      results.set(index, status, this.#low, this.#high);
-      results.setTtl(index, this.#ttl(timeMs));
-      hasTtl ||= this.#expiresAt !== NEVER;
-      isDue ||= isExpired(this.#expiresAt, timeMs);
+      current.report(results, index, this.#run(row, results, index), timeMs);
+      hasTtl ||= current.expiresAt !== NEVER;
+      isDue ||= isExpired(current.expiresAt, timeMs);
+      hasHolds ||= current.holds > 0;
     }
     checkCount(rows, index);
-    return { results: results.columns(0, rows.count), hasTtl, isDue };
+    return { results: results.columns(0, rows.count), hasTtl, isDue, hasHolds };
   }
 
   /** Returns the value of a key, or undefined if it is absent. */
@@ -169,37 +189,30 @@ export class Counters<Table extends CounterTable = KeyTable> {
     this.execute(row, 1, new Results(1), 0);
   }
 
-  /** Executes the rows, and undoes all of them at the first status that `aborts`. */
-  #executeAtomically(
-    rows: Rows,
-    results: Results,
-    at: number,
-    aborts: (status: number) => boolean,
-  ): void {
-    const { changes } = this;
-    const undoLog: Undo[] = [];
-    for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
-      this.#find(row);
-      undoLog.push(this.#undo());
-      const status = this.#apply(row);
-      this.#report(results, index, status);
-      if (!aborts(status)) continue;
-      this.#rollBack(undoLog);
-      this.changes = changes;
-      this.#cancel(rows, results, at, index);
-      return;
+  /** Executes a row with its parts, writes their results, and returns the status. */
+  #run(row: RowReader, results: Results, at: number): number {
+    const { type } = row.layout;
+    if (type === 'reserve' || type === 'settle' || type === 'extend') {
+      const { changes } = this;
+      const status = this.#reservations[type](row, results, at);
+      if (status !== DONE) this.#current.changes = changes;
+      return status;
     }
-    checkCount(rows, undoLog.length);
+    if (type === 'hold' || type === 'settlement') fail(`a ${type} row is not part of an operation`);
+    this.#current.find(row);
+    const status = this.#apply(type, row);
+    this.#current.report(results, at, status);
+    return status;
   }
 
-  #apply(row: RowReader): number {
-    switch (row.layout.type) {
+  #apply(type: OperationType | 'count', row: RowReader): number {
+    switch (type) {
       case 'get':
         return DONE;
       case 'add':
-        return row.has(SATURATE) ? this.#addSaturating(row) : this.#add(row);
+        return row.hasField(ADD.saturate) ? this.#addSaturating(row) : this.#add(row);
       case 'exchange':
-        if (row.hasField(EXCHANGE.ifAbsent) && this.#exists) return NOT_APPLIED;
+        if (row.hasField(EXCHANGE.ifAbsent) && this.#current.exists) return NOT_APPLIED;
         return this.#exchange(row, EXCHANGE.value);
       case 'compareExchange':
         if (!this.#matches(row, COMPARE_EXCHANGE.expectedValue)) return NOT_APPLIED;
@@ -208,172 +221,140 @@ export class Counters<Table extends CounterTable = KeyTable> {
         return this.#delete(row);
       case 'expire':
         return this.#expire(row);
+      case 'throttle':
+        return this.#throttle(row);
       case 'count':
         return this.#count();
     }
   }
 
   #add(row: RowReader): number {
+    const current = this.#current;
     const deltaAt = row.offsetOf(ADD.delta);
     const deltaHigh = readWord(row.bytes, deltaAt + 4);
-    const low = (this.#low + readWord(row.bytes, deltaAt)) | 0;
-    const carry = low >>> 0 < this.#low >>> 0 ? 1 : 0;
-    const high = (this.#high + deltaHigh + carry) | 0;
+    const low = (current.low + readWord(row.bytes, deltaAt)) | 0;
+    const carry = low >>> 0 < current.low >>> 0 ? 1 : 0;
+    const high = (current.high + deltaHigh + carry) | 0;
     // The sum overflows if its sign differs from the signs of both operands.
-    if (((this.#high ^ high) & (deltaHigh ^ high)) < 0) return OVERFLOW;
+    if (((current.high ^ high) & (deltaHigh ^ high)) < 0) return OVERFLOW;
     if (row.hasField(ADD.min) && compareToField(low, high, row, ADD.min) < 0) return NOT_APPLIED;
     if (row.hasField(ADD.max) && compareToField(low, high, row, ADD.max) > 0) return NOT_APPLIED;
-    return this.#storeSum(row, low, high);
-  }
-
-  #addSaturating(row: RowReader): number {
-    const min = row.int64(ADD.min) ?? INT64_MIN;
-    const max = row.int64(ADD.max) ?? INT64_MAX;
-    const value = (BigInt(this.#high) << 32n) | BigInt(this.#low >>> 0);
-    let sum = value + readInt64(row.bytes, row.offsetOf(ADD.delta));
-    if (sum < min) sum = min;
-    if (sum > max) sum = max;
-    if (sum - value < INT64_MIN || sum - value > INT64_MAX) return OVERFLOW;
-    return this.#storeSum(row, Number(BigInt.asIntN(32, sum)), Number(sum >> 32n));
-  }
-
-  #storeSum(row: RowReader, low: number, high: number): number {
-    const keepsTtl = this.#expiresAt !== NEVER && !row.has(REPLACE_TTL);
-    const expiresAt = keepsTtl ? this.#expiresAt : this.#expiryFrom(row);
-    if (!this.#store(low, high, expiresAt)) return MEMORY_FULL;
-    this.#exists = true;
-    this.#low = low;
-    this.#high = high;
-    this.#expiresAt = expiresAt;
+    if (!this.#storeSum(row, low, high)) return MEMORY_FULL;
+    current.low = low;
+    current.high = high;
     return DONE;
   }
 
+  #addSaturating(row: RowReader): number {
+    const { value } = this.#current;
+    const delta = readInt64(row.bytes, row.offsetOf(ADD.delta));
+    const sum = saturatedSum(value, { delta, min: row.int64(ADD.min), max: row.int64(ADD.max) });
+    if (sum - value < INT64_MIN || sum - value > INT64_MAX) return OVERFLOW;
+    const isStored = this.#storeSum(row, Number(BigInt.asIntN(32, sum)), Number(sum >> 32n));
+    return isStored ? DONE : MEMORY_FULL;
+  }
+
+  #storeSum(row: RowReader, low: number, high: number): boolean {
+    const current = this.#current;
+    const keepsTtl = current.expiresAt !== NEVER && !row.has(REPLACE_TTL);
+    const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
+    if (!current.store(low, high, expiresAt)) return false;
+    current.exists = true;
+    current.expiresAt = expiresAt;
+    return true;
+  }
+
   #exchange(row: RowReader, value: Field): number {
-    if (row.has(IF_EXISTS) && !this.#exists) return NOT_APPLIED;
+    const current = this.#current;
+    if (row.has(IF_EXISTS) && !current.exists) return NOT_APPLIED;
     const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
-    const expiresAt = keepsTtl ? this.#expiresAt : this.#expiryFrom(row);
+    const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
     const at = row.offsetOf(value);
     const low = readWord(row.bytes, at);
     const high = readWord(row.bytes, at + 4);
-    return this.#store(low, high, expiresAt) ? DONE : MEMORY_FULL;
+    // The new value does not contain the held amounts, so they must not be returned from it.
+    current.holds = 0;
+    return current.store(low, high, expiresAt) ? DONE : MEMORY_FULL;
   }
 
   #delete(row: RowReader): number {
     const { expectedValue } = DELETE;
     if (row.hasField(expectedValue) && !this.#matches(row, expectedValue)) return NOT_APPLIED;
-    this.#remove();
+    this.#current.remove();
     return DONE;
   }
 
   #expire(row: RowReader): number {
-    if (!this.#exists) return DONE;
+    const current = this.#current;
+    if (!current.exists) return DONE;
     const { timeMs } = this.#environment;
-    const remainingMs = this.#expiresAt === NEVER ? Infinity : this.#expiresAt - timeMs;
+    const remainingMs = current.expiresAt === NEVER ? Infinity : current.expiresAt - timeMs;
     if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
-    const expiresAt = this.#expiryFrom(row);
-    this.#store(this.#low, this.#high, expiresAt);
-    this.#expiresAt = expiresAt;
+    const expiresAt = current.expiryFrom(row);
+    current.store(current.low, current.high, expiresAt);
+    current.expiresAt = expiresAt;
     return DONE;
+  }
+
+  /** The counter is the group time at which the bucket is full, in nanoseconds, and expires then. */
+  #throttle(row: RowReader): number {
+    const current = this.#current;
+    const { timeMs } = this.#environment;
+    const cost = readInt64(row.bytes, row.offsetOf(THROTTLE.cost));
+    const rate = new Rate({
+      count: readInt64(row.bytes, row.offsetOf(THROTTLE.count)),
+      periodMs: row.duration(THROTTLE.periodMs) ?? 1,
+      burst: row.int64(THROTTLE.burst),
+    });
+    const debtNs = this.#reportDebt();
+    if (!rate.fillsInTime) return OVERFLOW;
+    if (cost === 0n) return DONE;
+    const nextDebtNs = rate.take(debtNs, cost);
+    if (nextDebtNs === undefined) return NOT_APPLIED;
+    const expiresAt = timeMs + Rate.millisecondsOf(nextDebtNs);
+    current.holds = 0;
+    current.value = BigInt(timeMs) * NANOS_PER_MS + nextDebtNs;
+    const isStored = current.store(current.low, current.high, expiresAt);
+    current.value = isStored ? nextDebtNs : debtNs;
+    if (!isStored) return MEMORY_FULL;
+    current.exists = true;
+    current.expiresAt = expiresAt;
+    return DONE;
+  }
+
+  /** Reports the time until the bucket is full in place of the current key's value, and returns it. */
+  #reportDebt(): bigint {
+    const debtNs = this.#current.value - BigInt(this.#environment.timeMs) * NANOS_PER_MS;
+    return (this.#current.value = debtNs > 0n ? debtNs : 0n);
   }
 
   /** Reports the number of keys in place of the current key's value. */
   #count(): number {
-    this.#exists = true;
-    this.#low = this.table.size | 0;
-    this.#high = 0;
-    this.#expiresAt = NEVER;
+    const current = this.#current;
+    current.exists = true;
+    current.low = this.table.size | 0;
+    current.high = 0;
+    current.expiresAt = NEVER;
+    current.holds = 0;
     return DONE;
   }
 
   #matches(row: RowReader, expected: Field): boolean {
-    return compareToField(this.#low, this.#high, row, expected) === 0;
+    return compareToField(this.#current.low, this.#current.high, row, expected) === 0;
   }
 
-  #expiryFrom({ ttlMs }: RowReader): number {
-    if (ttlMs === undefined) return NEVER;
-    return ttlMs === 0 ? PAST : this.#environment.timeMs + ttlMs;
-  }
-
-  /** Makes the row's key the current one. An expired key is absent. */
-  #find(row: RowReader): void {
-    const { table } = this;
-    setHeader(this.#record, row.hasName ? row.keyLength : 0, INT64_WORDS);
-    setKey(this.#record, row.bytes, row.keyAt, row.keyLength);
-    const at = table.find(this.#record);
-    const words = table.found;
-    this.#storedAt = at;
-    this.#exists = at !== NO_RECORD && !isExpired(expiryOf(words, at), this.#environment.timeMs);
-    if (this.#exists) {
-      const value = valueAt(words, at);
-      this.#low = words[value] ?? 0;
-      this.#high = words[value + 1] ?? 0;
-      this.#expiresAt = expiryOf(words, at);
-    } else {
-      this.#low = 0;
-      this.#high = 0;
-      this.#expiresAt = NEVER;
-    }
-  }
-
-  /** Stores the current key. Returns false if it needs a new record that exceeds the budget. */
-  #store(low: number, high: number, expiresAt: number): boolean {
-    if (expiresAt === PAST) {
-      this.#remove();
-      return true;
-    }
-    const record = this.#record;
-    const value = valueAt(record, 0);
-    if (this.#storedAt === NO_RECORD) {
-      const bytes = this.table.logicalBytes + logicalBytes(1, value + INT64_WORDS);
-      if (bytes > (this.#environment.settings?.memoryBudgetBytes ?? Infinity)) return false;
-    }
-    setExpiry(record, 0, expiresAt);
-    record[value] = low;
-    record[value + 1] = high;
-    this.table.put(record);
-    this.versions.recordWrite(this.table);
-    this.changes++;
-    return true;
-  }
-
-  #remove(): void {
-    if (!this.#exists) return;
-    this.table.remove();
-    this.versions.recordWrite(this.table);
-    this.changes++;
-  }
-
-  #report(results: Results, at: number, status: number): void {
-    results.set(at, status, this.#low, this.#high);
-    results.setTtl(at, this.#ttl(this.#environment.timeMs));
-  }
-
-  #ttl(timeMs: number): number {
-    if (!this.#exists) return KEY_ABSENT;
-    return this.#expiresAt === NEVER ? NO_TTL : Math.max(1, this.#expiresAt - timeMs);
-  }
-
-  #undo(): Undo {
-    const existed = this.#storedAt !== NO_RECORD;
-    const words = existed ? this.table.found : this.#record;
-    const at = existed ? this.#storedAt : 0;
-    return { record: words.slice(at, recordEnd(words, at)), existed };
-  }
-
-  #rollBack(undoLog: readonly Undo[]): void {
-    for (const { record, existed } of undoLog.toReversed()) {
-      this.table.find(record);
-      if (existed) this.table.put(record);
-      else this.table.remove();
-    }
-  }
-
-  /** Reports the current state of the keys of all operations except the one that failed. */
-  #cancel(rows: Rows, results: Results, at: number, failedAt: number): void {
-    for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
-      if (index === failedAt) continue;
-      this.#find(row);
-      this.#report(results, index, CANCELLED);
+  /** Reports the current state of the keys of all rows except those of the operation that failed. */
+  #cancel(rows: Rows, results: Results, at: number, failed: { from: number; to: number }): void {
+    for (let row = new RowReader(rows.bytes), index = 0; row.next(); index++) {
+      const { type } = row.layout;
+      if (index >= failed.from && index < failed.to) continue;
+      if (WITHOUT_COUNTER.has(type)) {
+        reportPlain(results, at + index, CANCELLED);
+        continue;
+      }
+      this.#current.find(row);
+      if (type === 'throttle') this.#reportDebt();
+      this.#current.report(results, at + index, CANCELLED);
     }
   }
 }
@@ -381,11 +362,8 @@ export class Counters<Table extends CounterTable = KeyTable> {
 /** Returns how many bytes a counter with this key counts towards the memory budget. */
 export function counterBytes(key: Key): number {
   const canonical = canonicalKey(key);
-  const keyWords =
-    typeof canonical === 'bigint'
-      ? INT64_WORDS
-      : Math.ceil(Buffer.byteLength(canonical) / WORD_BYTES);
-  return logicalBytes(1, KEY_AT + keyWords + INT64_WORDS);
+  const nameBytes = typeof canonical === 'bigint' ? 0 : Buffer.byteLength(canonical);
+  return logicalBytes(1, KEY_AT + keyWords(nameBytes) + INT64_WORDS);
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */
@@ -397,11 +375,20 @@ function checkCount({ count }: Rows, rowsRead: number): void {
   if (rowsRead !== count) fail(`the batch has ${rowsRead} rows, but its count is ${count}`);
 }
 
-/** Advances `row` to the last of at most `countMax` linked rows, and returns all of them. */
+/**
+ * Advances `row` to the last of at most `countMax` linked rows, and returns all of them. The parts of
+ * a row stay with it.
+ */
 function linkedRows(row: RowReader, countMax: number): Rows {
   const { startAt } = row;
   let count = 1;
-  while (count < countMax && row.has(LINKED) && row.next()) count++;
+  for (
+    let { parts } = row;
+    count < countMax && (parts > 0 || row.has(LINKED)) && row.next();
+    count++
+  ) {
+    parts = parts > 0 ? parts - 1 : row.parts;
+  }
   return { bytes: row.bytes.subarray(startAt, row.endAt), count };
 }
 

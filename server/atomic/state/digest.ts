@@ -40,6 +40,7 @@ export class TableDigest {
 
 export type StateDigests = {
   readonly counters: TableDigest;
+  readonly reservations: TableDigest;
   readonly requests: TableDigest;
   readonly sessions: SessionDigest;
 };
@@ -55,7 +56,7 @@ export type StateScalars = {
 /** Returns the 64-bit hash of a whole state. Snapshots contain it, so it must never change. */
 export function combinedHash(digests: StateDigests, scalars: StateScalars): bigint {
   const { seed, settings, timeMs } = scalars;
-  const { counters, requests } = digests;
+  const { counters, reservations, requests } = digests;
   const { sessionHash, resultHash, clients, members } = digests.sessions;
   const combined = new StateHash(COMBINED_HASH_SEED);
   // The last word of each item identifies the part of the state.
@@ -65,6 +66,9 @@ export function combinedHash(digests: StateDigests, scalars: StateScalars): bigi
   combined.add(members.sessions, members.results, 0, 3);
   combined.add(requests.hash.low, requests.hash.high, requests.size, 4);
   combined.add(seed.low, seed.high, 0, 5);
+  if (reservations.size > 0) {
+    combined.add(reservations.hash.low, reservations.hash.high, reservations.size, -1);
+  }
   const numbers = [timeMs];
   if (settings !== undefined) {
     numbers.push(settings.memoryBudgetBytes, settings.requestWindowMs, settings.requestBytesMax);

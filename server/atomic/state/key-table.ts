@@ -29,6 +29,15 @@ const DEPTH_MAX = 20;
 /** The hash positions from `from` up to but excluding `to`, both from 0 to 2^32. */
 export type PositionRange = { readonly from: number; readonly to: number };
 
+/** The part of `KeyTable` that operations use. */
+export type RecordTable = Pick<
+  KeyTable,
+  'size' | 'logicalBytes' | 'found' | 'position' | 'remove'
+> & {
+  find(record: Int32Array): number;
+  put(record: Int32Array): void;
+};
+
 /** A point-in-time view of a table, unaffected by later writes. Release it after use. */
 export type FrozenTable = {
   /** Sorted by position. */
@@ -54,6 +63,8 @@ export class KeyTable {
   readonly #frozen = new Set<number>();
   /** Version of the newest open snapshot. Older chunks are copied before a write. */
   #protectedVersion = 0;
+  /** No record expires before this time. */
+  #earliestExpiry = Infinity;
   // The result of the last `find`.
   #hash = 0;
   #chunk: KeyChunk;
@@ -137,6 +148,7 @@ export class KeyTable {
       this.digest.countIndexed(this.#hash, 1);
     }
     this.digest.count(words, at, 1);
+    this.#earliestExpiry = Math.min(this.#earliestExpiry, this.#chunk.earliestExpiry);
   }
 
   /** Stores a record, replacing any record with the same key. */
@@ -162,6 +174,28 @@ export class KeyTable {
       position = endOf(this.#chunk, position);
     }
     return before - this.digest.size;
+  }
+
+  /**
+   * Generates copies of the records that are expired at `timeMs`, by position and then by key. The
+   * table must not change meanwhile.
+   */
+  *expired(timeMs: number): Generator<Int32Array> {
+    if (timeMs < this.#earliestExpiry) return;
+    let earliest = Infinity;
+    for (const chunk of this.chunks()) {
+      if (chunk.earliestExpiry <= timeMs) {
+        for (const at of expiredIn(chunk, timeMs))
+          yield chunk.words.slice(at, recordEnd(chunk.words, at));
+      }
+      earliest = Math.min(earliest, chunk.earliestExpiry);
+    }
+    this.#earliestExpiry = earliest;
+  }
+
+  /** Whether a record is expired at `timeMs`. */
+  hasExpired(timeMs: number): boolean {
+    return timeMs >= this.#earliestExpiry && this.expired(timeMs).next().done !== true;
   }
 
   /** Generates the chunks in order, starting with the one that holds the position `from`. */
@@ -262,6 +296,25 @@ export class KeyTable {
     }
     this.#chunk = this.#chunkOf(this.#hash);
   }
+}
+
+/** Returns the offsets of the expired records in order, and makes `earliestExpiry` exact. */
+function expiredIn(chunk: KeyChunk, timeMs: number): number[] {
+  const { words } = chunk;
+  const slots: number[] = [];
+  let earliest = Infinity;
+  for (let slot = 0; slot < chunk.slotCount; slot++) {
+    const at = chunk.recordAt(slot);
+    const expiresAt = at === NO_RECORD ? NEVER : expiryOf(words, at);
+    if (expiresAt === NEVER) continue;
+    earliest = Math.min(earliest, expiresAt);
+    if (expiresAt <= timeMs) slots.push(slot);
+  }
+  chunk.earliestExpiry = earliest;
+  const order = (first: number, second: number): number =>
+    (chunk.hashAt(first) >>> 0) - (chunk.hashAt(second) >>> 0) ||
+    compareKeys(words, chunk.recordAt(first), words, chunk.recordAt(second));
+  return slots.sort(order).map((slot) => chunk.recordAt(slot));
 }
 
 /** Returns the first position after the chunk that holds `position`. */

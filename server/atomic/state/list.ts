@@ -1,6 +1,16 @@
-import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
+import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
 import type { KeyTable } from './key-table.ts';
-import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from './record.ts';
+import {
+  NEVER,
+  expiryOf,
+  int64At,
+  isExpired,
+  keyText,
+  recordEnd,
+  valueAt,
+  WORD_BYTES,
+} from './record.ts';
+import { describeReservation } from './reservation-record.ts';
 import type { Settings } from './settings.ts';
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */
@@ -10,37 +20,65 @@ const NAMES_LENGTH_MAX = 65_536;
 
 type View = { readonly settings: Settings | undefined; readonly timeMs: number };
 
+/** Returns the live counters with the prefix. */
+export function listCounters(table: KeyTable, query: ListQuery, view: View): CounterPage {
+  const counters: CounterPage['counters'][number][] = [];
+  const nextPosition = visitPage(table, query, view, (name, words, at) => {
+    const expiresAt = expiryOf(words, at);
+    const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
+    counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+    return name.length;
+  });
+  return { counters, nextPosition };
+}
+
+/** Returns the live reservations whose IDs have the prefix. */
+export function listReservations(table: KeyTable, query: ListQuery, view: View): ReservationPage {
+  const reservations: ReservationPage['reservations'][number][] = [];
+  const nextPosition = visitPage(table, query, view, (_id, words, at) => {
+    // The record of the last generation does not expire.
+    if (expiryOf(words, at) !== NEVER)
+      reservations.push(describeReservation(words, at, view.timeMs));
+    return (recordEnd(words, at) - at) * WORD_BYTES;
+  });
+  return { reservations, nextPosition };
+}
+
 /**
- * Returns the live counters with the prefix, in hash order.
+ * Visits the live records with the prefix in hash order, and returns the position of the next page.
+ * `visit` returns the length of the names that it has kept.
  *
  * The first `configure` entry changes that order for imported counters. Pages therefore end between
  * pairs of positions, and the lowest bit of `nextPosition` is set before that entry. A scan that
  * crosses it starts again, so it repeats keys instead of missing them.
  */
-export function listPage(table: KeyTable, query: ListQuery, view: View): CounterPage {
+function visitPage(
+  table: KeyTable,
+  query: ListQuery,
+  view: View,
+  visit: (name: string, words: Int32Array, at: number) => number,
+): number | undefined {
   const orderBit = view.settings === undefined ? 1 : 0;
   const from = query.position % 2 === orderBit ? query.position - orderBit : 0;
-  const counters: CounterPage['counters'][number][] = [];
+  let visited = 0;
   let examined = 0;
   let namesLength = 0;
   let previousPair = -1;
   for (const { pair, words, at } of recordsFrom(table, from)) {
     const isFull =
-      counters.length >= Math.max(1, query.pageSize) ||
+      visited >= Math.max(1, query.pageSize) ||
       examined >= EXAMINED_MAX ||
       namesLength >= NAMES_LENGTH_MAX;
-    if (isFull && pair !== previousPair) return { counters, nextPosition: pair * 2 + orderBit };
+    if (isFull && pair !== previousPair) return pair * 2 + orderBit;
     previousPair = pair;
     examined++;
-    const expiresAt = expiryOf(words, at);
-    if (isExpired(expiresAt, view.timeMs)) continue;
+    if (isExpired(expiryOf(words, at), view.timeMs)) continue;
     const name = keyText(words, at);
     if (!name.startsWith(query.prefix)) continue;
-    const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
-    namesLength += name.length;
-    counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+    visited++;
+    namesLength += visit(name, words, at);
   }
-  return { counters, nextPosition: undefined };
+  return undefined;
 }
 
 function* recordsFrom(

@@ -6,6 +6,7 @@
 // words (22 bits). An ID takes two words. A name is padded with zeros to whole words. Snapshots
 // contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
+import type { RowReader } from '../../../proto/counters/row-reader.ts';
 import { readWord, writeWord } from '../../../proto/counters/words.ts';
 import { fail } from '../../raft/index.ts';
 
@@ -31,8 +32,22 @@ export function nameLength(words: Int32Array, at: number): number {
 
 /** Returns the offset of the record's value in `words`. */
 export function valueAt(words: Int32Array, at: number): number {
-  const length = nameLength(words, at);
-  return at + KEY_AT + (length === 0 ? INT64_WORDS : (length + 3) >> 2);
+  return at + KEY_AT + keyWords(nameLength(words, at));
+}
+
+/** Returns the words of a key whose name has this length, which is 0 for an ID. */
+export function keyWords(nameBytes: number): number {
+  return nameBytes === 0 ? INT64_WORDS : (nameBytes + 3) >> 2;
+}
+
+/** Reads a number from 0 to 2^53 - 1 from two words. */
+export function numberAt(words: Int32Array, at: number): number {
+  return (words[at + 1] ?? 0) * TWO_32 + ((words[at] ?? 0) >>> 0);
+}
+
+export function setNumber(words: Int32Array, at: number, value: number): void {
+  words[at] = value | 0;
+  words[at + 1] = Math.floor(value / TWO_32);
 }
 
 /** Returns the offset of the first word after the record. */
@@ -42,12 +57,11 @@ export function recordEnd(words: Int32Array, at: number): number {
 
 /** Returns the group time at which the record expires, or `NEVER`. */
 export function expiryOf(words: Int32Array, at: number): number {
-  return (words[at + 2] ?? 0) * TWO_32 + ((words[at + 1] ?? 0) >>> 0);
+  return numberAt(words, at + 1);
 }
 
 export function setExpiry(words: Int32Array, at: number, expiresAt: number): void {
-  words[at + 1] = expiresAt | 0;
-  words[at + 2] = Math.floor(expiresAt / TWO_32);
+  setNumber(words, at + 1, expiresAt);
 }
 
 export function isExpired(expiresAt: number, timeMs: number): boolean {
@@ -72,6 +86,12 @@ export function setKey(words: Int32Array, bytes: Uint8Array, from: number, lengt
   let at = from;
   for (; at + WORD_BYTES <= end; at += WORD_BYTES) words[to++] = readWord(bytes, at);
   if (at < end) words[to] = readWord(bytes, at) & ((1 << (8 * (end - at))) - 1);
+}
+
+/** Gives the record at the start of `words` the key of a row. */
+export function setRowKey(words: Int32Array, row: RowReader, valueWords: number): void {
+  setHeader(words, row.hasName ? row.keyLength : 0, valueWords);
+  setKey(words, row.bytes, row.keyAt, row.keyLength);
 }
 
 /** Returns the record's name, or the decimal form of its ID. */

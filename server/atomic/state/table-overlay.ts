@@ -1,14 +1,13 @@
 import { Buffer } from 'node:buffer';
-import type { CounterTable } from './counters.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
-import type { KeyTable } from './key-table.ts';
+import type { KeyTable, RecordTable } from './key-table.ts';
 import { KEY_AT, WORD_BYTES, expiryOf, nameLength, recordEnd, valueAt } from './record.ts';
 
 /** The offset of the record in a change, because 0 is `NO_RECORD`. */
-export const RECORD_AT = 1;
+const RECORD_AT = 1;
 
 /** A write to an overlay. */
-export type Change = {
+type Change = {
   /** Identifies the key. */
   readonly id: string;
   /** Holds the record that was stored or removed, at `RECORD_AT`. */
@@ -25,7 +24,7 @@ export type Change = {
  * A table with uncommitted changes. It never writes to its base, which must not change while the
  * overlay is in use. `rollBack` also recovers from a method that was interrupted.
  */
-export class TableOverlay implements CounterTable {
+export class TableOverlay implements RecordTable {
   found: Int32Array;
   /** The latest expiry time of the base's records that were looked up, up to `timeMs`. */
   lastExpiryMs = 0;
@@ -84,12 +83,12 @@ export class TableOverlay implements CounterTable {
   }
 
   put(words: Int32Array): void {
-    this.#record(words, 0, this.#foundAt === NO_RECORD ? 1 : 0);
+    this.#record(words, 0, false);
   }
 
   remove(): void {
     const at = this.#foundAt;
-    if (at !== NO_RECORD) this.#record(this.found, at, -1);
+    if (at !== NO_RECORD) this.#record(this.found, at, true);
   }
 
   /** Undoes the changes since `mark`. */
@@ -100,26 +99,21 @@ export class TableOverlay implements CounterTable {
     }
   }
 
-  /** Returns the last change to each key between two marks. */
-  changesBetween(from: number, to: number): Change[] {
-    const changes = new Map<string, Change>();
-    for (const change of this.#journal.slice(from, to)) changes.set(change.id, change);
-    return [...changes.values()];
-  }
-
-  /** @param added - by how much the number of records changes. */
-  #record(source: Int32Array, at: number, added: -1 | 0 | 1): void {
+  #record(source: Int32Array, at: number, isRemoval: boolean): void {
     const length = recordEnd(source, at) - at;
     const words = new Int32Array(RECORD_AT + length);
     for (let n = 0; n < length; n++) words[RECORD_AT + n] = source[at + n] ?? 0;
     const id = this.#id;
+    const oldLength =
+      this.#foundAt === NO_RECORD ? 0 : recordEnd(this.found, this.#foundAt) - this.#foundAt;
+    const added = Number(!isRemoval) - Number(oldLength > 0);
     const change: Change = {
       id,
       words,
-      isRemoval: added < 0,
+      isRemoval,
       previous: this.#latest.get(id),
       size: this.size + added,
-      logicalBytes: this.logicalBytes + added * logicalBytes(1, length),
+      logicalBytes: this.logicalBytes + logicalBytes(added, (isRemoval ? 0 : length) - oldLength),
     };
     this.#journal.push(change);
     this.#latest.set(id, change);

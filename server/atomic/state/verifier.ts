@@ -18,16 +18,18 @@ export type ExpectedState = {
   readonly scalars: StateScalars;
   readonly hasIntactScalars: boolean;
   readonly counters: ExpectedTable;
+  readonly reservations: ExpectedTable;
   readonly requests: ExpectedTable;
 };
 
 export function expectedState(state: AtomicState): ExpectedState {
-  const { counters, requests } = state.digests();
+  const { counters, reservations, requests } = state.digests();
   return {
     hash: state.hash(),
     scalars: state.scalars(),
     hasIntactScalars: state.hasIntactScalars(),
     counters: copyOf(counters),
+    reservations: copyOf(reservations),
     requests: copyOf(requests),
   };
 }
@@ -44,12 +46,14 @@ function copyOf({ hashing, words, expiring, indexSum }: TableDigest): ExpectedTa
 export class StateVerifier {
   readonly sessions = new SessionDigest();
   readonly counters: TableVerifier;
+  readonly reservations: TableVerifier;
   readonly requests: TableVerifier;
   readonly #expected: ExpectedState;
 
   constructor(expected: ExpectedState) {
     this.#expected = expected;
     this.counters = new TableVerifier('counters', expected.counters);
+    this.reservations = new TableVerifier('reservations', expected.reservations);
     this.requests = new TableVerifier('request IDs', expected.requests);
   }
 
@@ -60,8 +64,9 @@ export class StateVerifier {
     }
     const { sessions } = this;
     const counters = this.counters.finish();
+    const reservations = this.reservations.finish();
     const requests = this.requests.finish();
-    const actual = combinedHash({ counters, requests, sessions }, scalars);
+    const actual = combinedHash({ counters, reservations, requests, sessions }, scalars);
     if (actual === hash) return;
     throw new CorruptStateError(`its hash is ${actual.toString(16)}, not ${hash.toString(16)}`);
   }

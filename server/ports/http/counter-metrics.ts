@@ -23,7 +23,7 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
   ['atomic_expiring_counters', 'Keys that have a TTL.', (state) => state.usage().expiringKeys],
   [
     'atomic_memory_used_bytes',
-    'Logical size of the keys, which the memory budget limits.',
+    'Logical size of the keys and reservations, which the memory budget limits.',
     (state) => state.usage().keyBytes,
   ],
   [
@@ -35,6 +35,16 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
     'atomic_memory_allocated_bytes',
     'Memory that this member has allocated for keys and request IDs.',
     (state) => state.usage().allocatedBytes,
+  ],
+  [
+    'atomic_reservations',
+    'Reservations that have not ended.',
+    (state) => state.usage().reservations,
+  ],
+  [
+    'atomic_reservation_used_bytes',
+    'Logical size of the reservations. It is part of atomic_memory_used_bytes.',
+    (state) => state.usage().reservationBytes,
   ],
   ['atomic_request_ids', 'Remembered request IDs.', (state) => state.usage().requestIds],
   [

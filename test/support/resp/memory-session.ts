@@ -4,6 +4,7 @@ import { withRelativeTimes } from '../../../server/atomic/service/absolute-times
 import { Counters } from '../../../server/atomic/state/counters.ts';
 import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
 import { KeyTable } from '../../../server/atomic/state/key-table.ts';
+import { dueReservations } from '../../../server/atomic/state/reservations.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Batch } from '../../../server/ports/resp/batch.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
@@ -16,13 +17,15 @@ import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
 
+const newTable = (): KeyTable => new KeyTable(new KeyedHashing({ low: 1, high: 2 }));
+
 /** One connection's parser and commands on real counters, without a group and with manual clocks. */
 export class MemorySession {
   readonly state = {
     timeMs: 1,
     settings: { memoryBudgetBytes: Infinity, requestWindowMs: 0, requestBytesMax: 0 },
   };
-  readonly counters = new Counters(new KeyTable(new KeyedHashing({ low: 1, high: 2 })), this.state);
+  readonly counters = new Counters({ counters: newTable(), reservations: newTable() }, this.state);
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of plans that had operations. Each is part of a single log entry. */
   executions = 0;
@@ -67,11 +70,17 @@ export class MemorySession {
       'member',
     );
     const results = new Results(count);
+    this.#endExpiredReservations();
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;
     const batch = new Batch();
     batch.add(plan);
     return batch.replies(results.columns(0, count), 0);
+  }
+
+  #endExpiredReservations(): void {
+    const { counters, state } = this;
+    counters.expireReservations(dueReservations(counters.reservationTable, state.timeMs).records);
   }
 
   #evaluate(plan: StepPlan): string {
@@ -84,7 +93,8 @@ export class MemorySession {
       const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft);
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
       const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
-      counters.executeTransaction(rows, new Results(rows.count), 0);
+      this.#endExpiredReservations();
+      counters.executeAtomically(rows, new Results(rows.count), 0, 'atMemoryFull');
       if (rows.count > 0) this.executions++;
       replies += procedure.takeReplies(evaluated.output);
     }

@@ -121,6 +121,8 @@ export interface AddRequest {
   /** Set only if the key has no TTL, so repeated calls form a fixed window. */
   ttl?: Duration | undefined;
   requestId: string;
+  /** Stores the bound instead of rejecting a sum beyond it, even if the value was beyond it too. */
+  saturate: boolean;
 }
 
 export interface AddResponse {
@@ -137,7 +139,11 @@ export interface AddResponse {
     | Duration
     | undefined;
   /** Whether the key exists after the call. */
-  exists?: boolean | undefined;
+  exists?:
+    | boolean
+    | undefined;
+  /** Only with `saturate`: the amount by which the value has changed. */
+  added?: bigint | undefined;
 }
 
 export interface GetRequest {
@@ -247,6 +253,137 @@ export interface ExpireResponse {
   ttl?: Duration | undefined;
 }
 
+export interface ThrottleRequest {
+  id?: bigint | undefined;
+  name: string;
+  /** The tokens that the bucket gains in each period. At least 1. */
+  count?: bigint | undefined;
+  period?:
+    | Duration
+    | undefined;
+  /** The tokens to take; 1 if absent. 0 only reads. */
+  cost?:
+    | bigint
+    | undefined;
+  /** The capacity of the bucket, which starts full; `count` if absent. */
+  burst?: bigint | undefined;
+  requestId: string;
+}
+
+export interface ThrottleResponse {
+  /** False if the bucket holds less than the cost; nothing has changed then. */
+  applied?:
+    | boolean
+    | undefined;
+  /** The whole tokens in the bucket after the call. */
+  remaining?:
+    | bigint
+    | undefined;
+  /**
+   * The time until the same call can succeed. It is 0 unless the rate has rejected the call, and
+   * absent if the cost is above the burst.
+   */
+  retryAfter?:
+    | Duration
+    | undefined;
+  /** The time until the bucket is full. */
+  resetAfter?: Duration | undefined;
+}
+
+export interface ReserveRequest {
+  /**
+   * 1 to 512 bytes, such as a UUID. Repeating a live ID with the same arguments succeeds and adds
+   * nothing; other arguments fail with INVALID_ARGUMENT.
+   */
+  reservationId: string;
+  /** Required. The time after which the reservation expires. */
+  ttl?:
+    | Duration
+    | undefined;
+  /** Keeps the amounts in the counters at expiry, instead of returning them. */
+  keepOnExpiry: boolean;
+  /** 1 to 16. */
+  holds: Hold[];
+  requestId: string;
+}
+
+/** An amount to hold on one key. */
+export interface Hold {
+  id?: bigint | undefined;
+  name: string;
+  /** At least 1. */
+  amount?:
+    | bigint
+    | undefined;
+  /** Required. The inclusive bound of the key's value, which includes all held amounts. */
+  max?:
+    | bigint
+    | undefined;
+  /** The TTL of the key, set only if it has none. Its end also forgets the key's holds. */
+  ttl?: Duration | undefined;
+}
+
+export interface ReserveResponse {
+  /** False if a key would exceed its maximum; nothing has changed then. */
+  applied?:
+    | boolean
+    | undefined;
+  /** The position of that key, from 0. */
+  failedIndex?:
+    | number
+    | undefined;
+  /** The value of each key after the call. */
+  values: bigint[];
+}
+
+export interface SettleRequest {
+  reservationId: string;
+  /**
+   * One amount for all keys, or one for each. Each is at least 0, and 0 releases the hold. No
+   * maximum applies, and the sum saturates at int64.
+   */
+  amounts: bigint[];
+  requestId: string;
+}
+
+export interface SettleResponse {
+  /** False if the reservation is unknown, or has expired or ended; nothing has changed then. */
+  applied?: boolean | undefined;
+}
+
+export interface ExtendRequest {
+  reservationId: string;
+  /** Required. It counts from now, and may be shorter than the remaining time. */
+  ttl?: Duration | undefined;
+  requestId: string;
+}
+
+export interface ExtendResponse {
+  /** False if the reservation is unknown, or has expired or ended; nothing has changed then. */
+  applied?: boolean | undefined;
+}
+
+export interface ListReservationsResponse {
+  /** May be empty even if more pages follow. */
+  reservations: Reservation[];
+  /** Empty on the last page. */
+  nextPageToken: string;
+}
+
+export interface Reservation {
+  reservationId: string;
+  /** The remaining time. It may be up to about a second too long. */
+  ttl?: Duration | undefined;
+  keepOnExpiry: boolean;
+  holds: Reservation_HeldAmount[];
+}
+
+export interface Reservation_HeldAmount {
+  /** For an id, its decimal form. The counter may have expired or been replaced since. */
+  name: string;
+  amount?: bigint | undefined;
+}
+
 export interface TransactionRequest {
   operations: Operation[];
   requestId: string;
@@ -261,6 +398,7 @@ export interface Operation {
     | { $case: "compareExchange"; compareExchange: CompareExchangeRequest }
     | { $case: "delete"; delete: DeleteRequest }
     | { $case: "expire"; expire: ExpireRequest }
+    | { $case: "throttle"; throttle: ThrottleRequest }
     | undefined;
 }
 
@@ -288,6 +426,7 @@ export interface OperationResult {
     | { $case: "compareExchange"; compareExchange: CompareExchangeResponse }
     | { $case: "delete"; delete: DeleteResponse }
     | { $case: "expire"; expire: ExpireResponse }
+    | { $case: "throttle"; throttle: ThrottleResponse }
     | undefined;
 }
 
@@ -422,7 +561,7 @@ export interface BatchResult {
   number: number;
   /** One byte per operation; see proto/counters/results.ts. */
   statuses: Uint8Array;
-  /** Int64 column: the value after a get, add or expire, and the value before any other operation. */
+  /** Int64 column: the value that each operation reports; see proto/counters/results.ts. */
   values: Uint8Array;
   /** Set when the batch failed; the columns are then empty. */
   failure?:
@@ -621,7 +760,16 @@ export const WriteId: MessageFns<WriteId> = {
 };
 
 function createBaseAddRequest(): AddRequest {
-  return { id: undefined, name: "", delta: undefined, min: undefined, max: undefined, ttl: undefined, requestId: "" };
+  return {
+    id: undefined,
+    name: "",
+    delta: undefined,
+    min: undefined,
+    max: undefined,
+    ttl: undefined,
+    requestId: "",
+    saturate: false,
+  };
 }
 
 export const AddRequest: MessageFns<AddRequest> = {
@@ -658,6 +806,9 @@ export const AddRequest: MessageFns<AddRequest> = {
     }
     if (message.requestId !== "") {
       writer.uint32(58).string(message.requestId);
+    }
+    if (message.saturate !== false) {
+      writer.uint32(64).bool(message.saturate);
     }
     return writer;
   },
@@ -731,6 +882,14 @@ export const AddRequest: MessageFns<AddRequest> = {
             message.requestId = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.saturate = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -755,12 +914,13 @@ export const AddRequest: MessageFns<AddRequest> = {
     message.max = (object.max !== undefined && object.max !== null) ? BigInt(object.max) : undefined;
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
     message.requestId = object.requestId ?? "";
+    message.saturate = object.saturate ?? false;
     return message;
   },
 };
 
 function createBaseAddResponse(): AddResponse {
-  return { value: undefined, applied: undefined, ttl: undefined, exists: undefined };
+  return { value: undefined, applied: undefined, ttl: undefined, exists: undefined, added: undefined };
 }
 
 export const AddResponse: MessageFns<AddResponse> = {
@@ -779,6 +939,12 @@ export const AddResponse: MessageFns<AddResponse> = {
     }
     if (message.exists !== undefined) {
       writer.uint32(32).bool(message.exists);
+    }
+    if (message.added !== undefined) {
+      if (BigInt.asIntN(64, message.added) !== message.added) {
+        throw new globalThis.Error("value provided for field message.added of type int64 too large");
+      }
+      writer.uint32(40).int64(message.added);
     }
     return writer;
   },
@@ -828,6 +994,14 @@ export const AddResponse: MessageFns<AddResponse> = {
             message.exists = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.added = reader.int64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -849,6 +1023,7 @@ export const AddResponse: MessageFns<AddResponse> = {
     message.applied = object.applied ?? undefined;
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
     message.exists = object.exists ?? undefined;
+    message.added = (object.added !== undefined && object.added !== null) ? BigInt(object.added) : undefined;
     return message;
   },
 };
@@ -1817,6 +1992,1079 @@ export const ExpireResponse: MessageFns<ExpireResponse> = {
   },
 };
 
+function createBaseThrottleRequest(): ThrottleRequest {
+  return {
+    id: undefined,
+    name: "",
+    count: undefined,
+    period: undefined,
+    cost: undefined,
+    burst: undefined,
+    requestId: "",
+  };
+}
+
+export const ThrottleRequest: MessageFns<ThrottleRequest> = {
+  encode(message: ThrottleRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== undefined) {
+      if (BigInt.asIntN(64, message.id) !== message.id) {
+        throw new globalThis.Error("value provided for field message.id of type int64 too large");
+      }
+      writer.uint32(8).int64(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.count !== undefined) {
+      if (BigInt.asIntN(64, message.count) !== message.count) {
+        throw new globalThis.Error("value provided for field message.count of type int64 too large");
+      }
+      writer.uint32(24).int64(message.count);
+    }
+    if (message.period !== undefined) {
+      Duration.encode(message.period, writer.uint32(34).fork()).join();
+    }
+    if (message.cost !== undefined) {
+      if (BigInt.asIntN(64, message.cost) !== message.cost) {
+        throw new globalThis.Error("value provided for field message.cost of type int64 too large");
+      }
+      writer.uint32(40).int64(message.cost);
+    }
+    if (message.burst !== undefined) {
+      if (BigInt.asIntN(64, message.burst) !== message.burst) {
+        throw new globalThis.Error("value provided for field message.burst of type int64 too large");
+      }
+      writer.uint32(48).int64(message.burst);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(58).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ThrottleRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseThrottleRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.count = reader.int64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.period = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.cost = reader.int64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.burst = reader.int64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ThrottleRequest>, I>>(base?: I): ThrottleRequest {
+    return ThrottleRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ThrottleRequest>, I>>(object: I): ThrottleRequest {
+    const message = createBaseThrottleRequest();
+    message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
+    message.name = object.name ?? "";
+    message.count = (object.count !== undefined && object.count !== null) ? BigInt(object.count) : undefined;
+    message.period = (object.period !== undefined && object.period !== null)
+      ? Duration.fromPartial(object.period)
+      : undefined;
+    message.cost = (object.cost !== undefined && object.cost !== null) ? BigInt(object.cost) : undefined;
+    message.burst = (object.burst !== undefined && object.burst !== null) ? BigInt(object.burst) : undefined;
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseThrottleResponse(): ThrottleResponse {
+  return { applied: undefined, remaining: undefined, retryAfter: undefined, resetAfter: undefined };
+}
+
+export const ThrottleResponse: MessageFns<ThrottleResponse> = {
+  encode(message: ThrottleResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== undefined) {
+      writer.uint32(8).bool(message.applied);
+    }
+    if (message.remaining !== undefined) {
+      if (BigInt.asIntN(64, message.remaining) !== message.remaining) {
+        throw new globalThis.Error("value provided for field message.remaining of type int64 too large");
+      }
+      writer.uint32(16).int64(message.remaining);
+    }
+    if (message.retryAfter !== undefined) {
+      Duration.encode(message.retryAfter, writer.uint32(26).fork()).join();
+    }
+    if (message.resetAfter !== undefined) {
+      Duration.encode(message.resetAfter, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ThrottleResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseThrottleResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.remaining = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.retryAfter = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.resetAfter = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ThrottleResponse>, I>>(base?: I): ThrottleResponse {
+    return ThrottleResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ThrottleResponse>, I>>(object: I): ThrottleResponse {
+    const message = createBaseThrottleResponse();
+    message.applied = object.applied ?? undefined;
+    message.remaining = (object.remaining !== undefined && object.remaining !== null)
+      ? BigInt(object.remaining)
+      : undefined;
+    message.retryAfter = (object.retryAfter !== undefined && object.retryAfter !== null)
+      ? Duration.fromPartial(object.retryAfter)
+      : undefined;
+    message.resetAfter = (object.resetAfter !== undefined && object.resetAfter !== null)
+      ? Duration.fromPartial(object.resetAfter)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReserveRequest(): ReserveRequest {
+  return { reservationId: "", ttl: undefined, keepOnExpiry: false, holds: [], requestId: "" };
+}
+
+export const ReserveRequest: MessageFns<ReserveRequest> = {
+  encode(message: ReserveRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reservationId !== "") {
+      writer.uint32(10).string(message.reservationId);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(18).fork()).join();
+    }
+    if (message.keepOnExpiry !== false) {
+      writer.uint32(24).bool(message.keepOnExpiry);
+    }
+    for (const v of message.holds) {
+      Hold.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.requestId !== "") {
+      writer.uint32(42).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReserveRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReserveRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reservationId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keepOnExpiry = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.holds.push(Hold.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ReserveRequest>, I>>(base?: I): ReserveRequest {
+    return ReserveRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ReserveRequest>, I>>(object: I): ReserveRequest {
+    const message = createBaseReserveRequest();
+    message.reservationId = object.reservationId ?? "";
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.keepOnExpiry = object.keepOnExpiry ?? false;
+    message.holds = object.holds?.map((e) => Hold.fromPartial(e)) || [];
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseHold(): Hold {
+  return { id: undefined, name: "", amount: undefined, max: undefined, ttl: undefined };
+}
+
+export const Hold: MessageFns<Hold> = {
+  encode(message: Hold, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== undefined) {
+      if (BigInt.asIntN(64, message.id) !== message.id) {
+        throw new globalThis.Error("value provided for field message.id of type int64 too large");
+      }
+      writer.uint32(8).int64(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.amount !== undefined) {
+      if (BigInt.asIntN(64, message.amount) !== message.amount) {
+        throw new globalThis.Error("value provided for field message.amount of type int64 too large");
+      }
+      writer.uint32(24).int64(message.amount);
+    }
+    if (message.max !== undefined) {
+      if (BigInt.asIntN(64, message.max) !== message.max) {
+        throw new globalThis.Error("value provided for field message.max of type int64 too large");
+      }
+      writer.uint32(32).int64(message.max);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(42).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Hold {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHold();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.amount = reader.int64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.max = reader.int64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Hold>, I>>(base?: I): Hold {
+    return Hold.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Hold>, I>>(object: I): Hold {
+    const message = createBaseHold();
+    message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
+    message.name = object.name ?? "";
+    message.amount = (object.amount !== undefined && object.amount !== null) ? BigInt(object.amount) : undefined;
+    message.max = (object.max !== undefined && object.max !== null) ? BigInt(object.max) : undefined;
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    return message;
+  },
+};
+
+function createBaseReserveResponse(): ReserveResponse {
+  return { applied: undefined, failedIndex: undefined, values: [] };
+}
+
+export const ReserveResponse: MessageFns<ReserveResponse> = {
+  encode(message: ReserveResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== undefined) {
+      writer.uint32(8).bool(message.applied);
+    }
+    if (message.failedIndex !== undefined) {
+      writer.uint32(16).uint32(message.failedIndex);
+    }
+    if (message.values.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.values) {
+        if (BigInt.asIntN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field values of type int64 is too large");
+        }
+        writer.int64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReserveResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReserveResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.failedIndex = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.values.push(reader.int64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.values.push(reader.int64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ReserveResponse>, I>>(base?: I): ReserveResponse {
+    return ReserveResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ReserveResponse>, I>>(object: I): ReserveResponse {
+    const message = createBaseReserveResponse();
+    message.applied = object.applied ?? undefined;
+    message.failedIndex = object.failedIndex ?? undefined;
+    message.values = object.values?.map((e) => BigInt(e)) || [];
+    return message;
+  },
+};
+
+function createBaseSettleRequest(): SettleRequest {
+  return { reservationId: "", amounts: [], requestId: "" };
+}
+
+export const SettleRequest: MessageFns<SettleRequest> = {
+  encode(message: SettleRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reservationId !== "") {
+      writer.uint32(10).string(message.reservationId);
+    }
+    if (message.amounts.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.amounts) {
+        if (BigInt.asIntN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field amounts of type int64 is too large");
+        }
+        writer.int64(v);
+      }
+      writer.join();
+    }
+    if (message.requestId !== "") {
+      writer.uint32(26).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SettleRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSettleRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reservationId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.amounts.push(reader.int64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.amounts.push(reader.int64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<SettleRequest>, I>>(base?: I): SettleRequest {
+    return SettleRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SettleRequest>, I>>(object: I): SettleRequest {
+    const message = createBaseSettleRequest();
+    message.reservationId = object.reservationId ?? "";
+    message.amounts = object.amounts?.map((e) => BigInt(e)) || [];
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseSettleResponse(): SettleResponse {
+  return { applied: undefined };
+}
+
+export const SettleResponse: MessageFns<SettleResponse> = {
+  encode(message: SettleResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== undefined) {
+      writer.uint32(8).bool(message.applied);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SettleResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSettleResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<SettleResponse>, I>>(base?: I): SettleResponse {
+    return SettleResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<SettleResponse>, I>>(object: I): SettleResponse {
+    const message = createBaseSettleResponse();
+    message.applied = object.applied ?? undefined;
+    return message;
+  },
+};
+
+function createBaseExtendRequest(): ExtendRequest {
+  return { reservationId: "", ttl: undefined, requestId: "" };
+}
+
+export const ExtendRequest: MessageFns<ExtendRequest> = {
+  encode(message: ExtendRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reservationId !== "") {
+      writer.uint32(10).string(message.reservationId);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(18).fork()).join();
+    }
+    if (message.requestId !== "") {
+      writer.uint32(26).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExtendRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExtendRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reservationId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ExtendRequest>, I>>(base?: I): ExtendRequest {
+    return ExtendRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ExtendRequest>, I>>(object: I): ExtendRequest {
+    const message = createBaseExtendRequest();
+    message.reservationId = object.reservationId ?? "";
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseExtendResponse(): ExtendResponse {
+  return { applied: undefined };
+}
+
+export const ExtendResponse: MessageFns<ExtendResponse> = {
+  encode(message: ExtendResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== undefined) {
+      writer.uint32(8).bool(message.applied);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExtendResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExtendResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ExtendResponse>, I>>(base?: I): ExtendResponse {
+    return ExtendResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ExtendResponse>, I>>(object: I): ExtendResponse {
+    const message = createBaseExtendResponse();
+    message.applied = object.applied ?? undefined;
+    return message;
+  },
+};
+
+function createBaseListReservationsResponse(): ListReservationsResponse {
+  return { reservations: [], nextPageToken: "" };
+}
+
+export const ListReservationsResponse: MessageFns<ListReservationsResponse> = {
+  encode(message: ListReservationsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.reservations) {
+      Reservation.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListReservationsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListReservationsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reservations.push(Reservation.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ListReservationsResponse>, I>>(base?: I): ListReservationsResponse {
+    return ListReservationsResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ListReservationsResponse>, I>>(object: I): ListReservationsResponse {
+    const message = createBaseListReservationsResponse();
+    message.reservations = object.reservations?.map((e) => Reservation.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseReservation(): Reservation {
+  return { reservationId: "", ttl: undefined, keepOnExpiry: false, holds: [] };
+}
+
+export const Reservation: MessageFns<Reservation> = {
+  encode(message: Reservation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reservationId !== "") {
+      writer.uint32(10).string(message.reservationId);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(18).fork()).join();
+    }
+    if (message.keepOnExpiry !== false) {
+      writer.uint32(24).bool(message.keepOnExpiry);
+    }
+    for (const v of message.holds) {
+      Reservation_HeldAmount.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reservation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReservation();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reservationId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keepOnExpiry = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.holds.push(Reservation_HeldAmount.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Reservation>, I>>(base?: I): Reservation {
+    return Reservation.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Reservation>, I>>(object: I): Reservation {
+    const message = createBaseReservation();
+    message.reservationId = object.reservationId ?? "";
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.keepOnExpiry = object.keepOnExpiry ?? false;
+    message.holds = object.holds?.map((e) => Reservation_HeldAmount.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReservation_HeldAmount(): Reservation_HeldAmount {
+  return { name: "", amount: undefined };
+}
+
+export const Reservation_HeldAmount: MessageFns<Reservation_HeldAmount> = {
+  encode(message: Reservation_HeldAmount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.amount !== undefined) {
+      if (BigInt.asIntN(64, message.amount) !== message.amount) {
+        throw new globalThis.Error("value provided for field message.amount of type int64 too large");
+      }
+      writer.uint32(16).int64(message.amount);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reservation_HeldAmount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReservation_HeldAmount();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.amount = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Reservation_HeldAmount>, I>>(base?: I): Reservation_HeldAmount {
+    return Reservation_HeldAmount.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Reservation_HeldAmount>, I>>(object: I): Reservation_HeldAmount {
+    const message = createBaseReservation_HeldAmount();
+    message.name = object.name ?? "";
+    message.amount = (object.amount !== undefined && object.amount !== null) ? BigInt(object.amount) : undefined;
+    return message;
+  },
+};
+
 function createBaseTransactionRequest(): TransactionRequest {
   return { operations: [], requestId: "" };
 }
@@ -1909,6 +3157,9 @@ export const Operation: MessageFns<Operation> = {
       case "expire":
         ExpireRequest.encode(message.request.expire, writer.uint32(50).fork()).join();
         break;
+      case "throttle":
+        ThrottleRequest.encode(message.request.throttle, writer.uint32(58).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1977,6 +3228,14 @@ export const Operation: MessageFns<Operation> = {
             message.request = { $case: "expire", expire: ExpireRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.request = { $case: "throttle", throttle: ThrottleRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2031,6 +3290,12 @@ export const Operation: MessageFns<Operation> = {
       case "expire": {
         if (object.request?.expire !== undefined && object.request?.expire !== null) {
           message.request = { $case: "expire", expire: ExpireRequest.fromPartial(object.request.expire) };
+        }
+        break;
+      }
+      case "throttle": {
+        if (object.request?.throttle !== undefined && object.request?.throttle !== null) {
+          message.request = { $case: "throttle", throttle: ThrottleRequest.fromPartial(object.request.throttle) };
         }
         break;
       }
@@ -2143,6 +3408,9 @@ export const OperationResult: MessageFns<OperationResult> = {
       case "expire":
         ExpireResponse.encode(message.response.expire, writer.uint32(50).fork()).join();
         break;
+      case "throttle":
+        ThrottleResponse.encode(message.response.throttle, writer.uint32(58).fork()).join();
+        break;
     }
     return writer;
   },
@@ -2211,6 +3479,14 @@ export const OperationResult: MessageFns<OperationResult> = {
             message.response = { $case: "expire", expire: ExpireResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.response = { $case: "throttle", throttle: ThrottleResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2265,6 +3541,12 @@ export const OperationResult: MessageFns<OperationResult> = {
       case "expire": {
         if (object.response?.expire !== undefined && object.response?.expire !== null) {
           message.response = { $case: "expire", expire: ExpireResponse.fromPartial(object.response.expire) };
+        }
+        break;
+      }
+      case "throttle": {
+        if (object.response?.throttle !== undefined && object.response?.throttle !== null) {
+          message.response = { $case: "throttle", throttle: ThrottleResponse.fromPartial(object.response.throttle) };
         }
         break;
       }
@@ -3910,6 +5192,60 @@ export const AtomicServiceService = {
     responseSerialize: (value: ExpireResponse): Buffer => Buffer.from(ExpireResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ExpireResponse => ExpireResponse.decode(value),
   },
+  /** Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm). */
+  throttle: {
+    path: "/atomic.v1.AtomicService/Throttle" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ThrottleRequest): Buffer => Buffer.from(ThrottleRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ThrottleRequest => ThrottleRequest.decode(value),
+    responseSerialize: (value: ThrottleResponse): Buffer => Buffer.from(ThrottleResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ThrottleResponse => ThrottleResponse.decode(value),
+  },
+  /** Adds amounts to up to 16 counters, or to none, until the reservation is settled or expires. */
+  reserve: {
+    path: "/atomic.v1.AtomicService/Reserve" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReserveRequest): Buffer => Buffer.from(ReserveRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReserveRequest => ReserveRequest.decode(value),
+    responseSerialize: (value: ReserveResponse): Buffer => Buffer.from(ReserveResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReserveResponse => ReserveResponse.decode(value),
+  },
+  /**
+   * Replaces the held amounts with the actual ones, and ends the reservation. Succeeds even if the
+   * memory budget is used up.
+   */
+  settle: {
+    path: "/atomic.v1.AtomicService/Settle" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SettleRequest): Buffer => Buffer.from(SettleRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SettleRequest => SettleRequest.decode(value),
+    responseSerialize: (value: SettleResponse): Buffer => Buffer.from(SettleResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SettleResponse => SettleResponse.decode(value),
+  },
+  /** Sets a new TTL for a reservation. */
+  extend: {
+    path: "/atomic.v1.AtomicService/Extend" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ExtendRequest): Buffer => Buffer.from(ExtendRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExtendRequest => ExtendRequest.decode(value),
+    responseSerialize: (value: ExtendResponse): Buffer => Buffer.from(ExtendResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExtendResponse => ExtendResponse.decode(value),
+  },
+  /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
+  listReservations: {
+    path: "/atomic.v1.AtomicService/ListReservations" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListRequest): Buffer => Buffer.from(ListRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListRequest => ListRequest.decode(value),
+    responseSerialize: (value: ListReservationsResponse): Buffer =>
+      Buffer.from(ListReservationsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListReservationsResponse => ListReservationsResponse.decode(value),
+  },
   /** Runs up to 128 operations in order, all or nothing. */
   transaction: {
     path: "/atomic.v1.AtomicService/Transaction" as const,
@@ -3990,6 +5326,19 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
   delete: handleUnaryCall<DeleteRequest, DeleteResponse>;
   /** Sets or clears the TTL of a counter. */
   expire: handleUnaryCall<ExpireRequest, ExpireResponse>;
+  /** Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm). */
+  throttle: handleUnaryCall<ThrottleRequest, ThrottleResponse>;
+  /** Adds amounts to up to 16 counters, or to none, until the reservation is settled or expires. */
+  reserve: handleUnaryCall<ReserveRequest, ReserveResponse>;
+  /**
+   * Replaces the held amounts with the actual ones, and ends the reservation. Succeeds even if the
+   * memory budget is used up.
+   */
+  settle: handleUnaryCall<SettleRequest, SettleResponse>;
+  /** Sets a new TTL for a reservation. */
+  extend: handleUnaryCall<ExtendRequest, ExtendResponse>;
+  /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
+  listReservations: handleUnaryCall<ListRequest, ListReservationsResponse>;
   /** Runs up to 128 operations in order, all or nothing. */
   transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
   /**
@@ -4104,6 +5453,89 @@ export interface AtomicServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ExpireResponse) => void,
+  ): ClientUnaryCall;
+  /** Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm). */
+  throttle(
+    request: ThrottleRequest,
+    callback: (error: ServiceError | null, response: ThrottleResponse) => void,
+  ): ClientUnaryCall;
+  throttle(
+    request: ThrottleRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ThrottleResponse) => void,
+  ): ClientUnaryCall;
+  throttle(
+    request: ThrottleRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ThrottleResponse) => void,
+  ): ClientUnaryCall;
+  /** Adds amounts to up to 16 counters, or to none, until the reservation is settled or expires. */
+  reserve(
+    request: ReserveRequest,
+    callback: (error: ServiceError | null, response: ReserveResponse) => void,
+  ): ClientUnaryCall;
+  reserve(
+    request: ReserveRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReserveResponse) => void,
+  ): ClientUnaryCall;
+  reserve(
+    request: ReserveRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReserveResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Replaces the held amounts with the actual ones, and ends the reservation. Succeeds even if the
+   * memory budget is used up.
+   */
+  settle(
+    request: SettleRequest,
+    callback: (error: ServiceError | null, response: SettleResponse) => void,
+  ): ClientUnaryCall;
+  settle(
+    request: SettleRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SettleResponse) => void,
+  ): ClientUnaryCall;
+  settle(
+    request: SettleRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SettleResponse) => void,
+  ): ClientUnaryCall;
+  /** Sets a new TTL for a reservation. */
+  extend(
+    request: ExtendRequest,
+    callback: (error: ServiceError | null, response: ExtendResponse) => void,
+  ): ClientUnaryCall;
+  extend(
+    request: ExtendRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ExtendResponse) => void,
+  ): ClientUnaryCall;
+  extend(
+    request: ExtendRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ExtendResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
+  listReservations(
+    request: ListRequest,
+    callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
+  ): ClientUnaryCall;
+  listReservations(
+    request: ListRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
+  ): ClientUnaryCall;
+  listReservations(
+    request: ListRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
   ): ClientUnaryCall;
   /** Runs up to 128 operations in order, all or nothing. */
   transaction(

@@ -28,6 +28,10 @@ export const ATOMIC_SERVICE = {
   ...AtomicServiceService,
   ...Object.fromEntries(OPERATION_TYPES.map((type) => [type, strict(AtomicServiceService[type])])),
   list: strict(AtomicServiceService.list),
+  reserve: strict(AtomicServiceService.reserve),
+  settle: strict(AtomicServiceService.settle),
+  extend: strict(AtomicServiceService.extend),
+  listReservations: strict(AtomicServiceService.listReservations),
   transaction: { ...AtomicServiceService.transaction, requestDeserialize: transactionRequestFrom },
   session: { ...AtomicServiceService.session, requestDeserialize: sessionRequestFrom },
 } as const;

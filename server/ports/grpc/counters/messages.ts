@@ -22,8 +22,10 @@ import { ArgumentError } from './arguments.ts';
 const NANOS_PER_MS = 1_000_000;
 const NANOS_MAX = 999_999_999;
 
-const DIALECT: Dialect = {
-  nameOf: (field) => (field === 'key' ? 'name' : wordsOf(field, '_')),
+const NAMES: Readonly<Record<string, string>> = { key: 'name', id: 'reservation_id' };
+
+export const DIALECT: Dialect = {
+  nameOf: (field) => NAMES[field] ?? wordsOf(field.replace(/Ms$/, ''), '_'),
   error: (message) => new ArgumentError(message),
 };
 
@@ -44,14 +46,16 @@ export function requestedOperation(type: OperationType, request: OperationReques
 }
 
 /** Returns the response message of an operation. */
-export function responseOf(type: OperationType, result: Result): object {
-  const { api } = CLIENT_OPERATIONS[type];
-  const response: object = (api.response ?? api.result)(result);
-  if (!('ttlMs' in response) || typeof response.ttlMs !== 'number') return response;
-  return { ...response, ttl: durationOf(response.ttlMs) };
+export function responseOf(operation: Operation, result: Result): object {
+  const { api } = CLIENT_OPERATIONS[operation.type];
+  const response: Record<string, unknown> = { ...(api.response ?? api.result)(result, operation) };
+  for (const [name, value] of Object.entries(response)) {
+    if (typeof value === 'number' && name.endsWith('Ms'))
+      response[withoutUnit(name)] = durationOf(value);
+  }
+  return response;
 }
 
-/** Converts a remaining TTL in milliseconds. */
 export function listResponseOf({ counters, nextPosition }: CounterPage): api.ListResponse {
   return {
     counters: counters.map(({ name, value, ttlMs }) => ({ name, value, ttl: durationOf(ttlMs) })),
@@ -59,12 +63,12 @@ export function listResponseOf({ counters, nextPosition }: CounterPage): api.Lis
   };
 }
 
-function durationOf(ttlMs: number | undefined): Duration | undefined {
+export function durationOf(ttlMs: number | undefined): Duration | undefined {
   if (ttlMs === undefined) return undefined;
   return { seconds: BigInt(Math.floor(ttlMs / 1_000)), nanos: (ttlMs % 1_000) * NANOS_PER_MS };
 }
 
-function keyOf({ id, name }: OperationRequest): Key {
+export function keyOf({ id, name }: OperationRequest): Key {
   if (id !== undefined) {
     if (name === '') return id;
     throw new ArgumentError('name: is set together with id; set only one of them');
@@ -78,15 +82,21 @@ function keyOf({ id, name }: OperationRequest): Key {
 /** In a request, a duration such as `ttlMs` is the `google.protobuf.Duration` named `ttl`. */
 function valueOf({ name, kind }: Field, request: Readonly<Record<string, unknown>>): unknown {
   if (kind !== 'duration') return request[name];
-  const field = name.slice(0, -'Ms'.length);
-  const duration = request[field] as Duration | undefined;
-  if (duration === undefined) return undefined;
-  const { seconds, nanos } = duration;
+  const duration = request[withoutUnit(name)] as Duration | undefined;
+  return duration && millisecondsOf(duration, name);
+}
+
+function withoutUnit(name: string): string {
+  return name.slice(0, -'Ms'.length);
+}
+
+/** Rounds a duration up to whole milliseconds. @throws ArgumentError */
+export function millisecondsOf({ seconds, nanos }: Duration, field: string): number {
   const ms = Number(seconds) * 1_000 + Math.ceil(nanos / NANOS_PER_MS);
   const isWellFormed = seconds >= 0n && nanos >= 0 && nanos <= NANOS_MAX;
   if (isWellFormed && ms > 0 && ms <= TTL_MS_MAX) return ms;
   throw new ArgumentError(
     `${DIALECT.nameOf(field)}: ${seconds} seconds and ${nanos} nanos is not valid; use a positive ` +
-      `duration of at most 100 years, with nanos from 0 to ${NANOS_MAX}, or omit it`,
+      `duration of at most 100 years, with nanos from 0 to ${NANOS_MAX}`,
   );
 }

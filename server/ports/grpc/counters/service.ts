@@ -1,18 +1,31 @@
-import type { Operation } from '../../../../proto/counters/operation.ts';
+import type { Operation, RowOperation } from '../../../../proto/counters/operation.ts';
 import {
   OPERATION_TYPES,
   isRead,
   type OperationType,
 } from '../../../../proto/counters/operations/table.ts';
-import { resultAt, type ResultColumns } from '../../../../proto/counters/results.ts';
+import {
+  DONE,
+  MEMORY_FULL,
+  resultAt,
+  type Result,
+  type ResultColumns,
+} from '../../../../proto/counters/results.ts';
+import { mismatchOf, reserveResult } from '../../../../proto/counters/reservations.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { CounterService } from '../../../../proto/counters/service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
+import {
+  RESERVATION_MEMORY_FULL_TEXT,
+  exhausted,
+  invalid,
+  type Failure,
+} from '../../../../proto/counters/failure.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
+  DIALECT,
   listResponseOf,
   requestedOperation,
   responseOf,
@@ -20,11 +33,20 @@ import {
 } from './messages.ts';
 import { failureOfResult } from './operation-failure.ts';
 import { ReceiverStream, type SessionCall } from './receiver-stream.ts';
+import {
+  extendOperationsOf,
+  reservationsResponseOf,
+  reserveOperationsOf,
+  settleOperationsOf,
+} from './reservations.ts';
+import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
 
 type Call<Response> = Reply<Response> & {
   readonly deadline: number;
   readonly ended: () => AbortSignal;
+  /** This member's service, for a call that is never forwarded. */
+  readonly core: AtomicServiceCore;
 };
 
 /** Serves one unary call. It may throw ArgumentError before it has called `service`. */
@@ -47,6 +69,10 @@ export function createAtomicStreams(groups: ServedGroups) {
 export function createAtomicCalls(groups: ServedGroups) {
   return {
     ...Object.fromEntries(OPERATION_TYPES.map((type) => [type, handlerOf(groups, single(type))])),
+    reserve: handlerOf(groups, onReservation(reserveOperationsOf, reserveResult)),
+    settle: handlerOf(groups, onReservation(settleOperationsOf, appliedOf)),
+    extend: handlerOf(groups, onReservation(extendOperationsOf, appliedOf)),
+    listReservations: handlerOf(groups, listReservations),
     transaction: handlerOf(groups, transaction),
     list: handlerOf(groups, list),
     registerSession: handlerOf(groups, registerSession),
@@ -64,6 +90,7 @@ function handlerOf<Request extends object, Response extends object>(
         method(call.request, service, {
           deadline: deadlineOf(call, core),
           ended: () => call.ended(),
+          core,
           seen,
           succeededWith,
           failed,
@@ -84,7 +111,7 @@ function single(type: OperationType): Method<OperationRequest, object> {
     const rows = encodeRows([operation]);
     const succeeded = call.succeededWith((columns: ResultColumns) => {
       const result = resultAt(columns, 0);
-      return failureOfResult(result) ?? responseOf(type, result);
+      return failureOfResult(result) ?? responseOf(operation, result);
     });
     if (isRead(operation)) {
       const consistency = consistencyOf(request.consistency);
@@ -95,6 +122,43 @@ function single(type: OperationType): Method<OperationRequest, object> {
     const writeId = writeIdOf(request.writeId, rows.count);
     service.write({ batch: { rows, requestId, writeId }, deadline, seen, succeeded, failed });
   };
+}
+
+/** Returns the method of a call on a reservation. */
+function onReservation<Request extends { readonly requestId: string }>(
+  toOperations: (request: Request) => RowOperation[],
+  toResponse: (results: readonly Result[]) => object,
+): Method<Request, object> {
+  return (request, service, call) => {
+    const { deadline, seen, failed } = call;
+    const operations = toOperations(request);
+    const batch = { rows: encodeRows(operations), requestId: requestIdOf(request.requestId) };
+    const succeeded = call.succeededWith((columns: ResultColumns) => {
+      const first = resultAt(columns, 0);
+      const mismatch = operations[0] && mismatchOf(operations[0], first, DIALECT);
+      if (mismatch !== undefined) return invalid(mismatch);
+      if (first.status === MEMORY_FULL) return exhausted('ENOSPC', RESERVATION_MEMORY_FULL_TEXT);
+      return toResponse(operations.map((_, index) => resultAt(columns, index)));
+    });
+    service.write({ batch, deadline, seen, succeeded, failed });
+  };
+}
+
+function appliedOf([first]: readonly Result[]): api.SettleResponse & api.ExtendResponse {
+  return { applied: first?.status === DONE };
+}
+
+function listReservations(
+  request: api.ListRequest,
+  _service: CounterService,
+  call: Call<api.ListReservationsResponse>,
+): void {
+  call.core.listReservations({
+    ...call,
+    ...listQueryOf(request),
+    signal: call.ended(),
+    succeeded: call.succeededWith(reservationsResponseOf),
+  });
 }
 
 function transaction(

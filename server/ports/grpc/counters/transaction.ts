@@ -48,8 +48,9 @@ export function transactionResponseOf(
   return {
     applied: failed === -1,
     failedIndex: failed === -1 ? undefined : failed,
-    results: operations.map(({ type }, index) => {
-      const response = { $case: type, [type]: responseOf(type, resultAt(columns, index)) };
+    results: operations.map((operation, index) => {
+      const { type } = operation;
+      const response = { $case: type, [type]: responseOf(operation, resultAt(columns, index)) };
       return { response } as api.OperationResult;
     }),
   };

@@ -42,6 +42,7 @@ export const METHOD_RULES = {
   counters: (messageBytesMax: number) =>
     rules(CLIENT, {
       transaction: { role: 'client', requestBytesMax: TRANSACTION_BYTES },
+      listReservations: ADMIN_QUERY,
       session: {
         role: 'client',
         requestBytesMax: messageBytesMax + SESSION_HEADROOM_BYTES,

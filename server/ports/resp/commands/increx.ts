@@ -1,7 +1,8 @@
 // INCREX, the bounded increment of Redis 8.8.
-import { DONE, OVERFLOW } from '../../../../proto/counters/results.ts';
+import { OVERFLOW } from '../../../../proto/counters/results.ts';
 import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { REPLACE_TTL, SATURATE } from '../../../../proto/counters/rows.ts';
+import { add } from '../../../../proto/counters/operations/add.ts';
+import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
 import { array, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, integerOf, syntaxError } from './arguments.ts';
@@ -9,9 +10,7 @@ import {
   CommandError,
   LimitError,
   WRITES_KEY,
-  planAll,
   planOne,
-  resultOf,
   type CommandContext,
   type DataCommands,
   type Plan,
@@ -40,22 +39,24 @@ function planIncrex(request: Request, context: CommandContext): Plan {
   }
   const expiry = time === undefined ? NO_EXPIRY : optionExpiryOf(time, 'increx', context);
   const replacesTtl = given.has('persist') || (time !== undefined && !given.has('enx'));
-  const modifiers =
-    expiry.modifiers | (replacesTtl ? REPLACE_TTL : 0) | (given.has('saturate') ? SATURATE : 0);
+  const modifiers = expiry.modifiers | (replacesTtl ? REPLACE_TTL : 0);
   const key = firstKey(request);
-  const add: RowOperation = { type: 'add', key, delta, min, max, ...expiry, modifiers };
-  if (given.has('saturate')) return planSaturating(add);
-  return planOne(add, ({ status, value }) =>
-    array([integer(value), integer(status === DONE ? delta : 0)]),
-  );
-}
-
-/** The applied amount is the difference from the value before. */
-function planSaturating(add: RowOperation): Plan {
-  return planAll([{ type: 'get', key: add.key }, add], (results) => {
-    const { status, value } = resultOf(results, 1);
-    if (status === OVERFLOW) return error('ERR applied increment would overflow');
-    return array([integer(value), integer(value - resultOf(results, 0).value)]);
+  const saturate = given.has('saturate');
+  const operation: RowOperation = {
+    type: 'add',
+    key,
+    delta,
+    min,
+    max,
+    saturate,
+    ...expiry,
+    modifiers,
+  };
+  return planOne(operation, (result) => {
+    if (saturate && result.status === OVERFLOW)
+      return error('ERR applied increment would overflow');
+    const { value, applied, added = applied ? delta : 0n } = add.api.result(result, operation);
+    return array([integer(value), integer(added)]);
   });
 }
 

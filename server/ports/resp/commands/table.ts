@@ -8,6 +8,8 @@ import { INCREMENT_COMMANDS } from './increment.ts';
 import { INCREX_COMMANDS } from './increx.ts';
 import { KEY_COMMANDS } from './keys.ts';
 import { RENAME_COMMANDS } from './rename.ts';
+import { RESERVATION_COMMANDS } from './reservations.ts';
+import { THROTTLE_COMMANDS } from './throttle.ts';
 import { SCAN_COMMANDS } from './scan.ts';
 import { SCRIPT_COMMANDS } from './scripts.ts';
 import { SERVER_COMMANDS, STATELESS_COMMANDS } from './server.ts';
@@ -20,6 +22,8 @@ export const DATA_COMMANDS: ReadonlyMap<string, DataCommand> = new Map(
   Object.entries({
     ...INCREMENT_COMMANDS,
     ...INCREX_COMMANDS,
+    ...THROTTLE_COMMANDS,
+    ...RESERVATION_COMMANDS,
     ...SET_COMMANDS,
     ...KEY_COMMANDS,
     ...RENAME_COMMANDS,

@@ -1,17 +1,17 @@
 import { Buffer } from 'node:buffer';
 import { messageOf } from '../../../../proto/model/error.ts';
 import type { Clock, Logger } from '../../../raft/index.ts';
-import type { Draft } from '../../../atomic/service/draft.ts';
+import { ReleasePending, type Draft } from '../../../atomic/service/draft.ts';
 import type { Evaluated, Evaluator } from '../../../atomic/service/evaluations.ts';
 import type { ScriptCache } from '../commands/script-cache.ts';
 import { LuaEngine } from '../lua/engine.ts';
-import { StepRun } from './step-run.ts';
-import { decodeSteps, encodeOutcome, type Step } from './step.ts';
+import { StepRun, type StepRunDependencies } from './step-run.ts';
+import { decodeSteps, encodeOutcome, type Outcome, type Step } from './step.ts';
 import { TimeLimit } from './time-limit.ts';
 
-/** A round starts no further step after this time, these changes or this much output. */
+/** A round starts no further step after this time, or this size of writes or output. */
 const ROUND_MS = 10;
-const ROUND_CHANGES = 2_048;
+const ROUND_WRITE_BYTES = 512 * 1_024;
 const ROUND_OUTPUT_BYTES = 256 * 1_024;
 /** The time after which a round is interrupted. It is a tenth of the default election timeout. */
 const TIME_LIMIT_MS = 100;
@@ -103,20 +103,34 @@ export class StepEvaluator {
     let waitingOwner: number | undefined;
     for (const { step, owner } of queue) {
       const { mark } = draft;
-      // The later steps of a connection must not overtake the one that waits for its scripts.
+      // The later steps of a connection must not overtake one that waits.
       if (owner === waitingOwner) {
         done.push({ outcome: '', mark, owner });
         continue;
       }
-      const outcome = step && new StepRun(deps).evaluate(step);
-      if (outcome?.status !== 'done') draft.rollBack(mark);
+      const outcome = step && evaluateStep(step, deps);
+      if (outcome === 'blocked' || outcome?.status !== 'done') draft.rollBack(mark);
+      if (outcome === 'blocked') {
+        done.push({ outcome: '', mark, owner });
+        waitingOwner = owner;
+        continue;
+      }
       const encoded = outcome === undefined ? FAILED : encodeOutcome(outcome);
       done.push({ outcome: encoded, mark: draft.mark, owner });
       bytes += encoded.length;
       if (outcome?.status === 'needsScripts') waitingOwner = owner;
-      if (bytes >= ROUND_OUTPUT_BYTES || draft.mark >= ROUND_CHANGES) return;
+      if (bytes >= ROUND_OUTPUT_BYTES || draft.mark >= ROUND_WRITE_BYTES) return;
       if (clock.now() >= endsAt) return;
     }
+  }
+}
+
+function evaluateStep(step: Step, deps: StepRunDependencies): Outcome | 'blocked' {
+  try {
+    return new StepRun(deps).evaluate(step);
+  } catch (thrown) {
+    if (thrown instanceof ReleasePending) return 'blocked';
+    throw thrown;
   }
 }
 

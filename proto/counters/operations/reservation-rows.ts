@@ -1,0 +1,67 @@
+// The rows of the calls on reservations; see ../reservations.ts. The key of `reserve`, `settle` and
+// `extend` is the reservation's ID. A row with `parts` and the rows that follow it are one operation.
+import { FIRST_FORMAT } from '../format.ts';
+import { defineRow } from './define.ts';
+
+/** The most keys of one reservation. */
+export const HOLDS_MAX = 16;
+
+/** The status is MISMATCH if the ID is live and has other arguments. */
+export const reserve = defineRow({
+  type: 'reserve',
+  code: 9,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: {
+    parts: { kind: 'int64', required: true, min: 1n },
+    ttlMs: { kind: 'duration', required: true },
+    /** Keeps the amounts in the counters when the reservation expires. */
+    keepOnExpiry: { kind: 'boolean' },
+  },
+  parts: { type: 'hold', countMax: HOLDS_MAX },
+});
+
+/** One key of a reservation. Its result describes the key after the whole operation. */
+export const hold = defineRow({
+  type: 'hold',
+  code: 10,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: {
+    /** At least 1. */
+    amount: { kind: 'int64', required: true, min: 1n },
+    /** Inclusive upper bound of the key's value, which includes all held amounts. */
+    max: { kind: 'int64', required: true },
+    /** Time to live of the key in whole milliseconds. Set only if the key has none. */
+    ttlMs: { kind: 'duration' },
+  },
+  isPart: true,
+});
+
+/** The status is MISMATCH unless there is one amount, or one for each key. */
+export const settle = defineRow({
+  type: 'settle',
+  code: 11,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: { parts: { kind: 'int64', required: true, min: 1n } },
+  parts: { type: 'settlement', countMax: HOLDS_MAX },
+});
+
+/** An actual amount. Its key is ignored. */
+export const settlement = defineRow({
+  type: 'settlement',
+  code: 12,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: { amount: { kind: 'int64', required: true, min: 0n } },
+  isPart: true,
+});
+
+export const extend = defineRow({
+  type: 'extend',
+  code: 13,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: { ttlMs: { kind: 'duration', required: true } },
+});

@@ -1,0 +1,63 @@
+import { FIRST_FORMAT } from '../format.ts';
+import { Rate } from '../rate.ts';
+import { DONE, NOT_APPLIED } from '../results.ts';
+import { defineOperation } from './define.ts';
+
+/** The state of a rate's bucket after a throttle. */
+export type ThrottleResult = {
+  /** False if the bucket holds less than the cost. Nothing has changed then. */
+  readonly applied: boolean;
+  /** The whole tokens in the bucket. */
+  readonly remaining: bigint;
+  /**
+   * Milliseconds until the same call can succeed: 0 unless the rate has rejected it, and undefined
+   * if its cost is above the burst.
+   */
+  readonly retryAfterMs: number | undefined;
+  /** Milliseconds until the bucket is full. */
+  readonly resetAfterMs: number;
+};
+
+/** The result's value is the time until the bucket is full, in nanoseconds. */
+export const throttle = defineOperation({
+  type: 'throttle',
+  code: 8,
+  access: 'write',
+  since: FIRST_FORMAT,
+  fields: {
+    /** The tokens that the bucket gains in each period. At least 1. */
+    count: { kind: 'int64', required: true, min: 1n },
+    /** In whole milliseconds, from 1 ms to 100 years. */
+    periodMs: { kind: 'duration', required: true },
+    /** The tokens to take. 0 only reads. Default: 1. */
+    cost: { kind: 'int64', default: 1n, min: 0n },
+    /** The capacity of the bucket, which starts full. At least 1. Default: `count`. */
+    burst: { kind: 'int64', min: 1n },
+  },
+  check: (fields) =>
+    new Rate(fields).fillsInTime
+      ? undefined
+      : ['burst', 'takes more than 100 years to refill at this rate; lower it, or raise the rate'],
+  result: ({ status, value }, fields): ThrottleResult => {
+    const rate = new Rate(fields);
+    return {
+      applied: status === DONE,
+      remaining: rate.remaining(value),
+      retryAfterMs: status === NOT_APPLIED ? rate.retryAfterMs(value, fields.cost) : 0,
+      resetAfterMs: Rate.millisecondsOf(value),
+    };
+  },
+  change: (_, value) => [undefined, value],
+  command: {
+    summary:
+      'Take tokens from a bucket that gains <count> in each <period>, and print how many remain.',
+    help: {
+      count: 'the tokens for each period',
+      periodMs: 'such as 1s, 1h or 7d',
+      cost: 'the tokens to take, or 0 to read; change nothing if fewer remain (exit code 7)',
+      burst: 'the capacity of the bucket (default: <count>)',
+    },
+    explain: ({ cost }, remaining) => `has ${remaining} tokens, but the cost is ${cost}`,
+    failsAtBound: true,
+  },
+});

@@ -1,0 +1,75 @@
+// The generic cell rate algorithm (ITU-T I.371), in exact arithmetic. A bucket's state is its debt:
+// the time until it is full, in nanoseconds, rounded up.
+
+/** 100 years, as the longest TTL. */
+const FILL_MS_MAX = 36_525n * 86_400_000n;
+
+export const NANOS_PER_MS = 1_000_000n;
+
+export type RateArguments = {
+  readonly count: bigint;
+  readonly periodMs: number;
+  readonly burst?: bigint | undefined;
+};
+
+/**
+ * Computes in ticks, of which both a millisecond and a token take a whole number. While a tick is at
+ * least a nanosecond, rounding the debt down to ticks recovers it exactly, so the rate never drifts.
+ * With shorter ticks, each call is charged less than a nanosecond too much.
+ */
+export class Rate {
+  readonly #ticksPerMs: bigint;
+  readonly #ticksPerToken: bigint;
+  /** The debt of an empty bucket. */
+  readonly #capacityTicks: bigint;
+
+  constructor({ count, periodMs, burst = count }: RateArguments) {
+    const period = BigInt(periodMs);
+    const divisor = greatestCommonDivisor(count, period);
+    this.#ticksPerMs = count / divisor;
+    this.#ticksPerToken = period / divisor;
+    this.#capacityTicks = burst * this.#ticksPerToken;
+  }
+
+  /** Returns a debt in whole milliseconds, rounded up. */
+  static millisecondsOf(debtNs: bigint): number {
+    return Number(divideUp(debtNs, NANOS_PER_MS));
+  }
+
+  /** Whether an empty bucket is full within the longest TTL. */
+  get fillsInTime(): boolean {
+    return this.#capacityTicks <= FILL_MS_MAX * this.#ticksPerMs;
+  }
+
+  /** Returns the debt after taking `cost` tokens, or undefined if the bucket holds fewer. */
+  take(debtNs: bigint, cost: bigint): bigint | undefined {
+    const ticks = this.#ticksOf(debtNs) + cost * this.#ticksPerToken;
+    return ticks > this.#capacityTicks
+      ? undefined
+      : divideUp(ticks * NANOS_PER_MS, this.#ticksPerMs);
+  }
+
+  remaining(debtNs: bigint): bigint {
+    const ticks = this.#capacityTicks - this.#ticksOf(debtNs);
+    return ticks > 0n ? ticks / this.#ticksPerToken : 0n;
+  }
+
+  /** Returns the time until a bucket that lacks `cost` tokens has them, or undefined for never. */
+  retryAfterMs(debtNs: bigint, cost: bigint): number | undefined {
+    const spareTicks = this.#capacityTicks - cost * this.#ticksPerToken;
+    if (spareTicks < 0n) return undefined;
+    return Number(divideUp(this.#ticksOf(debtNs) - spareTicks, this.#ticksPerMs));
+  }
+
+  #ticksOf(debtNs: bigint): bigint {
+    return (debtNs * this.#ticksPerMs) / NANOS_PER_MS;
+  }
+}
+
+function divideUp(dividend: bigint, divisor: bigint): bigint {
+  return (dividend + divisor - 1n) / divisor;
+}
+
+function greatestCommonDivisor(first: bigint, second: bigint): bigint {
+  return second === 0n ? first : greatestCommonDivisor(second, first % second);
+}

@@ -1,0 +1,116 @@
+// The calls on reservations, for every API: their validation, their rows and their results. See
+// docs/guides/reservations.md.
+import type { Key, RowOperation } from './operation.ts';
+import type { Arguments } from './operations/define.ts';
+import { HOLDS_MAX, type hold } from './operations/reservation-rows.ts';
+import { DONE, MISMATCH, NOT_APPLIED, type Result } from './results.ts';
+import { operationOf, typeName, type Dialect } from './validation.ts';
+
+/** An amount to hold on one key. */
+export type Hold = { readonly key: Key } & Arguments<typeof hold.fields>;
+
+export type ReserveArguments = {
+  /** 1 to 512 bytes of UTF-8. */
+  readonly id: string;
+  readonly ttlMs: number;
+  readonly keepOnExpiry?: boolean | undefined;
+  readonly holds: readonly Hold[];
+};
+
+export type ReserveResult = {
+  /** False if a key would exceed its maximum. Nothing has changed then. */
+  readonly applied: boolean;
+  /** The position of that key, from 0, or undefined if the reservation was made. */
+  readonly failedIndex: number | undefined;
+  /** The value of each key after the call. */
+  readonly values: readonly bigint[];
+};
+
+/** A live reservation, as an administrator sees it. */
+export type ReservationInfo = {
+  readonly id: string;
+  /** The remaining time in milliseconds. It may be up to about a second too long. */
+  readonly ttlMs: number;
+  readonly keepOnExpiry: boolean;
+  /** An ID appears in its decimal form. */
+  readonly holds: readonly { readonly name: string; readonly amount: bigint }[];
+};
+
+// These functions throw the dialect's error for the first invalid argument. The dialect is asked for
+// the names `id`, `holds` and `amounts`, and for those of the fields.
+
+export function reserveOperations(given: ReserveArguments, dialect: Dialect): RowOperation[] {
+  const { id, ttlMs, keepOnExpiry, holds } = given;
+  const parts = countOf('holds', holds, dialect);
+  return [
+    operationOf({ type: 'reserve', key: id, parts, ttlMs, keepOnExpiry }, ofId(id, dialect)),
+    ...Array.from(holds, (each, index) => {
+      const path = `${dialect.nameOf('holds')}[${index}]`;
+      if (typeName(each) !== 'object') {
+        throw dialect.error(`${path}: expected an object, got ${typeName(each)}`);
+      }
+      const nameOf = (field: string): string => `${path}.${dialect.nameOf(field)}`;
+      return operationOf({ ...each, type: 'hold' }, { ...dialect, nameOf });
+    }),
+  ];
+}
+
+/** @param amounts - one for all keys, or one for each. */
+export function settleOperations(
+  id: string,
+  amounts: readonly (bigint | number)[],
+  dialect: Dialect,
+): RowOperation[] {
+  const parts = countOf('amounts', amounts, dialect);
+  return [
+    operationOf({ type: 'settle', key: id, parts }, ofId(id, dialect)),
+    ...Array.from(amounts, (amount, index) => {
+      const nameOf = (): string => `${dialect.nameOf('amounts')}[${index}]`;
+      return operationOf({ type: 'settlement', key: 0n, amount }, { ...dialect, nameOf });
+    }),
+  ];
+}
+
+export function extendOperations(id: string, ttlMs: number, dialect: Dialect): RowOperation[] {
+  return [operationOf({ type: 'extend', key: id, ttlMs }, ofId(id, dialect))];
+}
+
+/** Converts the results of `reserveOperations`. */
+export function reserveResult([head, ...holds]: readonly Result[]): ReserveResult {
+  const failed = holds.findIndex(({ status }) => status === NOT_APPLIED);
+  return {
+    applied: head?.status === DONE,
+    failedIndex: failed === -1 ? undefined : failed,
+    values: holds.map(({ value }) => value),
+  };
+}
+
+/**
+ * Returns the cause and the remedy if the arguments of a row do not match its reservation. Such a
+ * call has changed nothing.
+ */
+export function mismatchOf(
+  { type }: Pick<RowOperation, 'type'>,
+  { status, value }: Result,
+  { nameOf }: Pick<Dialect, 'nameOf'>,
+): string | undefined {
+  if (status !== MISMATCH) return undefined;
+  return type === 'reserve'
+    ? `${nameOf('id')}: a live reservation has this ID and other arguments; use a new ID`
+    : `${nameOf('amounts')}: the reservation has ${value} keys; give one amount, or one for each`;
+}
+
+function countOf(name: string, elements: unknown, { nameOf, error }: Dialect): number {
+  if (!Array.isArray(elements)) {
+    throw error(`${nameOf(name)}: expected an array, got ${typeName(elements)}`);
+  }
+  if (elements.length >= 1 && elements.length <= HOLDS_MAX) return elements.length;
+  throw error(`${nameOf(name)}: has ${elements.length} elements; use 1 to ${HOLDS_MAX}`);
+}
+
+/** Returns the dialect for a row whose key is a reservation's ID, which must be a string. */
+function ofId(id: unknown, { nameOf, error }: Dialect): Dialect {
+  if (typeof id !== 'string')
+    throw error(`${nameOf('id')}: expected a string, got ${typeName(id)}`);
+  return { error, nameOf: (field) => nameOf(field === 'key' ? 'id' : field) };
+}

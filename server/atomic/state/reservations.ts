@@ -1,0 +1,315 @@
+import { INT64_MAX, INT64_MIN, NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
+import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import {
+  CANCELLED,
+  DONE,
+  KEY_ABSENT,
+  MEMORY_FULL,
+  MISMATCH,
+  NOT_APPLIED,
+} from '../../../proto/counters/results.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
+import { FLAGS_AT, NAME, type Rows } from '../../../proto/counters/rows.ts';
+import { readInt64, readWord, writeUint16 } from '../../../proto/counters/words.ts';
+import type { CounterCursor, Environment } from './counter-cursor.ts';
+import { fingerprintOf } from './fingerprint.ts';
+import { NO_RECORD } from './key-chunk.ts';
+import type { KeyTable, RecordTable } from './key-table.ts';
+import {
+  INT64_WORDS,
+  KEY_AT,
+  NEVER,
+  WORD_BYTES,
+  expiryOf,
+  int64At,
+  isExpired,
+  keyWords,
+  nameLength,
+  numberAt,
+  recordEnd,
+  setExpiry,
+  setHeader,
+  setNumber,
+  setRowKey,
+  valueAt,
+} from './record.ts';
+import {
+  AMOUNT_AT,
+  FINGERPRINT_AT,
+  GENERATION_AT,
+  HOLDS_AT,
+  HOLD_KEY_AT,
+  KEEPS_AT,
+  NAME_LENGTH_AT,
+  copyHeldKey,
+  holdsOf,
+  keepsAmounts,
+} from './reservation-record.ts';
+import type { Results } from './results.ts';
+import type { UndoLog } from './undo-log.ts';
+
+/** One log entry ends expired reservations up to about this many holds. It is part of the format. */
+export const ENTRY_HOLDS_MAX = 4_096;
+
+const RESERVE = OPERATIONS.reserve.layout.field;
+const HOLD = OPERATIONS.hold.layout.field;
+const SETTLEMENT = OPERATIONS.settlement.layout.field;
+
+const NAME_WORDS_MAX = NAME_BYTES_MAX / WORD_BYTES;
+const RECORD_WORDS_MAX =
+  KEY_AT + NAME_WORDS_MAX + HOLDS_AT + HOLDS_MAX * (HOLD_KEY_AT + NAME_WORDS_MAX);
+/** The name of the record that holds the last generation. It is not UTF-8, so no ID equals it. */
+const LAST_GENERATION_NAME = 0xff;
+
+/** Copies of the expired reservations that the next entry ends, in an order that all members share. */
+export type DueReservations = {
+  readonly records: readonly Int32Array[];
+  /** False if more are due than one entry may end. */
+  readonly isComplete: boolean;
+};
+
+export function dueReservations(table: KeyTable, timeMs: number): DueReservations {
+  const records: Int32Array[] = [];
+  let holds = 0;
+  for (const record of table.expired(timeMs)) {
+    if (holds >= ENTRY_HOLDS_MAX) return { records, isComplete: false };
+    records.push(record);
+    holds += holdsOf(record).length;
+  }
+  return { records, isComplete: true };
+}
+
+type Dependencies = {
+  readonly table: RecordTable;
+  readonly counter: CounterCursor;
+  readonly environment: Environment;
+  readonly undo: UndoLog;
+};
+
+/**
+ * Defines the operations on reservations. Each takes the first row of the operation, advances it to
+ * the last, writes the results from `at`, and returns the status. See docs/design/reservations.md.
+ */
+export class Reservations {
+  readonly #table: RecordTable;
+  readonly #counter: CounterCursor;
+  readonly #environment: Environment;
+  readonly #undo: UndoLog;
+  /** A record with the ID of the current operation. */
+  readonly #record = new Int32Array(RECORD_WORDS_MAX);
+  readonly #lastGeneration = new Int32Array(KEY_AT + 1 + INT64_WORDS);
+
+  constructor({ table, counter, environment, undo }: Dependencies) {
+    this.#table = table;
+    this.#counter = counter;
+    this.#environment = environment;
+    this.#undo = undo;
+    setHeader(this.#lastGeneration, 1, INT64_WORDS);
+    this.#lastGeneration[KEY_AT] = LAST_GENERATION_NAME;
+  }
+
+  reserve(row: RowReader, results: Results, at: number): number {
+    const rows = takeOperation(row);
+    const fingerprint = fingerprintOfArguments(rows);
+    const head = new RowReader(rows.bytes);
+    head.next();
+    const existing = this.#find(head);
+    let failure: { readonly status: number; readonly index?: number } | undefined;
+    if (existing === undefined || this.#hasExpired(existing)) {
+      const start = this.#undo.begin();
+      if (existing !== undefined) this.expire(existing);
+      failure = this.#create(head, fingerprint);
+      this.#undo.end(start, failure === undefined ? 'keep' : 'undo');
+    } else if (numberAt(existing, valueAt(existing, 0) + FINGERPRINT_AT) !== fingerprint) {
+      failure = { status: MISMATCH };
+    }
+    const status = failure?.status ?? DONE;
+    for (let part = new RowReader(rows.bytes), index = 0; part.next(); index++) {
+      const hasStatus = failure === undefined || index === 0 || index === failure.index;
+      if (index === 0) reportPlain(results, at, status);
+      else this.#reportKey(part, results, at + index, hasStatus ? status : CANCELLED);
+    }
+    return status;
+  }
+
+  settle(row: RowReader, results: Results, at: number): number {
+    const record = this.#findLive(row);
+    const amounts: bigint[] = [];
+    for (let left = row.parts; left > 0 && row.next(); left--) {
+      amounts.push(readInt64(row.bytes, row.offsetOf(SETTLEMENT.amount)));
+    }
+    const holds = record === undefined ? 0 : holdsOf(record).length;
+    let status = record === undefined ? NOT_APPLIED : MISMATCH;
+    if (record !== undefined && (amounts.length === 1 || amounts.length === holds)) {
+      this.#end(record, amounts);
+      status = DONE;
+    }
+    reportPlain(results, at, status, holds);
+    for (let index = 1; index <= amounts.length; index++) {
+      reportPlain(results, at + index, status === DONE ? DONE : CANCELLED);
+    }
+    return status;
+  }
+
+  extend(row: RowReader, results: Results, at: number): number {
+    const record = this.#findLive(row);
+    if (record !== undefined) {
+      setExpiry(record, 0, this.#deadlineOf(row));
+      this.#put(record);
+    }
+    const status = record === undefined ? NOT_APPLIED : DONE;
+    reportPlain(results, at, status);
+    return status;
+  }
+
+  /** Ends an expired reservation, given a copy of its record. */
+  expire(record: Int32Array): void {
+    this.#end(record, keepsAmounts(record) ? undefined : [0n]);
+  }
+
+  /** Adds the amounts and the record. The caller undoes that if this returns a failure. */
+  #create(row: RowReader, fingerprint: number): { status: number; index?: number } | undefined {
+    const record = this.#record;
+    const value = valueAt(record, 0);
+    setExpiry(record, 0, this.#deadlineOf(row));
+    setNumber(record, value + FINGERPRINT_AT, fingerprint);
+    record[value + KEEPS_AT] = Number(row.hasField(RESERVE.keepOnExpiry));
+    let end = value + HOLDS_AT;
+    for (let index = 1; row.next(); index++) {
+      const status = this.#addHold(row);
+      if (status !== DONE) return { status, index };
+      end = this.#writeHold(row, end);
+    }
+    setHeader(record, nameLength(record, 0), end - value);
+    this.#put(record);
+    return this.#counter.freeBytes < 0 ? { status: MEMORY_FULL } : undefined;
+  }
+
+  #addHold(row: RowReader): number {
+    const counter = this.#counter;
+    counter.find(row);
+    const sum = counter.value + readInt64(row.bytes, row.offsetOf(HOLD.amount));
+    if (sum > readInt64(row.bytes, row.offsetOf(HOLD.max))) return NOT_APPLIED;
+    if (counter.holds++ === 0) {
+      counter.generation = this.#nextGeneration();
+      counter.isCreatedByReserve = !counter.exists;
+    }
+    counter.value = sum;
+    const expiresAt = counter.expiresAt === NEVER ? counter.expiryFrom(row) : counter.expiresAt;
+    return counter.store(counter.low, counter.high, expiresAt) ? DONE : MEMORY_FULL;
+  }
+
+  /** Describes the hold on the current counter in the current record, and returns its end. */
+  #writeHold(row: RowReader, at: number): number {
+    const record = this.#record;
+    const { generation, record: key } = this.#counter;
+    const amountAt = row.offsetOf(HOLD.amount);
+    const length = nameLength(key, 0);
+    setNumber(record, at + GENERATION_AT, generation);
+    record[at + AMOUNT_AT] = readWord(row.bytes, amountAt);
+    record[at + AMOUNT_AT + 1] = readWord(row.bytes, amountAt + WORD_BYTES);
+    record[at + NAME_LENGTH_AT] = length;
+    for (let n = 0; n < keyWords(length); n++) record[at + HOLD_KEY_AT + n] = key[KEY_AT + n] ?? 0;
+    return at + HOLD_KEY_AT + keyWords(length);
+  }
+
+  /**
+   * Replaces the held amounts, and removes the reservation. It needs no memory.
+   *
+   * @param amounts - one for all holds, one for each, or undefined to keep the held amounts.
+   */
+  #end(record: Int32Array, amounts: readonly bigint[] | undefined): void {
+    const counter = this.#counter;
+    for (const [index, hold] of holdsOf(record).entries()) {
+      copyHeldKey(record, hold, counter.record);
+      counter.findRecordKey();
+      if (counter.holds === 0 || counter.generation !== numberAt(record, hold + GENERATION_AT))
+        continue;
+      const held = int64At(record, hold + AMOUNT_AT);
+      const value = saturated(counter.value - held + (amounts?.[index] ?? amounts?.[0] ?? held));
+      counter.value = value;
+      if (--counter.holds === 0 && counter.isCreatedByReserve && value === 0n) counter.remove();
+      else counter.store(counter.low, counter.high, counter.expiresAt);
+    }
+    this.#remove(record);
+    // No counter has holds now, so the generations can start again.
+    if (this.#table.size === 1) this.#remove(this.#lastGeneration);
+  }
+
+  #nextGeneration(): number {
+    const record = this.#lastGeneration;
+    const at = this.#table.find(record);
+    const { found } = this.#table;
+    const generation = 1 + (at === NO_RECORD ? 0 : numberAt(found, valueAt(found, at)));
+    setNumber(record, valueAt(record, 0), generation);
+    this.#put(record);
+    return generation;
+  }
+
+  /** A reservation lasts at least 1 ms, so no entry creates one that it should already have ended. */
+  #deadlineOf({ ttlMs = 0 }: RowReader): number {
+    return this.#environment.timeMs + Math.max(1, ttlMs);
+  }
+
+  /** Returns a copy of the record with the row's ID, which may have expired. */
+  #find(row: RowReader): Int32Array | undefined {
+    setRowKey(this.#record, row, 0);
+    const at = this.#table.find(this.#record);
+    const { found } = this.#table;
+    return at === NO_RECORD ? undefined : found.slice(at, recordEnd(found, at));
+  }
+
+  #findLive(row: RowReader): Int32Array | undefined {
+    const record = this.#find(row);
+    return record === undefined || this.#hasExpired(record) ? undefined : record;
+  }
+
+  #hasExpired(record: Int32Array): boolean {
+    return isExpired(expiryOf(record, 0), this.#environment.timeMs);
+  }
+
+  #put(record: Int32Array): void {
+    this.#undo.save(this.#table, record, this.#table.find(record));
+    this.#table.put(record);
+    this.#counter.changes++;
+  }
+
+  #remove(record: Int32Array): void {
+    this.#undo.save(this.#table, record, this.#table.find(record));
+    this.#table.remove();
+    this.#counter.changes++;
+  }
+
+  #reportKey(row: RowReader, results: Results, at: number, status: number): void {
+    this.#counter.find(row);
+    this.#counter.report(results, at, status);
+  }
+}
+
+/** Writes the result of a row that has no counter. */
+export function reportPlain(results: Results, at: number, status: number, value = 0): void {
+  results.set(at, status, value, 0);
+  results.setTtl(at, KEY_ABSENT);
+}
+
+/** Advances `row` over its parts, and returns it together with them. */
+function takeOperation(row: RowReader): Rows {
+  const { startAt, parts } = row;
+  for (let left = parts; left > 0; left--) row.next();
+  return { bytes: row.bytes.subarray(startAt, row.endAt), count: 1 + parts };
+}
+
+/** The flag LINKED is not an argument: a call may be repeated inside or outside of a transaction. */
+function fingerprintOfArguments({ bytes, count }: Rows): number {
+  const copy = new Uint8Array(bytes);
+  for (const row = new RowReader(copy); row.next();) {
+    writeUint16(copy, row.startAt + FLAGS_AT, row.flags & NAME);
+  }
+  return fingerprintOf({ rows: { bytes: copy, count } });
+}
+
+function saturated(value: bigint): bigint {
+  if (value > INT64_MAX) return INT64_MAX;
+  return value < INT64_MIN ? INT64_MIN : value;
+}

@@ -1,0 +1,63 @@
+// The mapping between the atomic.v1 messages of reservations and their rows.
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import {
+  extendOperations,
+  reserveOperations,
+  settleOperations,
+} from '../../../../proto/counters/reservations.ts';
+import type { ReservationPage } from '../../../../proto/counters/service.ts';
+import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
+import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
+import { ArgumentError } from './arguments.ts';
+import { DIALECT, durationOf, keyOf, millisecondsOf } from './messages.ts';
+
+// These functions throw ArgumentError.
+
+export function reserveOperationsOf(request: api.ReserveRequest): RowOperation[] {
+  const { reservationId: id, keepOnExpiry } = request;
+  const holds = request.holds.map((hold, index) => {
+    try {
+      const key = keyOf(hold);
+      const ttlMs = hold.ttl && millisecondsOf(hold.ttl, 'ttl');
+      return {
+        key,
+        amount: required(hold.amount, 'amount'),
+        max: required(hold.max, 'max'),
+        ttlMs,
+      };
+    } catch (error) {
+      if (!(error instanceof ArgumentError)) throw error;
+      throw new ArgumentError(`holds[${index}].${error.message}`);
+    }
+  });
+  return reserveOperations({ id, ttlMs: ttlOf(request), keepOnExpiry, holds }, DIALECT);
+}
+
+export function settleOperationsOf({ reservationId, amounts }: api.SettleRequest): RowOperation[] {
+  return settleOperations(reservationId, amounts, DIALECT);
+}
+
+export function extendOperationsOf(request: api.ExtendRequest): RowOperation[] {
+  return extendOperations(request.reservationId, ttlOf(request), DIALECT);
+}
+
+export function reservationsResponseOf(page: ReservationPage): api.ListReservationsResponse {
+  return {
+    reservations: page.reservations.map(({ id, ttlMs, keepOnExpiry, holds }) => ({
+      reservationId: id,
+      ttl: durationOf(ttlMs),
+      keepOnExpiry,
+      holds: [...holds],
+    })),
+    nextPageToken: page.nextPosition?.toString() ?? '',
+  };
+}
+
+function ttlOf({ ttl }: { readonly ttl?: Duration | undefined }): number {
+  return millisecondsOf(required(ttl, 'ttl'), 'ttl');
+}
+
+function required<Value>(value: Value | undefined, field: string): Value {
+  if (value === undefined) throw new ArgumentError(`${field}: is required; set it`);
+  return value;
+}
