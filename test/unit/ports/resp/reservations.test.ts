@@ -1,0 +1,86 @@
+import { beforeEach, expect, it } from '@jest/globals';
+import { MemorySession } from '../../../support/resp/memory-session.ts';
+
+let session: MemorySession;
+beforeEach(() => {
+  session = new MemorySession();
+});
+
+/** Returns the last reply without its framing. */
+function run(...commands: string[]): string {
+  const replies = commands.map((command) => session.call(...command.split(' ')));
+  return (replies.at(-1) ?? '')
+    .replaceAll(/[*$]\d+\r\n|^:|(?<=\n):/g, '')
+    .replaceAll('\r\n', ' ')
+    .trim();
+}
+
+it('reserves, extends and settles', () => {
+  expect(run('ATOMIC.RESERVE a 100 RELEASE user 3 5 tenant 3 9')).toBe('1 3 3');
+  expect(run('ATOMIC.RESERVE b 100 KEEP tenant 3 9 user 3 5')).toBe('0 3 3');
+  expect(['ATOMIC.EXTEND a 500', 'ATOMIC.EXTEND b 500'].map((each) => run(each))).toEqual([
+    '1',
+    '0',
+  ]);
+  session.state.timeMs += 499;
+  expect([run('ATOMIC.SETTLE a 1 8'), run('ATOMIC.SETTLE a 1')]).toEqual(['1', '0']);
+  expect(run('MGET user tenant')).toBe('1 8');
+});
+
+it('sets a window in the same transaction', () => {
+  expect(run('MULTI', 'ATOMIC.RESERVE a 9000 RELEASE k 1 1', 'EXPIRE k 2 NX', 'EXEC')).toBe(
+    '1 1 1',
+  );
+  session.state.timeMs += 2_000;
+  expect(run('INCRBY k 5', 'ATOMIC.SETTLE a 0', 'GET k')).toBe('5');
+});
+
+it('does not follow a renamed key', () => {
+  expect(
+    run('ATOMIC.RESERVE a 100 RELEASE k 3 5', 'RENAME k j', 'ATOMIC.SETTLE a 0', 'GET j'),
+  ).toBe('3');
+});
+
+it('works in a script, which keeps the claim and sees an expiry at once', () => {
+  const reserve = 'return redis.call("ATOMIC.RESERVE", ARGV[1], 100, "RELEASE", "k", 4, 5)[1]';
+  const attempt = (id: string): string => session.call('EVAL', reserve, '0', id);
+  expect([attempt('a'), attempt('b')]).toEqual([':1\r\n', ':0\r\n']);
+  session.call('EVAL', 'redis.call("INCR", "k")', '0');
+  session.state.timeMs += 100;
+  expect(attempt('b')).toBe(':1\r\n');
+  expect(run('ATOMIC.SETTLE b 0', 'GET k')).toBe('1');
+});
+
+it('replies to CL.THROTTLE as redis-cell does', () => {
+  expect(run('CL.THROTTLE k 15 30 60')).toBe('0 16 15 -1 2');
+  expect(run('CL.THROTTLE k 15 30 60 15')).toBe('0 16 0 -1 32');
+  session.state.timeMs += 500;
+  expect(run('CL.THROTTLE k 15 30 60')).toBe('1 16 0 2 32');
+  expect(run('CL.THROTTLE k 15 30 60 17')).toBe('1 16 0 -1 32');
+  expect(run('CL.THROTTLE k 15 30 60 0')).toBe('0 16 0 -1 32');
+});
+
+it.each([
+  ['ATOMIC.RESERVE b 0 KEEP k 1 9', 'ttl-ms'],
+  ['ATOMIC.RESERVE  9 KEEP k 1 9', 'id: is empty'],
+  ['ATOMIC.RESERVE b 9 DROP k 1 9', 'RELEASE or KEEP'],
+  ['ATOMIC.RESERVE b 9 KEEP k 1 9 j 0 9', 'keys[1].amount'],
+  ['ATOMIC.RESERVE b 9 KEEP k 1 x', 'max'],
+  ['ATOMIC.RESERVE b 9 KEEP k 1 9 j', 'number of arguments'],
+  [`ATOMIC.RESERVE b 9 KEEP${' k 1 99'.repeat(17)}`, 'use 1 to 16'],
+  ['ATOMIC.RESERVE a 9 KEEP k 2 9', 'id: a live reservation'],
+  ['ATOMIC.SETTLE a -1', 'amounts[0]'],
+  ['ATOMIC.SETTLE a 1 1', 'amounts: the reservation has 1'],
+  ['ATOMIC.EXTEND a -1', 'ttl-ms'],
+  ['CL.THROTTLE k -1 1 1', 'max_burst'],
+  ['CL.THROTTLE k 1 0 1', 'count'],
+  ['CL.THROTTLE k 1 1 0', 'period'],
+  ['CL.THROTTLE k 1 1 1 -1', 'quantity'],
+  ['CL.THROTTLE k 999999 1 86400', 'max_burst: takes more than 100 years'],
+])('%s names the argument and changes nothing', (command, text) => {
+  run('ATOMIC.RESERVE a 9 KEEP k 1 9');
+  const { changes } = session.counters;
+  expect(run(command)).toMatch(/^-ERR /);
+  expect(run(command)).toContain(text);
+  expect(session.counters.changes).toBe(changes);
+});
