@@ -51,6 +51,20 @@ const SPEED_GOALS: readonly SpeedGoal[] = [
     aim: 1,
   },
   {
+    what: 'Fixed-window script, 100,000 keys, 64 connections at the leader / synced Valkey',
+    own: 'script',
+    others: ['scriptPipelined', 'scriptApart'],
+    atLeast: 0.9,
+    aim: 1.3,
+  },
+  {
+    what: 'The script on one key, over all members / synced Valkey on 100,000 keys',
+    own: 'scriptHot',
+    others: ['scriptPipelined', 'scriptApart'],
+    atLeast: 0.45,
+    aim: 0.65,
+  },
+  {
     what: 'Stock Go gRPC Add, 64 connections / etcd CAS',
     own: 'stock',
     others: ['etcdConnections'],

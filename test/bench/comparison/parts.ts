@@ -12,6 +12,7 @@ import type { Part, SystemId, Workload } from './workloads.ts';
 
 const CALLERS = 64;
 const MANY_CALLERS = 1_000;
+const SCRIPT_KEYS = 100_000;
 const SHARED_KEY = 'page-views';
 /** Offsets from the first gRPC port of our servers. */
 const RESP_PORTS = 50;
@@ -35,7 +36,9 @@ export async function startPart(
   const setup = { ...options, running, peersProgram: await buildPeers(options.print) };
   switch (part) {
     case 'resp':
-      return [await ownOverResp(setup), await valkey(setup)];
+      return [await ownOverResp(setup, OWN_INCR), await valkey(setup, VALKEY_INCR)];
+    case 'scripts':
+      return [await ownOverResp(setup, OWN_SCRIPTS), await valkey(setup, VALKEY_SCRIPTS)];
     case 'grpc':
       return [await ownOverGrpc(setup), await etcd(setup)];
   }
@@ -46,50 +49,72 @@ type Setup = ModeOptions & {
   readonly peersProgram: string;
 };
 
-async function ownOverResp(setup: Setup): Promise<Contender> {
+/** A load over the Redis protocol. By default, `CALLERS` connections send INCR for one key. */
+type RespLoad = Partial<Pick<IncrPlan, 'inFlight' | 'scriptKeys'>>;
+type OwnLoad = RespLoad & { readonly at: 'leader' | 'all' };
+type ValkeyLoad = RespLoad & Pick<IncrPlan, 'wait'> & { readonly policy?: FsyncPolicy };
+type Loads<Plan> = readonly (readonly [Workload, Plan])[];
+
+const OWN_INCR: Loads<OwnLoad> = [
+  ['leader', { at: 'leader' }],
+  ['spread', { at: 'all' }],
+  ['many', { at: 'leader', inFlight: MANY_CALLERS }],
+  ['single', { at: 'leader', inFlight: 1 }],
+];
+
+/** One connection has no pipelined form, which takes up to a second per call on Valkey 9.1.0. */
+const VALKEY_INCR: Loads<ValkeyLoad> = [
+  ['pipelined', { wait: 'pipelined' }],
+  ['apart', { wait: 'apart' }],
+  ['unreplicated', { wait: 'none' }],
+  ['asynchronous', { wait: 'none', policy: 'everysec' }],
+  ['manyPipelined', { wait: 'pipelined', inFlight: MANY_CALLERS }],
+  ['manyApart', { wait: 'apart', inFlight: MANY_CALLERS }],
+  ['singleApart', { wait: 'apart', inFlight: 1 }],
+  ['singleAsynchronous', { wait: 'none', inFlight: 1, policy: 'everysec' }],
+];
+
+const OWN_SCRIPTS: Loads<OwnLoad> = [
+  ['script', { at: 'leader', scriptKeys: SCRIPT_KEYS }],
+  ['scriptSpread', { at: 'all', scriptKeys: SCRIPT_KEYS }],
+  ['scriptHot', { at: 'all', scriptKeys: 1 }],
+];
+
+const VALKEY_SCRIPTS: Loads<ValkeyLoad> = [
+  ['scriptPipelined', { wait: 'pipelined', scriptKeys: SCRIPT_KEYS }],
+  ['scriptApart', { wait: 'apart', scriptKeys: SCRIPT_KEYS }],
+];
+
+async function ownOverResp(setup: Setup, plans: Loads<OwnLoad>): Promise<Contender> {
   const { running, peersProgram, servers: size, firstPort } = setup;
   const portOf = (number: number): number => firstPort + RESP_PORTS + number;
   const flagsOf = (number: number): string[] => [`--resp_port=${portOf(number)}`];
   const servers = running.use(await AtomicraftServers.start({ size, firstPort, flagsOf }));
   const { cluster } = servers;
   const client = running.use(new GoClient(peersProgram, 'resp-load'));
-  const incr =
-    (inFlight: number, at: 'leader' | 'all'): Load =>
+  const loadOf =
+    ({ at, ...plan }: OwnLoad): Load =>
     async (durationMs) => {
       const members = at === 'leader' ? [await cluster.leader()] : cluster.servers;
       const addresses = members.map(({ number }) => `127.0.0.1:${portOf(number)}`).join(',');
-      return client.increment(addresses, { inFlight, durationMs, wait: 'none' });
+      return client.increment(addresses, { inFlight: CALLERS, ...plan, durationMs, wait: 'none' });
     };
-  const loads = new Map<Workload, Load>([
-    ['leader', incr(CALLERS, 'leader')],
-    ['spread', incr(CALLERS, 'all')],
-    ['many', incr(MANY_CALLERS, 'leader')],
-    ['single', incr(1, 'leader')],
-  ]);
+  const loads = new Map(plans.map(([workload, plan]) => [workload, loadOf(plan)]));
   return { system: 'own', servers, loads };
 }
 
-async function valkey({ running, peersProgram, firstPort, print }: Setup): Promise<Contender> {
+async function valkey(setup: Setup, plans: Loads<ValkeyLoad>): Promise<Contender> {
+  const { running, peersProgram, firstPort, print } = setup;
   const program = await findValkey(print);
   const servers = running.use(new ValkeyServers(program, firstPort + OTHER_SYSTEM_PORTS));
   const client = running.use(new GoClient(peersProgram, 'resp-load'));
-  const incr =
-    (inFlight: number, wait: IncrPlan['wait'], policy: FsyncPolicy = 'always'): Load =>
+  const loadOf =
+    ({ policy = 'always', ...plan }: ValkeyLoad): Load =>
     (durationMs) =>
       servers.withFsync(policy, () =>
-        client.increment(servers.primaryAddress, { inFlight, durationMs, wait }),
+        client.increment(servers.primaryAddress, { inFlight: CALLERS, ...plan, durationMs }),
       );
-  // One connection has no pipelined form, which takes up to a second per call on Valkey 9.1.0.
-  const loads = new Map<Workload, Load>([
-    ['pipelined', incr(CALLERS, 'pipelined')],
-    ['apart', incr(CALLERS, 'apart')],
-    ['unreplicated', incr(CALLERS, 'none')],
-    ['asynchronous', incr(CALLERS, 'none', 'everysec')],
-    ['manyPipelined', incr(MANY_CALLERS, 'pipelined')],
-    ['manyApart', incr(MANY_CALLERS, 'apart')],
-    ['singleApart', incr(1, 'apart')],
-    ['singleAsynchronous', incr(1, 'none', 'everysec')],
-  ]);
+  const loads = new Map(plans.map(([workload, plan]) => [workload, loadOf(plan)]));
   return { system: 'valkey', servers, loads };
 }
 

@@ -22,6 +22,8 @@ const PAIRINGS: readonly Pairing[] = [
   { own: 'many', others: ['manyPipelined', 'manyApart'] },
   { own: 'single', others: ['singleApart'] },
   { own: 'single', others: ['singleAsynchronous'] },
+  { own: 'script', others: ['scriptPipelined', 'scriptApart'] },
+  { own: 'scriptSpread', others: ['scriptPipelined', 'scriptApart'] },
   { own: 'stock', others: ['etcdConnections'] },
   { own: 'client', others: ['etcdClient'] },
   { own: 'clientSingle', others: ['etcdSingle'] },
@@ -29,6 +31,7 @@ const PAIRINGS: readonly Pairing[] = [
 
 const LOADS_OF_PART: Readonly<Record<Part, string>> = {
   resp: 'all INCR loads',
+  scripts: 'all script loads, with 100,000 keys',
   grpc: 'all gRPC loads',
 };
 
@@ -49,7 +52,7 @@ export function markdownOf(measurements: Measurements): string {
     '### Where we lose',
     'Each comparison with a lower throughput or a higher latency, as ours / theirs:',
     lossTable(slots),
-    'Peak resident memory of the largest server, with almost no data:',
+    'Peak resident memory of the largest server, with almost no data unless stated:',
     memoryTable(memory),
     '### All workloads',
     resultTable(resultsOf(slots)),
@@ -112,6 +115,7 @@ export function chartOf({ slots, memory }: Measurements): BarChart {
   }));
   const panels = [
     { title: 'Redis protocol: INCR of one key per second', bars: throughput('resp') },
+    { title: 'Redis protocol: fixed-window scripts per second', bars: throughput('scripts') },
     { title: 'gRPC: writes per second', bars: throughput('grpc') },
     { title: 'Peak resident memory of a server (less is better)', bars: peaks },
   ];

@@ -1,7 +1,7 @@
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 
 /** The parts of the comparison. Each runs two systems, and no ratio spans two parts. */
-export const PARTS = ['resp', 'grpc'] as const;
+export const PARTS = ['resp', 'scripts', 'grpc'] as const;
 export type Part = (typeof PARTS)[number];
 
 export const SYSTEM_NAMES = {
@@ -25,6 +25,11 @@ export const WORKLOADS = {
   single: '1 connection at the leader',
   singleApart: '1 connection, WAITAOF apart',
   singleAsynchronous: '1 connection, asynchronous',
+  script: 'script, 100,000 keys, at the leader',
+  scriptSpread: 'script, 100,000 keys, over all members',
+  scriptHot: 'script, one key, over all members',
+  scriptPipelined: 'script, 100,000 keys, WAITAOF pipelined',
+  scriptApart: 'script, 100,000 keys, WAITAOF apart',
   stock: 'stock Go client, Add, 64 connections',
   etcdConnections: 'CAS, 64 connections',
   client: 'our client, CAS, 64 callers',

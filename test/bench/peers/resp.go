@@ -3,31 +3,50 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-const sharedKey = "page-views"
+const (
+	sharedKey      = "page-views"
+	keysPerCommand = 1_000
+)
 
 var (
-	getCommand  = encodeCommand("GET", sharedKey)
 	incrCommand = encodeCommand("INCR", sharedKey)
 	// Waits without a timeout until the primary and one replica have synced the write.
-	waitCommand      = encodeCommand("WAITAOF", "1", "1", "0")
-	pipelinedCommand = bytes.Join([][]byte{incrCommand, waitCommand}, nil)
+	waitCommand = encodeCommand("WAITAOF", "1", "1", "0")
 )
+
+// A respWorkload consists of requests that each add 1 to one of its keys.
+type respWorkload struct {
+	keys    []string
+	request func() []byte
+	// The first byte of each line of a reply.
+	replyLines string
+}
+
+var plainIncr = respWorkload{
+	keys:       []string{sharedKey},
+	request:    func() []byte { return incrCommand },
+	replyLines: ":",
+}
 
 // A respPlan has the JSON fields of IncrPlan in systems/go-client.ts.
 type respPlan struct {
 	plan
 	// How WAITAOF follows each INCR: "none", "pipelined" or "apart" (after the reply to INCR).
 	Wait string `json:"wait"`
+	// If positive, a fixed-window script on this many keys replaces INCR.
+	ScriptKeys int `json:"scriptKeys"`
 }
 
-// serveResp increments one key over the Redis protocol. Each caller has its own connection, and the
+// serveResp increments keys over the Redis protocol. Each caller has its own connection, and the
 // connections are spread over the comma-separated addresses.
 func serveResp(addresses string) error {
 	return serve(func(p respPlan) (countingReport, error) {
@@ -54,12 +73,20 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	}
 	// The reads also make the server accept every connection before the measurement starts.
 	for _, connection := range connections {
-		if _, err := connection.get(); err != nil {
+		if _, err := connection.sum(plainIncr.keys); err != nil {
 			return countingReport{}, err
 		}
 	}
-	increment := func(caller int64) error { return connections[caller].increment(p.Wait) }
-	return measureCounting(p.plan, increment, connections[0].get)
+	workload := plainIncr
+	if p.ScriptKeys > 0 {
+		var err error
+		if workload, err = fixedWindow(connections, p.ScriptKeys); err != nil {
+			return countingReport{}, err
+		}
+	}
+	increment := func(caller int64) error { return connections[caller].increment(workload, p.Wait) }
+	total := func() (int64, error) { return connections[0].sum(workload.keys) }
+	return measureCounting(p.plan, increment, total)
 }
 
 type respConnection struct {
@@ -67,49 +94,77 @@ type respConnection struct {
 	replies *bufio.Reader
 }
 
-// get returns 0 for an absent key.
-func (c respConnection) get() (int64, error) {
-	if _, err := c.socket.Write(getCommand); err != nil {
-		return 0, err
-	}
-	length, err := c.readNumber('$')
-	if err != nil || length < 0 {
-		return 0, err
-	}
-	line, err := c.replies.ReadString('\n')
-	if err != nil {
-		return 0, err
-	}
-	return strconv.ParseInt(strings.TrimSpace(line), 10, 64)
+func (c respConnection) send(request []byte) error {
+	_, err := c.socket.Write(request)
+	return err
 }
 
-func (c respConnection) increment(wait string) error {
-	request := incrCommand
-	if wait == "pipelined" {
-		request = pipelinedCommand
+// sum adds up the values of the keys. An absent key counts as 0.
+func (c respConnection) sum(keys []string) (sum int64, err error) {
+	for some := range slices.Chunk(keys, keysPerCommand) {
+		if err := c.send(encodeCommand(append([]string{"MGET"}, some...)...)); err != nil {
+			return 0, err
+		}
+		if _, err := c.readNumber('*'); err != nil {
+			return 0, err
+		}
+		for range some {
+			text, err := c.readBulk()
+			if err != nil {
+				return 0, err
+			}
+			value, err := strconv.ParseInt(cmp.Or(text, "0"), 10, 64)
+			if err != nil {
+				return 0, err
+			}
+			sum += value
+		}
 	}
-	if _, err := c.socket.Write(request); err != nil {
+	return sum, nil
+}
+
+func (c respConnection) increment(w respWorkload, wait string) error {
+	request := w.request()
+	if wait == "pipelined" {
+		request = slices.Concat(request, waitCommand)
+	}
+	if err := c.send(request); err != nil {
 		return err
 	}
-	if _, err := c.readNumber(':'); err != nil || wait == "none" {
+	if err := c.readPositive(w.replyLines); err != nil || wait == "none" {
 		return err
 	}
 	if wait == "apart" {
-		if _, err := c.socket.Write(waitCommand); err != nil {
+		if err := c.send(waitCommand); err != nil {
 			return err
 		}
 	}
 	// The array's length, then the numbers of local and replica acknowledgements.
-	for _, prefix := range []byte("*::") {
-		count, err := c.readNumber(prefix)
+	return c.readPositive("*::")
+}
+
+// readPositive reads one line with a positive number for each of the prefixes.
+func (c respConnection) readPositive(prefixes string) error {
+	for _, prefix := range []byte(prefixes) {
+		number, err := c.readNumber(prefix)
 		if err != nil {
 			return err
 		}
-		if count < 1 {
-			return fmt.Errorf("WAITAOF returned before the write was synced")
+		if number < 1 {
+			return fmt.Errorf("expected a positive count, TTL or number of synced copies, got %d", number)
 		}
 	}
 	return nil
+}
+
+// readBulk reads a bulk string without line breaks. It returns "" for a null.
+func (c respConnection) readBulk() (string, error) {
+	length, err := c.readNumber('$')
+	if err != nil || length < 0 {
+		return "", err
+	}
+	line, err := c.replies.ReadString('\n')
+	return strings.TrimSpace(line), err
 }
 
 // readNumber reads a reply line that consists of prefix and an integer.

@@ -12,6 +12,8 @@ type LoadName = 'etcd-load' | 'atomic-load' | 'resp-load';
 export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   /** How `WAITAOF 1 1` follows each INCR: not at all, in the same write, or after the reply. */
   readonly wait: 'none' | 'pipelined' | 'apart';
+  /** Replaces INCR with a fixed-window script, called by EVALSHA on one of this many keys. */
+  readonly scriptKeys?: number;
 };
 
 /** A closed loop of callers that each increment their own counter with unary calls. */

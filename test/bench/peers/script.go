@@ -1,0 +1,58 @@
+package main
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+)
+
+// The script of a typical fixed-window rate limiter.
+const fixedWindowScript = `local hits = redis.call('INCR', KEYS[1])
+if hits == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
+return {hits, redis.call('PTTL', KEYS[1])}`
+
+const (
+	// A day, because a key that expired during a load would make its total wrong.
+	windowMs = "86400000"
+	// Instead, one in this many keys is deleted before each load, so that some hits start a window.
+	newWindowsOneIn = 10
+)
+
+// fixedWindow loads the script over every connection, and returns a workload that calls it with
+// EVALSHA on a random one of keyCount keys.
+func fixedWindow(connections []respConnection, keyCount int) (respWorkload, error) {
+	var digest string
+	for _, connection := range connections {
+		if err := connection.send(encodeCommand("SCRIPT", "LOAD", fixedWindowScript)); err != nil {
+			return respWorkload{}, err
+		}
+		var err error
+		if digest, err = connection.readBulk(); err != nil {
+			return respWorkload{}, err
+		}
+	}
+	keys := make([]string, keyCount)
+	requests := make([][]byte, keyCount)
+	for i := range keys {
+		keys[i] = "rate-limit:" + strconv.Itoa(i)
+		requests[i] = encodeCommand("EVALSHA", digest, "1", keys[i], windowMs)
+	}
+	workload := respWorkload{
+		keys:       keys,
+		request:    func() []byte { return requests[rand.IntN(keyCount)] },
+		replyLines: "*::",
+	}
+	return workload, connections[0].delete(keys[:keyCount/newWindowsOneIn])
+}
+
+func (c respConnection) delete(keys []string) error {
+	for some := range slices.Chunk(keys, keysPerCommand) {
+		if err := c.send(encodeCommand(append([]string{"DEL"}, some...)...)); err != nil {
+			return err
+		}
+		if _, err := c.readNumber(':'); err != nil {
+			return err
+		}
+	}
+	return nil
+}
