@@ -46,7 +46,7 @@ stage_mutants() {
 }
 
 stage_faults() {
-  install_fault_tools && run_tests faults npm run --silent test:faults -- --minutes 5
+  install_fault_tools && run_tests faults npm run --silent test:faults -- --failovers 20 --minutes 5
 }
 
 stage_fuzz() {

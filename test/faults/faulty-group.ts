@@ -16,6 +16,7 @@ import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
 import { LoadChecker } from './load-checker.ts';
 import { peersOf } from './member-faults.ts';
 import type { FaultContext } from './fault-context.ts';
+import { failOver } from './scripts/failover.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
 import { ServerProcesses } from './server-processes.ts';
@@ -137,6 +138,33 @@ export class FaultyGroup implements AsyncDisposable {
     );
   }
 
+  /**
+   * Kills the leader under scripts and WATCH loops, and then partitions its successor if it can.
+   *
+   * @throws Error that names the violated guarantee.
+   */
+  async failovers(number: number): Promise<void> {
+    const { cluster, voters, network, seed, stop, print } = this.#options;
+    const members = cluster.servers.slice(0, voters);
+    for (const fault of ['kill', 'partition'] as const) {
+      if (fault === 'partition' && network === undefined) return;
+      const prefix = `${fault}-${number}`;
+      const random = new SimulationRandom(seed, prefix);
+      const history = await failOver(this.#context, { members, prefix, random, fault });
+      await this.#heal();
+      if (stop.aborted) return;
+      const { ok, failed, ambiguous } = outcomesOf(history);
+      this.#sums.operations += ok;
+      this.#sums.failed += failed;
+      this.#sums.unknown += ambiguous;
+      await this.#checkHistory(history);
+      print(
+        `seed ${seed}, leader ${fault} ${number}: ${ok} operations completed, ` +
+          `${failed} failed, ${ambiguous} unknown: ok`,
+      );
+    }
+  }
+
   /** Returns the operation and fault counts so far. */
   result() {
     return { ...this.#sums, faults: this.#tally.counts() };
@@ -228,12 +256,16 @@ export class FaultyGroup implements AsyncDisposable {
       this.#sums.operations += report.operations;
       this.#sums.failed += report.failures - report.unknown;
       this.#sums.unknown += report.unknown;
-      const broken = history === undefined ? undefined : await this.#checker.check(history);
-      if (broken === undefined) continue;
-      const file = this.#file('history.json');
-      writeFileSync(file, historyToJson(broken.history));
-      throw new Error([...broken.reasons, `history: ${file}`].join('\n'));
+      if (history !== undefined) await this.#checkHistory(history);
     }
+  }
+
+  async #checkHistory(history: History): Promise<void> {
+    const broken = await this.#checker.check(history);
+    if (broken === undefined) return;
+    const file = this.#file('history.json');
+    writeFileSync(file, historyToJson(broken.history));
+    throw new Error([...broken.reasons, `history: ${file}`].join('\n'));
   }
 
   #file(name: string): string {
@@ -241,6 +273,12 @@ export class FaultyGroup implements AsyncDisposable {
     mkdirSync(folder, { recursive: true });
     return join(folder, name);
   }
+}
+
+function outcomesOf({ operations }: History) {
+  const counts = { ok: 0, failed: 0, ambiguous: 0 };
+  for (const { result } of operations) counts[result.outcome]++;
+  return counts;
 }
 
 /** Returns the number of open files of a server, or 0 if /proc does not list them. */

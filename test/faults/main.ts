@@ -11,6 +11,7 @@ import { runGroup } from './run-group.ts';
 
 type Flags = {
   readonly minutes: number;
+  readonly failovers: number;
   readonly seed: number;
   readonly servers: number;
   readonly json: boolean;
@@ -35,7 +36,13 @@ function readFlags(): Flags {
     .description(
       'Run a group of real servers on a real disk under load and seeded faults (kills, pauses, partitions, membership changes) and check every response. On a violation, fail and keep the logs and data. Network and disk faults require root on Linux and are skipped otherwise.',
     )
-    .option('--minutes <n>', 'duration of the run in minutes', wholeNumber(1, 10_000), 10)
+    .option('--minutes <n>', 'duration of the random faults in minutes', wholeNumber(0, 10_000), 10)
+    .option(
+      '--failovers <n>',
+      'before those, kill and partition the leader this many times each, under scripts and WATCH loops on the Redis port',
+      wholeNumber(0, 10_000),
+      0,
+    )
     .option('--seed <n>', 'seed for choosing the faults', wholeNumber(0, SEED_MAX), 1)
     .addOption(
       new Option('--servers <n>', 'number of voters; one spare server is also started')

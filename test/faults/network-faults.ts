@@ -157,7 +157,7 @@ function numbersOf(servers: readonly ServerProcess[]): number[] {
   return servers.map(({ number }) => number);
 }
 
-function between(
+export function between(
   senders: readonly Endpoint[],
   receivers: readonly Endpoint[],
   effect: Effect,

@@ -8,6 +8,8 @@ import { ServerNetwork } from './server-network.ts';
 
 export type RunOptions = {
   readonly minutes: number;
+  /** How often the leader is killed, and how often partitioned, before the random faults. */
+  readonly failovers: number;
   readonly seed: number;
   readonly servers: number;
   /** Whether the run is in private namespaces, where it can create networks and disks. */
@@ -40,6 +42,7 @@ function clusterOf(size: number, { consistency, network, disks }: Setting): Clus
   return new ClusterProcess({
     size,
     firstPort: FIRST_PORT,
+    resp: true,
     flags: consistency === 'lease' ? [...FLAGS, ...LEASES] : FLAGS,
     ...(network !== undefined && { hosts: network }),
     nodeFlags: ['--import=./test/faults/jumping-clock.ts'],
@@ -52,8 +55,8 @@ function clusterOf(size: number, { consistency, network, disks }: Setting): Clus
 
 /** Runs a group under faults for the given time. Keeps its logs and data after a violation. */
 export async function runGroup(options: RunOptions): Promise<Report> {
-  const { minutes, seed, servers, isPrivate, stop, print } = options;
-  const start = performance.now();
+  const { minutes, failovers, seed, servers, isPrivate, stop, print } = options;
+  let start = performance.now();
   const passed = (): number => (performance.now() - start) / MS_PER_MINUTE;
   const network = isPrivate ? await ServerNetwork.create(servers + SPARES) : undefined;
   const machines = Array.from({ length: isPrivate ? servers + SPARES : 0 });
@@ -74,6 +77,8 @@ export async function runGroup(options: RunOptions): Promise<Report> {
   });
   let violation = '';
   try {
+    for (let done = 0; done < failovers && !stop.aborted; done++) await group.failovers(done);
+    start = performance.now();
     while (passed() < minutes && !stop.aborted) await group.window();
   } catch (error) {
     violation = error instanceof Error ? error.message : String(error);

@@ -83,7 +83,7 @@ export function encodeRequest(request: readonly string[]): string {
   return `*${request.length}${CRLF}${strings.join('')}`;
 }
 
-/** Returns the encoded elements of an array reply, or the keys and values of a map reply. */
+/** Returns the encoded elements of an array or set reply, or the keys and values of a map reply. */
 export function elementsOf(reply: string): string[] {
   const elements: string[] = [];
   for (let at = reply.indexOf(CRLF) + CRLF.length; at < reply.length;) {
@@ -101,7 +101,7 @@ function replyEnd(input: string, at: number): number | undefined {
   const type = input.charAt(at);
   const size = Number(input.slice(at + 1, lineEnd));
   const next = lineEnd + CRLF.length;
-  if (type === '*') return elementsEnd(input, next, size);
+  if (type === '*' || type === '~') return elementsEnd(input, next, size);
   if (type === '%') return elementsEnd(input, next, 2 * size);
   if ((type !== '$' && type !== '=') || size < 0) return next;
   const end = next + size + CRLF.length;

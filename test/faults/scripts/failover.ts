@@ -1,0 +1,62 @@
+import type { History } from '../../../client/testing/history.ts';
+import type { ServerProcess } from '../../support/cluster-process.ts';
+import type { FaultContext } from '../fault-context.ts';
+import { between } from '../network-faults.ts';
+import { namesOf } from '../process-faults.ts';
+import { ScriptLoad, type ScriptLoadOptions } from './script-load.ts';
+
+/** Successes of each caller before, during and after the fault. At most one predates its phase. */
+const SUCCESSES = 3;
+
+type EndFault = () => Promise<void>;
+
+export type FailoverOptions = ScriptLoadOptions & { readonly fault: 'kill' | 'partition' };
+
+/**
+ * Kills the leader or cuts it off from the other members, under a `ScriptLoad`, and returns the
+ * history. The fault lasts until every caller at the other members succeeds again.
+ */
+export async function failOver(context: FaultContext, options: FailoverOptions): Promise<History> {
+  const { members, fault } = options;
+  await using load = new ScriptLoad(context, options);
+  await load.advances(members, SUCCESSES);
+  const leader = await context.cluster.leader();
+  const others = members.filter((member) => member !== leader);
+  const end = await (fault === 'kill' ? kill(context, leader) : isolate(context, leader, options));
+  await load.advances(others, SUCCESSES).finally(end);
+  await load.advances(members, SUCCESSES);
+  return await load.finish();
+}
+
+async function kill(context: FaultContext, leader: ServerProcess): Promise<EndFault> {
+  const { processes, journal, tally } = context;
+  journal(`kill -9 of the leader, ${namesOf([leader])}`);
+  await processes.end(leader, 'SIGKILL');
+  tally.add('kills');
+  return () => {
+    processes.start(leader);
+    return Promise.resolve();
+  };
+}
+
+/**
+ * Clients still reach the leader. If it only cannot receive, the others get its last entries, which
+ * it cannot acknowledge; if it only cannot send, it still runs the scripts that they forward.
+ */
+function isolate(
+  { network, journal, tally }: FaultContext,
+  leader: ServerProcess,
+  { members, random }: FailoverOptions,
+): Promise<EndFault> {
+  if (network === undefined) throw new Error('cannot partition servers that share a network');
+  const others = members.filter((member) => member !== leader).map(({ number }) => number);
+  const outgoing = between([leader.number], others, 'drop');
+  const incoming = between(others, [leader.number], 'drop');
+  const isSymmetric = random.chance(0.5);
+  const oneWay = random.chance(0.5) ? outgoing : incoming;
+  const cuts = isSymmetric ? [...outgoing, ...incoming] : oneWay;
+  const pairs = cuts.map(({ from, to }) => `${from}>${to}`).join(' ');
+  journal(`partition of the leader, ${namesOf([leader])}: ${pairs}`);
+  tally.add(isSymmetric ? 'symmetric partitions' : 'one-way partitions');
+  return network.disturb(cuts);
+}
