@@ -8,7 +8,7 @@ import { utf8Bytes } from '../../server/ports/resp/protocol/reply.ts';
 import { budget } from '../support/budget.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
-import { DIFFERENCES, firstMismatch } from '../support/resp/differences.ts';
+import { DIFFERENCES, firstMismatch, signaturesOf } from '../support/resp/differences.ts';
 import {
   KEYS,
   increxSequences,
@@ -85,6 +85,7 @@ describe('random command sequences', () => {
     ...KEYS.map((key) => ['PTTL', key]),
     ['DBSIZE'],
     ['DEL', ...KEYS],
+    ['SCRIPT', 'FLUSH'],
     ['QUIT'],
   ];
 
@@ -208,6 +209,20 @@ requires('valkey')(
     expect(await bystander.call('INCR', 'k')).toBe(':2\r\n');
   },
 );
+
+requires('valkey')('COMMAND gives the arity and key positions that Valkey gives', async () => {
+  await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
+  using ours = await RawClient.connect(ourPort);
+  using theirs = await RawClient.connect(valkey.port);
+  const all = elementsOf(await ours.call('COMMAND'));
+  expect(await ours.call('COMMAND', 'COUNT')).toBe(`:${all.length}\r\n`);
+  const names = all.map((command) => contentOf(elementsOf(command)[0] ?? ''));
+  expect(names).toEqual(expect.arrayContaining(['get', 'evalsha', 'script', 'watch', 'exec']));
+  const request = ['COMMAND', 'INFO', ...names.filter((name) => name !== 'increx')];
+  expect(signaturesOf(await ours.call(...request))).toEqual(
+    signaturesOf(await theirs.call(...request)),
+  );
+});
 
 describe('the differences from Valkey', () => {
   it('are the ones that docs/reference/redis-commands.md lists', () => {

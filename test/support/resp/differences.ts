@@ -11,17 +11,19 @@ type Difference = {
   readonly tolerances?: Readonly<Record<string, Tolerance>>;
 };
 
-/** More than a test takes, and less than the step between two generated expiry times. */
-const TTL_TOLERANCE_SECONDS = 300;
+/**
+ * For TTLs, expiry times and TIME. It is more than a test takes, including the seconds by which a
+ * failover moves an expiry time, and less than the step between two generated expiry times.
+ */
+const TIME_TOLERANCE_SECONDS = 300;
 
 /** All differences from Valkey. A test checks that docs/reference/redis-commands.md lists the same examples. */
 export const DIFFERENCES: readonly Difference[] = [
   { example: 'SET k text' },
-  { example: 'GET ""' },
-  { example: 'GET "\\xff"' },
+  { example: 'SET "" 1; SCAN 0' },
   { example: 'SET k 1 EX 4000000000' },
   { example: 'SELECT 1' },
-  { example: 'STRLEN k' },
+  { example: 'APPEND k 1' },
   { example: 'INCREX k' },
   {
     example: 'MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1; SCAN 0 COUNT 1',
@@ -40,14 +42,26 @@ export const DIFFERENCES: readonly Difference[] = [
     example: 'INFO',
     tolerances: { info: (ours, theirs) => /^[$=]/.test(ours) && theirs.startsWith(ours.charAt(0)) },
   },
+  { example: 'SET k 1; MEMORY USAGE k', tolerances: { memory: both(/^:[1-9]/) } },
+  {
+    example: 'COMMAND COUNT',
+    tolerances: {
+      command: (ours, theirs) =>
+        both(/^:[1-9]/)(ours, theirs) ||
+        (both(/^\*/)(ours, theirs) && signaturesOf(ours).join() === signaturesOf(theirs).join()),
+    },
+  },
   { example: 'CLIENT LIST' },
   { example: 'ECHO "a\\"' },
 ];
 
 /** Two runs against one server would also differ in these. */
 const ELAPSED_TIME: Readonly<Record<string, Tolerance>> = {
-  ttl: ttlsWithin(TTL_TOLERANCE_SECONDS),
-  pttl: ttlsWithin(TTL_TOLERANCE_SECONDS * 1000),
+  ttl: timesWithin(TIME_TOLERANCE_SECONDS),
+  pttl: timesWithin(TIME_TOLERANCE_SECONDS * 1000),
+  expiretime: timesWithin(TIME_TOLERANCE_SECONDS),
+  pexpiretime: timesWithin(TIME_TOLERANCE_SECONDS * 1000),
+  time: (ours, theirs) => Math.abs(secondsOf(ours) - secondsOf(theirs)) <= TIME_TOLERANCE_SECONDS,
 };
 
 const TOLERANCES = [ELAPSED_TIME, ...DIFFERENCES.map(({ tolerances = {} }) => tolerances)];
@@ -90,10 +104,23 @@ function both(pattern: RegExp): Tolerance {
   return (ours, theirs) => pattern.test(ours) && pattern.test(theirs);
 }
 
-function ttlsWithin(tolerance: number): Tolerance {
+function timesWithin(tolerance: number): Tolerance {
   return (ours, theirs) =>
     both(/^:\d/)(ours, theirs) &&
     Math.abs(Number(ours.slice(1)) - Number(theirs.slice(1))) <= tolerance;
+}
+
+/** Returns the seconds in a reply to TIME, or NaN if it has another form. */
+function secondsOf(time: string): number {
+  return Number(/^\*2\r\n\$10\r\n(\d{10})\r\n\$[1-6]\r\n(0|[1-9]\d{0,5})\r\n$/.exec(time)?.[1]);
+}
+
+/** Returns the name, arity and key positions of each command in a reply to COMMAND INFO. */
+export function signaturesOf(reply: string): string[] {
+  return elementsOf(reply).map((command) => {
+    const [name = command, arity, , firstKey, lastKey, keyStep] = elementsOf(command);
+    return [name, arity, firstKey, lastKey, keyStep].join('');
+  });
 }
 
 function withoutIdentity(hello: string): string {

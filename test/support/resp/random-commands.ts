@@ -1,11 +1,14 @@
 // Random Redis commands whose replies do not depend on timing. They avoid the documented limits, such
 // as values that are not integers, after which the data of two servers would differ.
 import fc from 'fast-check';
+import { createHash } from 'node:crypto';
 import { utf8Bytes } from '../../../server/ports/resp/protocol/reply.ts';
+import { scriptsCalling } from './random-lua.ts';
 
 /** A command's name and arguments, as byte strings. */
 export type Words = readonly string[];
 type Part = fc.Arbitrary<Words>;
+type Sequence = fc.Arbitrary<readonly Words[]>;
 
 /** Few keys, so that commands meet. `7` is a counter ID, while `07` and 2^63 are names. */
 export const KEYS = [
@@ -17,7 +20,10 @@ export const KEYS = [
   '9223372036854775808',
   'zähler 数 🧮',
   'a\r\n"\'\\\0',
-].map(utf8Bytes);
+]
+  .map(utf8Bytes)
+  // These are stored under an alias. Each pair is equal after a lossy decoding or a truncation.
+  .concat('', '\xfe', '\xfd', `${'k'.repeat(512)}a`, `${'k'.repeat(512)}b`);
 
 const BOUNDARIES = [31n, 32n, 53n, 62n, 63n]
   .flatMap((bits) => [2n ** bits - 2n, 2n ** bits - 1n, 2n ** bits, 1n - 2n ** bits, -(2n ** bits)])
@@ -85,18 +91,55 @@ const expire = fc.oneof(
   words('pexpireat', key, time('pxat'), conditions),
 );
 
-const dataCommand = fc.oneof(
+const timelessCommand = fc.oneof(
   { weight: 4, arbitrary: set },
   { weight: 4, arbitrary: expire },
-  { weight: 2, arbitrary: words('ttl pttl', key) },
-  { weight: 2, arbitrary: words('incr decr get getdel type persist', key) },
+  { weight: 2, arbitrary: words('incr decr get getdel type persist strlen', key) },
   { weight: 2, arbitrary: words('incrby decrby delifeq', key, number) },
   words('setnx getset', key, value),
   fc.oneof(words('setex', key, time('ex'), value), words('psetex', key, time('px'), value)),
-  words('mset', key, value, upTo(3, words(key, value))),
+  words('rename renamenx', key, key),
+  words('mset msetnx', key, value, upTo(3, words(key, value))),
   words('mget exists del unlink', key, upTo(3, key)),
   words('getex', key, upTo(2, expiry, mostly(keyword('persist'), unknownOption))),
 );
+
+const dataCommand = mostly(timelessCommand, words('ttl pttl expiretime pexpiretime', key));
+
+const script = scriptsCalling(withAnyArity(timelessCommand));
+const usualInput = words(oneOf('2'), key, key, value, value);
+const scriptInput = mostly(usualInput, words(oneOf('0', '1', '3', '-1', 'x'), value, value), 15);
+/** Few scripts, so that the commands on the script cache meet. */
+const CACHED = ['return ARGV', "return redis.call('incr', 'k')", 'return ('];
+const DIGESTS = CACHED.map(digestOf);
+const digest = mostly(oneOf(...DIGESTS), oneOf(...DIGESTS.map((hex) => hex.toUpperCase()), 'x'), 3);
+const evalName = mostly(keyword('eval'), keyword('eval_ro'));
+const evalshaName = mostly(keyword('evalsha'), keyword('evalsha_ro'));
+
+const scriptCommand = mostly(
+  words(
+    evalName,
+    script.map((source) => [source]),
+    scriptInput,
+  ),
+  fc.oneof(
+    words(evalName, oneOf(...CACHED), scriptInput),
+    words(evalshaName, digest, scriptInput),
+    words('script', 'load', oneOf(...CACHED)),
+    words('script', 'exists', digest, upTo(2, digest)),
+    words('script', 'flush flush foo', upTo(1, keyword('sync async foo'))),
+  ),
+  2,
+);
+
+const loadAndCall = fc.tuple(script, evalshaName, scriptInput).map(([source, name, input]) => [
+  ['script', 'load', source],
+  [...name, digestOf(source), ...input],
+]);
+
+function digestOf(source: string): string {
+  return createHash('sha1').update(source, 'latin1').digest('hex');
+}
 
 const scanOptions = upTo(
   2,
@@ -109,7 +152,12 @@ const credentials = words(oneOf('default', 'Default', 'other'), text);
 const helloOptions = upTo(2, words('auth', credentials), words('setname', text), unknownOption);
 
 const otherCommand = fc.oneof(
-  words('dbsize'),
+  words('dbsize time unwatch'),
+  words('memory', 'usage', key, upTo(1, words('samples foo', number))),
+  words(
+    'command',
+    fc.oneof(words('count'), words('info', 'get mset eval foo', upTo(1, keyword('del')))),
+  ),
   words('readonly readwrite'),
   words('scan', mostly(oneOf('0'), oneOf('x', '1.0', '18446744073709551616'), 2), scanOptions),
   words('ping echo', upTo(1, text)),
@@ -160,29 +208,69 @@ function withoutQueuedScans(sequence: readonly Words[]): Words[] {
   });
 }
 
-function sequencesOf(command: Part, end: Part): fc.Arbitrary<readonly Words[]> {
-  const transaction = fc
+function transactionsOf(command: Part, end: Part): Sequence {
+  return fc
     .tuple(words('multi'), fc.array(command, { maxLength: 6 }), end)
     .map(([multi, queued, last]) => [multi, ...queued, last]);
-  const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, transaction);
+}
+
+/**
+ * Puts WATCH before a transaction. A write that leaves a key as it was is a documented difference, so
+ * at most one write comes between them, and it either changes its key or does not touch it.
+ */
+function watched(transaction: Sequence): Sequence {
+  const watch = words('watch', key, upTo(2, key));
+  const write = fc.oneof(
+    words('incr del persist', key),
+    words('setnx', key, value),
+    words('expire', key, time('ex')),
+    words('eval', oneOf("return redis.call('decr', KEYS[1])"), oneOf('1'), key),
+  );
+  const others = fc.array(mostly(fc.oneof(words('get', key), watch), words('unwatch')), {
+    maxLength: 2,
+  });
+  return fc
+    .tuple(fc.tuple(watch), others, fc.array(write, { maxLength: 1 }), others, transaction)
+    .map((parts) => parts.flat());
+}
+
+function sequencesOf(command: Part, ...groups: readonly Sequence[]): Sequence {
+  const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, ...groups);
   return fc
     .array(step, { maxLength: 30, size: 'max' })
     .map((steps) => withoutQueuedScans(steps.flat()));
 }
 
+const valkeyCommand = withAnyArity(
+  fc.oneof(
+    { weight: 4, arbitrary: dataCommand },
+    { weight: 3, arbitrary: scriptCommand },
+    otherCommand,
+  ),
+);
+const valkeyTransaction = transactionsOf(valkeyCommand, withAnyArity(transactionEnd));
+
 /** Sequences of all supported commands, except INCREX and QUIT. */
 export const valkeySequences = sequencesOf(
-  withAnyArity(mostly(dataCommand, otherCommand, 4)),
-  withAnyArity(transactionEnd),
+  valkeyCommand,
+  valkeyTransaction,
+  watched(valkeyTransaction),
+  fc.oneof(
+    { weight: 4, arbitrary: loadAndCall },
+    loadAndCall.map((commands) => [['multi'], ...commands, ['exec']]),
+    fc.constant([['multi'], ['watch', 'k'], ['exec']]),
+  ),
+);
+
+const increxCommand = fc.oneof(
+  { weight: 5, arbitrary: withAnyArity(increx) },
+  words('set', key, value, upTo(1, expiry)),
+  words('get pttl del', key),
 );
 
 /** Sequences of INCREX and of commands that behave alike in Redis and Valkey. */
 export const increxSequences = sequencesOf(
-  fc.oneof(
-    { weight: 5, arbitrary: withAnyArity(increx) },
-    words('set', key, value, upTo(1, expiry)),
-    words('get pttl del', key),
-  ),
+  increxCommand,
   // An invalid DISCARD would leave the transaction open, and the two differ on a nested MULTI.
-  transactionEnd,
+  transactionsOf(increxCommand, transactionEnd),
 );
