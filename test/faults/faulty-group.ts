@@ -16,7 +16,7 @@ import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
 import { LoadChecker } from './load-checker.ts';
 import { peersOf } from './member-faults.ts';
 import type { FaultContext } from './fault-context.ts';
-import { failOver } from './scripts/failover.ts';
+import { failOver, type FailoverOptions } from './scripts/failover.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
 import { ServerProcesses } from './server-processes.ts';
@@ -139,29 +139,16 @@ export class FaultyGroup implements AsyncDisposable {
   }
 
   /**
-   * Kills the leader under scripts and WATCH loops, and then partitions its successor if it can.
+   * Kills the leader `count` times under scripts and WATCH loops, and partitions it as often if the
+   * servers have their own networks.
    *
    * @throws Error that names the violated guarantee.
    */
-  async failovers(number: number): Promise<void> {
-    const { cluster, voters, network, seed, stop, print } = this.#options;
-    const members = cluster.servers.slice(0, voters);
-    for (const fault of ['kill', 'partition'] as const) {
-      if (fault === 'partition' && network === undefined) return;
-      const prefix = `${fault}-${number}`;
-      const random = new SimulationRandom(seed, prefix);
-      const history = await failOver(this.#context, { members, prefix, random, fault });
-      await this.#heal();
-      if (stop.aborted) return;
-      const { ok, failed, ambiguous } = outcomesOf(history);
-      this.#sums.operations += ok;
-      this.#sums.failed += failed;
-      this.#sums.unknown += ambiguous;
-      await this.#checkHistory(history);
-      print(
-        `seed ${seed}, leader ${fault} ${number}: ${ok} operations completed, ` +
-          `${failed} failed, ${ambiguous} unknown: ok`,
-      );
+  async failovers(count: number): Promise<void> {
+    const { network, stop } = this.#options;
+    for (let number = 0; number < count && !stop.aborted; number++) {
+      await this.#failover('kill', number);
+      if (network !== undefined) await this.#failover('partition', number);
     }
   }
 
@@ -180,6 +167,25 @@ export class FaultyGroup implements AsyncDisposable {
     await this.#context.admin.close();
     await this.#reader.close();
     await this.#clients[Symbol.asyncDispose]();
+  }
+
+  async #failover(fault: FailoverOptions['fault'], number: number): Promise<void> {
+    const { cluster, voters, seed, stop, print } = this.#options;
+    const members = cluster.servers.slice(0, voters);
+    const prefix = `${fault}-${number}`;
+    const random = new SimulationRandom(seed, prefix);
+    const history = await failOver(this.#context, { members, prefix, random, fault, number });
+    await this.#heal();
+    if (stop.aborted) return;
+    const { ok, failed, ambiguous } = outcomesOf(history);
+    this.#sums.operations += ok;
+    this.#sums.failed += failed;
+    this.#sums.unknown += ambiguous;
+    await this.#checkHistory(history);
+    print(
+      `seed ${seed}, leader ${fault} ${number}: ${ok} operations completed, ` +
+        `${failed} failed, ${ambiguous} unknown: ok`,
+    );
   }
 
   /** Starts a load that runs for its duration or until the window ends. */

@@ -77,7 +77,7 @@ export async function runGroup(options: RunOptions): Promise<Report> {
   });
   let violation = '';
   try {
-    for (let done = 0; done < failovers && !stop.aborted; done++) await group.failovers(done);
+    await group.failovers(failovers);
     start = performance.now();
     while (passed() < minutes && !stop.aborted) await group.window();
   } catch (error) {

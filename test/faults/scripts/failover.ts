@@ -10,7 +10,11 @@ const SUCCESSES = 3;
 
 type EndFault = () => Promise<void>;
 
-export type FailoverOptions = ScriptLoadOptions & { readonly fault: 'kill' | 'partition' };
+export type FailoverOptions = ScriptLoadOptions & {
+  readonly fault: 'kill' | 'partition';
+  /** Counts the faults of this kind. Three consecutive partitions have all three forms. */
+  readonly number: number;
+};
 
 /**
  * Kills the leader or cuts it off from the other members, under a `ScriptLoad`, and returns the
@@ -46,14 +50,14 @@ async function kill(context: FaultContext, leader: ServerProcess): Promise<EndFa
 function isolate(
   { network, journal, tally }: FaultContext,
   leader: ServerProcess,
-  { members, random }: FailoverOptions,
+  { members, number }: FailoverOptions,
 ): Promise<EndFault> {
   if (network === undefined) throw new Error('cannot partition servers that share a network');
-  const others = members.filter((member) => member !== leader).map(({ number }) => number);
+  const others = members.filter((member) => member !== leader).map((member) => member.number);
   const outgoing = between([leader.number], others, 'drop');
   const incoming = between(others, [leader.number], 'drop');
-  const isSymmetric = random.chance(0.5);
-  const oneWay = random.chance(0.5) ? outgoing : incoming;
+  const isSymmetric = number % 3 === 0;
+  const oneWay = number % 3 === 1 ? outgoing : incoming;
   const cuts = isSymmetric ? [...outgoing, ...incoming] : oneWay;
   const pairs = cuts.map(({ from, to }) => `${from}>${to}`).join(' ');
   journal(`partition of the leader, ${namesOf([leader])}: ${pairs}`);
