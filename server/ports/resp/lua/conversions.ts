@@ -12,6 +12,7 @@ import {
   type Reply,
 } from '../protocol/reply.ts';
 import type { LuaMachine, LuaState } from './machine.ts';
+import { numberText } from './number-formats.ts';
 
 // The results of `lua_type`.
 const NIL = 0;
@@ -25,20 +26,13 @@ const REPLY_DEPTH_MAX = 100;
 /** The stack slots that converting one level of a table takes. */
 const SLOTS_PER_LEVEL = 5;
 const CRLF = '\r\n';
+const LAST_LINE_BREAKS = /(?<![\r\n])[\r\n]+$/;
 
 /** Returns a string or a number as an argument of a command, or undefined for another type. */
 export function argumentAt(machine: LuaMachine, L: LuaState, index: number): string | undefined {
   const type = machine.api.lua_type(L, index);
   if (type === STRING) return machine.stringAt(L, index);
   return type === NUMBER ? numberText(machine.api.lua_tonumber(L, index)) : undefined;
-}
-
-/** Whole numbers are written in full, and others in the shortest form that reads back exactly. */
-function numberText(value: number): string {
-  if (Number.isNaN(value)) return 'nan';
-  if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
-  const isLargeInteger = Math.abs(value) > Number.MAX_SAFE_INTEGER && Math.abs(value) <= 2 ** 62;
-  return String(isLargeInteger ? BigInt(value) : value);
 }
 
 /** Pushes `{ [field] = text }`. */
@@ -135,14 +129,38 @@ export class ReplyBuilder {
     const machine = this.#machine;
     const L = this.#state;
     const isResp3 = this.#protocols.client === 3;
-    const line = (): string => machine.stringAt(L, -1).replaceAll(/[\r\n]/g, ' ');
-    if (this.#pushField('err', STRING)) return error(line().trimEnd());
+    // Valkey reads these fields as C strings.
+    const field = (): string => machine.stringAt(L, -1).split('\0', 1).join();
+    const line = (): string => field().replaceAll(/[\r\n]/g, ' ');
+    if (this.#pushField('err', STRING)) return error(field().replace(LAST_LINE_BREAKS, ''));
     if (this.#pushField('ok', STRING)) return simple(line());
     if (this.#pushField('double', NUMBER)) {
-      const text = numberText(machine.api.lua_tonumber(L, -1));
+      const value = machine.api.lua_tonumber(L, -1);
+      const text = Object.is(value, -0) ? '-0' : numberText(value);
       return isResp3 ? `,${text}${CRLF}` : bulk(text);
     }
     if (this.#pushField('big_number', STRING)) return isResp3 ? `(${line()}${CRLF}` : bulk(line());
+    return this.#convertVerbatim() ?? this.#convertCollection();
+  }
+
+  #convertVerbatim(): Reply | undefined {
+    const { api } = this.#machine;
+    const L = this.#state;
+    if (!this.#pushField('verbatim_string', TABLE)) return undefined;
+    const [format, text] = ['format', 'string'].map((name) => {
+      if (!this.#pushField(name, STRING)) return undefined;
+      const value = this.#machine.stringAt(L, -1);
+      api.lua_settop(L, -2);
+      return value;
+    });
+    api.lua_settop(L, -2);
+    if (format === undefined || text === undefined) return undefined;
+    if (this.#protocols.client === 2) return bulk(text);
+    return `=${bulk(`${format.padEnd(3).slice(0, 3)}:${text}`).slice(1)}`;
+  }
+
+  #convertCollection(): Reply | undefined {
+    const isResp3 = this.#protocols.client === 3;
     if (this.#pushField('map', TABLE)) {
       const entries = this.#entries(true);
       return isResp3 ? `%${entries.length / 2}${CRLF}${entries.join('')}` : array(entries);
@@ -193,7 +211,7 @@ export function replyTooLarge(): AbortError {
 }
 
 /** A number outside int64 becomes its minimum, as in Valkey on x86. */
-function truncated(value: number): number | bigint {
+export function truncated(value: number): number | bigint {
   if (Math.abs(value) <= Number.MAX_SAFE_INTEGER) return Math.trunc(value);
   return Math.abs(value) < 2 ** 63 ? BigInt(value) : INT64_MIN;
 }

@@ -4,9 +4,10 @@ import { COMPILE_ERROR, digestOf } from '../commands/script-cache.ts';
 import { SizedCache } from '../commands/sized-cache.ts';
 import { error, type Protocol, type Reply } from '../protocol/reply.ts';
 import { REQUEST_LIMITS, isRequest, type Request } from '../protocol/request-parser.ts';
-import { ReplyBuilder, argumentAt, pushReply, pushTagged } from './conversions.ts';
+import { ReplyBuilder, argumentAt, pushReply, pushTagged, truncated } from './conversions.ts';
 import { ENVIRONMENT, HOST_FUNCTIONS } from './environment.ts';
 import { HeapExhausted, LuaMachine, type LuaState, type MemoryImage } from './machine.ts';
+import { formatInteger } from './number-formats.ts';
 
 /** Executes a command of a script. An error is a reply. */
 export type CommandRunner = (request: Request, protocol: Protocol) => Reply;
@@ -137,6 +138,15 @@ export class LuaEngine {
         if (version !== 2 && version !== 3) return raise(L, 'RESP version must be 2 or 3.');
         this.#protocol = version;
         return 0;
+      },
+      format_wide: (L) => {
+        const [flags = '', width, dotted = '', conversion = ''] = [2, 3, 4, 5].map((index) =>
+          machine.stringAt(L, index),
+        );
+        const precision = dotted === '' ? undefined : Number(dotted.slice(1));
+        const format = { flags, width: Number(width), precision, conversion };
+        machine.pushString(L, formatInteger(BigInt(truncated(api.lua_tonumber(L, 1))), format));
+        return 1;
       },
       seed: (L) => {
         api.lua_pushnumber(L, randomInt(2 ** 31));

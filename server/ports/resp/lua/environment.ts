@@ -1,7 +1,14 @@
 import { REDIS_VERSION } from '../commands/server.ts';
 
 /** The functions that the environment receives from the engine, in this order. */
-export const HOST_FUNCTIONS = ['call', 'pcall', 'sha1hex', 'setresp', 'seed'] as const;
+export const HOST_FUNCTIONS = [
+  'call',
+  'pcall',
+  'sha1hex',
+  'setresp',
+  'seed',
+  'format_wide',
+] as const;
 
 /**
  * Lua code that replaces the standard globals with those that Valkey gives a script. It returns the
@@ -11,7 +18,7 @@ export const HOST_FUNCTIONS = ['call', 'pcall', 'sha1hex', 'setresp', 'seed'] as
  * that each one starts from a copy of the memory.
  */
 export const ENVIRONMENT = String.raw`
-local call, protected_call, sha1hex, setresp, seed = ...
+local call, protected_call, sha1hex, setresp, seed, format_wide = ...
 local getinfo, format, gsub, random, randomseed =
   debug.getinfo, string.format, string.gsub, math.random, math.randomseed
 local pcall, loadstring, rawset, setmetatable = pcall, loadstring, rawset, setmetatable
@@ -45,42 +52,26 @@ end
 
 redis.status_reply = reply_of(function(text) return { ok = text } end)
 redis.error_reply = reply_of(function(text)
-  text = gsub(gsub(text, '^%-', ''), '[\r\n]+$', '')
-  return { err = text:find(' ', 1, true) and text or 'ERR ' .. text }
+  text = text:match('^%-?(%Z*)')
+  local code, message = text:match('^([^ ]* )[\r\n]*(.-)[\r\n]*$')
+  return { err = code and code .. message or 'ERR ' .. text }
 end)
 
--- A C long has 32 bits in WebAssembly, so larger integers are formatted here.
-local function is_wide(value)
+-- A C long has 32 bits in WebAssembly, so the host formats larger integers.
+local function is_wide(value, conversion)
   local number = tonumber(value)
-  return number ~= nil and (number >= 2^31 or number <= -2^31)
-end
-
-local function pad(flags, width, text)
-  local fill = (tonumber(width) or 0) - #text
-  if flags:find('-', 1, true) then return text .. (' '):rep(fill) end
-  if not flags:find('0', 1, true) then return (' '):rep(fill) .. text end
-  local sign, digits = text:match('^([-+ ]?)(.*)$')
-  return sign .. ('0'):rep(fill) .. digits
-end
-
-local function format_wide(flags, conversion, number)
-  local whole = math.modf(number)
-  if conversion == 'x' or conversion == 'X' then
-    local high, low = math.floor(whole / 2^32) % 2^32, whole % 2^32
-    local text = high == 0 and format('%x', low) or format('%x%08x', high, low)
-    return conversion == 'X' and text:upper() or text
-  end
-  return format(flags:find('+', 1, true) and '%+.0f' or '%.0f', whole)
+  return number ~= nil and (number >= 2^31 or number <= (conversion:find('[di]') and -2^31 or -1))
 end
 
 function string.format(template, ...)
   local values, count, at = { ... }, select('#', ...), 0
   if type(template) ~= 'string' then return format(template, ...) end
-  template = gsub(template, '%%([-+ #0]*)(%d?%d?)%.?%d*(.)', function(flags, width, conversion)
+  template = gsub(template, '%%([-+ #0]*)(%d?%d?)(%.?%d?%d?)(.)', function(flags, width, precision, conversion)
     if conversion == '%' then return nil end
     at = at + 1
-    if not conversion:find('[diuxX]') or not is_wide(values[at]) then return nil end
-    values[at] = pad(flags, width, format_wide(flags, conversion, tonumber(values[at])))
+    if precision:find('^%d') then return nil end
+    if not conversion:find('[diouxX]') or not is_wide(values[at], conversion) then return nil end
+    values[at] = format_wide(values[at], flags, width, precision, conversion)
     return '%s'
   end)
   return format(template, unpack(values, 1, count))
@@ -143,7 +134,8 @@ globals._G = read_only(setmetatable(globals, {
 
 local function handle_error(raised)
   local message = type(raised) ~= 'table' and 'ERR ' .. tostring(raised) or rawget(raised, 'err')
-  if type(message) ~= 'string' then message = 'ERR unknown error' end
+  if type(message) ~= 'string' and type(message) ~= 'number' then message = 'ERR unknown error' end
+  message = tostring(message):match('^%Z*')
   for level = 2, 20 do
     local frame = getinfo(level, 'Sl')
     if frame and frame.source == '@user_script' then
