@@ -8,7 +8,7 @@ import type { ServerProcess } from '../../support/cluster-process.ts';
 import type { FaultContext } from '../fault-context.ts';
 import { RecordedConnection, type Change } from './recorded-connection.ts';
 
-const KEYS = 3;
+const KEYS = 5;
 const GRPC_TIMEOUT_MS = 4_000;
 /** Each member's callers add another power of this, so an unknown outcome hides no other's error. */
 const AMOUNT_BASE = 100n;
@@ -16,8 +16,8 @@ const AMOUNT_BASE = 100n;
  * A caller rests for up to this multiple of its last call's duration. Without rests that grow with
  * the load on the machine, nearly every WATCH would end in a conflict.
  */
-const REST_FACTOR = 4;
-const REST_MS_MAX = 200;
+const REST_FACTOR = 6;
+const REST_MS_MAX = 500;
 const FAILURE_REST_MS = 20;
 
 type Caller = { readonly member: ServerProcess; readonly kind: string; successes: number };
