@@ -108,7 +108,9 @@ const dataCommand = mostly(timelessCommand, words('ttl pttl expiretime pexpireti
 
 const script = scriptsCalling(withAnyArity(timelessCommand));
 const usualInput = words(oneOf('2'), key, key, value, value);
-const scriptInput = mostly(usualInput, words(oneOf('0', '1', '3', '-1', 'x'), value, value), 15);
+const keyOrValue = oneOf('7', '-1');
+const otherInput = words(oneOf('0', '1', '3', '-1', 'x'), keyOrValue, keyOrValue);
+const scriptInput = mostly(usualInput, otherInput, 15);
 /** Few scripts, so that the commands on the script cache meet. */
 const CACHED = ['return ARGV', "return redis.call('incr', 'k')", 'return ('];
 const DIGESTS = CACHED.map(digestOf);
@@ -154,10 +156,8 @@ const helloOptions = upTo(2, words('auth', credentials), words('setname', text),
 const otherCommand = fc.oneof(
   words('dbsize time unwatch'),
   words('memory', 'usage', key, upTo(1, words('samples foo', number))),
-  words(
-    'command',
-    fc.oneof(words('count'), words('info', 'get mset eval foo', upTo(1, keyword('del')))),
-  ),
+  // With one name less, it must still not list all commands.
+  words('command', 'info', 'get mset eval foo', 'del rename'),
   words('readonly readwrite'),
   words('scan', mostly(oneOf('0'), oneOf('x', '1.0', '18446744073709551616'), 2), scanOptions),
   words('ping echo', upTo(1, text)),

@@ -37,10 +37,14 @@ const integer = fc.oneof(natural, lua`-(${natural})`);
 const fraction = fc.oneof(anyOf('0.5', '1.5', '2.5', '0.1+0.2', '1/3', '1e-7'), decimal(-8, 17));
 /** Fits a 64-bit integer after truncation. */
 const number = fc.oneof(integer, fraction, lua`-(${fraction})`);
-const anyNumber = fc.oneof(
-  { weight: 3, arbitrary: number },
-  anyOf('2^63', '-2^63', '2^64', '1e21', '1e22', '5e-324', '1/0', '-1/0'),
-  decimal(-300, 300),
+const extreme = anyOf('2^63', '-2^63', '2^64', '1e21', '1e22', '5e-324', '1/0', '-1/0');
+const anyNumber = fc.oneof({ weight: 3, arbitrary: number }, extreme, decimal(-300, 300));
+/** For some other numbers, Valkey passes other digits to a command, which is a documented difference. */
+const passedNumber = fc.oneof(
+  integer,
+  extreme,
+  anyOf('0.1+0.2', '-1/3', '12345.678', '12345.1234567', '0.00001234', '1e15+0.5', '1.234567e13'),
+  lua`${fc.integer({ min: -99, max: 99 }).map(String)}e${fc.integer({ min: -20, max: 19 }).map(String)}`,
 );
 
 const TEXTS = ['', 'a', 'OK', 'a b', 'ERR a', '-MY a', 'a\r\nb', 'a\0b', '\xfe', '12', ' 0x1F '];
@@ -50,17 +54,18 @@ const text = fc.oneof(
 );
 const scalar = fc.oneof(number, text, anyOf('nil', 'true', 'false'));
 
-const width = anyOf('', '', '5', '-22', '020', '.3');
+const width = anyOf('', '', '5', '-22', '020', '.3', '+', ' 018', '#', '#024', '#.20');
 const precision = anyOf('', '.0', '.3', '.14', '.17', '+12.2');
 const formatted = fc.oneof(
   lua`tostring(${fc.oneof(anyNumber, scalar)})`,
   lua`(${anyNumber}) .. ''`,
   lua`table.concat({${listOf(anyNumber, 3)}}, ' ')`,
-  lua`redis.call('echo', ${anyNumber})`,
+  lua`redis.call('echo', ${passedNumber})`,
+  lua`string.format('%.17g', redis.call('echo', ${fraction}))`,
   lua`string.format('%${width}${anyOf('d', 'i')}', ${fc.oneof(number, anyOf('ARGV[1] / 2'))})`,
   lua`string.format('%${width}${anyOf('x', 'X', 'o', 'u')}', ${natural})`,
   lua`string.format('%${precision}${anyOf('f', 'e', 'g', 'G')}', ${anyNumber})`,
-  lua`string.format('%${anyOf('s', '5s', '.1s', 'q')} %%', ${scalar})`,
+  lua`string.format('%${anyOf('s', '5s', '.1s', 'q')} %%', tostring(${scalar}))`,
   lua`tostring(tonumber(${text}))`,
   lua`tostring(math.${anyOf('floor', 'ceil', 'abs')}(${anyNumber}))`,
   lua`tostring((${number}) ${anyOf('+', '-', '*', '/', '%')} ${anyOf('3', '-7', '0.1', "'1000'")})`,
@@ -70,7 +75,7 @@ const key = anyOf('KEYS[1]', 'KEYS[2]', "'k'");
 /** Calls with Lua values as arguments. They store only integers, and set no expiry that a test reaches. */
 const typedArguments = fc.oneof(
   lua`'set', ${key}, ${fc.oneof(integer, anyOf('ARGV[1]', 'ARGV[2]'))}`,
-  lua`'${anyOf('incrby', 'DECRBY')}', ${key}, ${fc.oneof(anyNumber, scalar, anyOf('{}'))}`,
+  lua`'${anyOf('incrby', 'DECRBY')}', ${key}, ${fc.oneof(passedNumber, scalar, anyOf('{}'))}`,
   lua`'${anyOf('get', 'incr', 'del', 'type', 'strlen')}', ${key}`,
   lua`'mget', unpack(KEYS)`,
   anyOf("'ping'", "'dbsize'", "'foo'", "'get'", '', "'multi'", "'watch', 'k'", "'eval', '', 0"),
@@ -97,7 +102,7 @@ export function scriptsCalling(commands: fc.Arbitrary<readonly string[]>): Sourc
     lua`redis.${anyOf('status_reply', 'error_reply', 'sha1hex')}(${listOf(scalar, 2)})`,
     fc.oneof(
       lua`{${anyOf('ok', 'err', 'big_number', 'other')} = ${scalar}}`,
-      lua`{double = ${anyNumber}}`,
+      lua`{double = ${passedNumber}}`,
       lua`{${anyOf('map', 'set')} = {a = ${scalar}}}`,
       lua`{verbatim_string = {format = 'txt', string = ${text}}}`,
     ),
