@@ -88,8 +88,8 @@ function evalCommand(refer: typeof sentScript, isReadOnly: boolean): DataCommand
     arity: -3,
     isDeniedInScripts: true,
     plan: (request, context) => {
-      const end = 3 + keyCountOf(request);
       const { get, ...reference } = refer(argument(request, 1), context);
+      const end = 3 + keyCountOf(request);
       const { protocol } = context;
       const run = (leader: Leader): Reply => {
         const script = get(leader);
