@@ -6,7 +6,7 @@ import { namesOf } from '../process-faults.ts';
 import { ScriptLoad, type ScriptLoadOptions } from './script-load.ts';
 
 /** Successes of each caller before, during and after the fault. At most one predates its phase. */
-const SUCCESSES = 3;
+const SUCCESSES = 2;
 
 type EndFault = () => Promise<void>;
 

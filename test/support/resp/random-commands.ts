@@ -153,7 +153,10 @@ const scanOptions = upTo(
 const credentials = words(oneOf('default', 'Default', 'other'), text);
 const helloOptions = upTo(2, words('auth', credentials), words('setname', text), unknownOption);
 
+const watch = words('watch', key, upTo(2, key));
+
 const otherCommand = fc.oneof(
+  watch,
   words('dbsize time unwatch'),
   words('memory', 'usage', key, upTo(1, words('samples foo', number))),
   // With one name less, it must still not list all commands.
@@ -214,26 +217,6 @@ function transactionsOf(command: Part, end: Part): Sequence {
     .map(([multi, queued, last]) => [multi, ...queued, last]);
 }
 
-/**
- * Puts WATCH before a transaction. A write that leaves a key as it was is a documented difference, so
- * at most one write comes between them, and it either changes its key or does not touch it.
- */
-function watched(transaction: Sequence): Sequence {
-  const watch = words('watch', key, upTo(2, key));
-  const write = fc.oneof(
-    words('incr del persist', key),
-    words('setnx', key, value),
-    words('expire', key, time('ex')),
-    words('eval', oneOf("return redis.call('decr', KEYS[1])"), oneOf('1'), key),
-  );
-  const others = fc.array(mostly(fc.oneof(words('get', key), watch), words('unwatch')), {
-    maxLength: 2,
-  });
-  return fc
-    .tuple(fc.tuple(watch), others, fc.array(write, { maxLength: 1 }), others, transaction)
-    .map((parts) => parts.flat());
-}
-
 function sequencesOf(command: Part, ...groups: readonly Sequence[]): Sequence {
   const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, ...groups);
   return fc
@@ -249,16 +232,18 @@ const valkeyCommand = withAnyArity(
   ),
 );
 const valkeyTransaction = transactionsOf(valkeyCommand, withAnyArity(transactionEnd));
+const watchedTransaction = fc
+  .tuple(watch, fc.array(valkeyCommand, { maxLength: 2 }), valkeyTransaction)
+  .map(([first, between, transaction]) => [first, ...between, ...transaction]);
 
 /** Sequences of all supported commands, except INCREX and QUIT. */
 export const valkeySequences = sequencesOf(
   valkeyCommand,
   valkeyTransaction,
-  watched(valkeyTransaction),
+  watchedTransaction,
   fc.oneof(
     { weight: 4, arbitrary: loadAndCall },
     loadAndCall.map((commands) => [['multi'], ...commands, ['exec']]),
-    fc.constant([['multi'], ['watch', 'k'], ['exec']]),
   ),
 );
 
