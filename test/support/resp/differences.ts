@@ -51,6 +51,9 @@ export const DIFFERENCES: readonly Difference[] = [
         (both(/^\*/)(ours, theirs) && signaturesOf(ours).join() === signaturesOf(theirs).join()),
     },
   },
+  { example: 'EVAL "return cjson.encode(1)" 0' },
+  { example: `EVAL "return redis.call('ECHO', 0.064186)" 0` },
+  { example: 'EVAL "return math.random(0)" 0' },
   { example: 'CLIENT LIST' },
   { example: 'ECHO "a\\"' },
 ];
