@@ -19,6 +19,7 @@ start_mutants() {
 
 stage_jest() {
   install_test_tools && install_language_tools &&
+    scripts/install-packages.sh default-jdk-headless=javac maven=mvn &&
     run_tests long npm test --silent -- test/long/
 }
 

@@ -1,7 +1,8 @@
-// Builds the programs in examples/ with the commands that their documentation gives.
+// Builds the programs that the tests run; those in examples/ with the commands that their
+// documentation gives.
 import { execFile } from 'node:child_process';
-import { cpSync, globSync, rmSync } from 'node:fs';
-import { delimiter, join, resolve } from 'node:path';
+import { cpSync, globSync, readFileSync, rmSync } from 'node:fs';
+import { basename, delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 export const run = promisify(execFile);
@@ -9,43 +10,77 @@ export const run = promisify(execFile);
 /** A copy of the sources, so that the generated stubs stay out of the working tree. */
 const FOLDER = resolve('.cache/languages');
 
+const LIMITERS = 'test/languages/limiters';
+
 /** An executable and its first arguments. */
 export type Command = readonly [string, ...string[]];
 
 /** The example and the load generator of one language. */
 export type Programs = { readonly example: Command; readonly load: Command };
 
-let go: Promise<Programs> | undefined;
-let python: Promise<Programs> | undefined;
-let goRedis: Promise<string> | undefined;
-let django: Promise<string> | undefined;
+/** Builds the Go programs as static executables. */
+export const goPrograms = cached(buildGo);
 
-/** Builds the Go programs as static executables, once per process. */
-export function goPrograms(): Promise<Programs> {
-  return (go ??= buildGo());
-}
+/** Installs the pinned Python packages and generates the stubs. */
+export const pythonPrograms = cached(buildPython);
 
-/** Installs the pinned Python packages and generates the stubs, once per process. */
-export function pythonPrograms(): Promise<Programs> {
-  return (python ??= buildPython());
-}
-
-/** Builds the driver of go-redis, once per process, and returns its path. */
-export function goRedisDriver(): Promise<string> {
-  return (goRedis ??= buildGoRedis());
-}
+/** Builds the driver of go-redis and returns its path. */
+export const goRedisDriver = cached(() =>
+  buildGoModule('test/languages/redis/go-redis', 'go-redis'),
+);
 
 /** Returns a Python interpreter with the packages of examples/django, which include redis-py. */
-export function djangoInterpreter(): Promise<string> {
-  return (django ??= installPackages('django-venv', ['-r', 'examples/django/requirements.txt']));
+export const djangoInterpreter = cached(() =>
+  installPackages('django-venv', ['-r', 'examples/django/requirements.txt']),
+);
+
+/** Returns a Python interpreter with the limiter libraries. */
+export const limitersInterpreter = cached(() =>
+  installPackages('limiters-venv', ['-r', `${LIMITERS}/python/requirements.txt`]),
+);
+
+/** Builds the application of ulule/limiter and returns its path. */
+export const ululeApplication = cached(() => buildGoModule(`${LIMITERS}/go`, 'ulule-limiter'));
+
+/** Builds Envoy's rate limit service and returns its path. Its releases have no version numbers. */
+export const envoyRateLimitService = cached(() =>
+  installGoProgram(
+    'github.com/envoyproxy/ratelimit/src/service_cmd',
+    'v1.4.1-0.20260122083618-3fb702589d36',
+  ),
+);
+
+/** Builds redis_exporter and returns its path. */
+export const redisExporter = cached(() =>
+  installGoProgram('github.com/oliver006/redis_exporter', 'v1.99.0'),
+);
+
+/** Downloads the Java libraries and returns the command that runs their application. */
+export const javaApplication = cached(async (): Promise<Command> => {
+  const file = join(FOLDER, 'java-class-path');
+  const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`];
+  await run('mvn', ['--batch-mode', '--quiet', '--file', `${LIMITERS}/java/pom.xml`, ...goal]);
+  return ['java', '--class-path', readFileSync(file, 'utf8'), `${LIMITERS}/java/main.java`];
+});
+
+/** Returns a function that calls `build` once per process. */
+function cached<T>(build: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => (result ??= build());
 }
 
-async function buildGoRedis(): Promise<string> {
-  const program = join(FOLDER, 'go-redis');
+async function buildGoModule(cwd: string, name: string): Promise<string> {
+  const program = join(FOLDER, name);
   const env = { ...process.env, CGO_ENABLED: '0' };
-  const cwd = 'test/languages/redis/go-redis';
   await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', program, '.'], { cwd, env });
   return program;
+}
+
+/** Builds a public program with the dependency versions that its own module pins. */
+async function installGoProgram(path: string, version: string): Promise<string> {
+  const env = { ...process.env, CGO_ENABLED: '0', GOBIN: FOLDER };
+  await run('go', ['install', '-trimpath', `${path}@${version}`], { env });
+  return join(FOLDER, basename(path));
 }
 
 /** Installs Python packages in the virtual environment `name` and returns its interpreter. */

@@ -13,6 +13,7 @@ export type Facility =
   | 'grpcurl'
   | 'haproxy'
   | 'ipv6'
+  | 'java'
   | 'linux'
   | 'loopDevice'
   | 'memoryCgroup'
@@ -58,6 +59,10 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
         .flat()
         .some((one) => one?.address === '::1'),
     remedy: 'sysctl net.ipv6.conf.lo.disable_ipv6=0',
+  },
+  java: {
+    isMet: () => isOnPath('javac') && isOnPath('mvn'),
+    remedy: 'apt-get install default-jdk-headless maven; Java 17 or newer',
   },
   linux: { isMet: () => process.platform === 'linux', remedy: 'run it on Linux' },
   loopDevice: {

@@ -1,0 +1,74 @@
+import { expect } from '@jest/globals';
+import type { RespGroup } from '../redis/group.ts';
+import type { Application, Rule } from './applications.ts';
+import { WebServer } from './web-server.ts';
+
+const PORT_OFFSET = 20;
+const CALLERS = 16;
+
+/** The number of responses with each HTTP status. */
+export type Statuses = Record<number, number>;
+
+/** Two instances of an application: one connected to the leader, and one to a follower. */
+export class Deployment implements AsyncDisposable {
+  readonly #application: Application;
+  readonly #instances: readonly [WebServer, WebServer];
+
+  private constructor(application: Application, instances: readonly [WebServer, WebServer]) {
+    this.#application = application;
+    this.#instances = instances;
+  }
+
+  /** Each instance listens 20 ports above its member. */
+  static async start(application: Application, group: RespGroup): Promise<Deployment> {
+    const leader = await group.cluster.leader();
+    const follower = group.cluster.server((leader.number + 1) % group.cluster.servers.length);
+    const instanceAt = async (member: typeof leader): Promise<WebServer> => {
+      const port = member.port + PORT_OFFSET;
+      return new WebServer(await application.command(group.respPortOf(member), port), port);
+    };
+    const instances = [await instanceAt(leader), await instanceAt(follower)] as const;
+    const deployment = new Deployment(application, instances);
+    try {
+      await Promise.all(instances.map((instance) => instance.listening()));
+    } catch (error) {
+      await deployment[Symbol.asyncDispose]();
+      throw error;
+    }
+    return deployment;
+  }
+
+  /** Sends `count` requests from concurrent callers, half of them to each instance. */
+  async send(count: number, request: (url: string) => Promise<Response>): Promise<Statuses> {
+    const statuses: Statuses = {};
+    let sent = 0;
+    const call = async (): Promise<void> => {
+      while (sent < count) {
+        const response = await request(this.#instances[sent++ % 2 === 0 ? 0 : 1].url);
+        await response.arrayBuffer();
+        statuses[response.status] = (statuses[response.status] ?? 0) + 1;
+      }
+    };
+    await Promise.all(Array.from({ length: CALLERS }, call));
+    return statuses;
+  }
+
+  /** Sends `count` requests that `rule` limits. */
+  hit(count: number, rule: Rule): Promise<Statuses> {
+    return this.send(count, (url) => this.#application.request(url, rule));
+  }
+
+  /** Compares the statuses, and shows the instances' logs if they differ. */
+  expectStatuses(actual: Statuses, expected: Statuses): void {
+    const log = this.#instances.map((instance) => instance.log.slice(-2_000)).join('\n');
+    try {
+      expect(actual).toEqual(expected);
+    } catch (error) {
+      throw new Error(`${String(error)}\nThe instances logged:\n${log}`, { cause: error });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#instances.map((instance) => instance[Symbol.asyncDispose]()));
+  }
+}

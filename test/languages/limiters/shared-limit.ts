@@ -1,0 +1,85 @@
+// The checks that every limiter must pass. Some libraries start a window with its first request,
+// and others at a multiple of its length on the clock. A burst that begins and ends between two
+// such multiples is in one window of either kind, so only such a burst has an exact result.
+import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect } from '@jest/globals';
+import type { RespGroup } from '../redis/group.ts';
+import type { Application } from './applications.ts';
+import { Deployment, type Statuses } from './deployment.ts';
+
+export const DAY_SECONDS = 86_400;
+
+/** Keeps a burst away from the start of a window, because the leader's clock is not exactly ours. */
+const MARGIN_MS = 100;
+
+/** Checks that two instances share one exact limit, and that it starts again after its window. */
+export async function expectSharedLimit(application: Application, group: RespGroup): Promise<void> {
+  await using deployment = await Deployment.start(application, group);
+
+  const key = randomUUID();
+  await avoidMidnight();
+  const statuses = await deployment.hit(200, { key, limit: 50, seconds: DAY_SECONDS });
+  deployment.expectStatuses(statuses, { 200: 50, 429: 150 });
+  if (application.counts !== 'tokens') {
+    const values = (await countersOf(group, key)).map(({ value }) => value);
+    expect(values).toEqual([application.counts === 'all' ? 200n : 50n]);
+  }
+
+  for (const seconds of application.shortWindows) {
+    if (await checkTwoWindows(deployment, group, seconds)) return;
+  }
+  throw new Error(`12 requests never fit in windows of ${application.shortWindows.join(', ')} s`);
+}
+
+/** Waits for the next day in UTC if it begins within two minutes, as it ends some daily windows. */
+export async function avoidMidnight(): Promise<void> {
+  const leftMs = msUntilNextWindow(DAY_SECONDS);
+  if (leftMs < 120_000) await pause(leftMs + MARGIN_MS);
+}
+
+/** Reads, over gRPC, the counters that a library keeps for `key`. */
+export async function countersOf(
+  group: RespGroup,
+  key: string,
+): Promise<{ name: string; value: bigint }[]> {
+  const counters = [];
+  for await (const counter of group.counters.list()) {
+    if (counter.name.includes(key)) counters.push(counter);
+  }
+  return counters;
+}
+
+/** Exhausts a limit, and again after its keys have expired. Returns false if it was too slow. */
+async function checkTwoWindows(
+  deployment: Deployment,
+  group: RespGroup,
+  seconds: number,
+): Promise<boolean> {
+  const rule = { key: randomUUID(), limit: 5, seconds };
+  const checkWindow = async (): Promise<boolean> => {
+    const statuses = await inOneWindow(seconds, () => deployment.hit(12, rule));
+    if (statuses !== undefined) deployment.expectStatuses(statuses, { 200: 5, 429: 7 });
+    return statuses !== undefined;
+  };
+  if (!(await checkWindow())) return false;
+  await pause(seconds * 1_000);
+  const haveExpired = async () => (await countersOf(group, rule.key)).length === 0;
+  await group.cluster.until('the keys of the window expire', haveExpired);
+  return checkWindow();
+}
+
+/** Runs `burst` at the start of the next window. Returns undefined if it ran beyond its end. */
+async function inOneWindow(
+  seconds: number,
+  burst: () => Promise<Statuses>,
+): Promise<Statuses | undefined> {
+  const startMs = Date.now() + msUntilNextWindow(seconds);
+  await pause(startMs + MARGIN_MS - Date.now());
+  const statuses = await burst();
+  return Date.now() < startMs + seconds * 1_000 - MARGIN_MS ? statuses : undefined;
+}
+
+function msUntilNextWindow(seconds: number): number {
+  return seconds * 1_000 - (Date.now() % (seconds * 1_000));
+}
