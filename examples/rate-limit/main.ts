@@ -1,15 +1,27 @@
 // A web server that allows each address five requests a minute, summed over all its instances.
 // Start it with PORT=3000 and with PORT=3001, and send requests to both.
 import type { AddressInfo } from 'node:net';
-import { connect } from 'atomicraft/client';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
-import { AtomicraftStore } from './store.ts';
+import { Redis } from 'ioredis';
+import { RedisStore, type RedisReply } from 'rate-limit-redis';
 
-const client = connect({ servers: process.env['ATOMIC_CONF'] ?? '127.0.0.1:8300' });
+// By default ioredis resends a command whose reply was lost, which can count it twice.
+const redis = new Redis(process.env['REDIS_URL'] ?? 'redis://127.0.0.1:6379', {
+  maxRetriesPerRequest: 0,
+});
+
+// The default port may belong to a real Redis, which this example must not write to.
+if (!(await redis.info('server')).includes('server_name:atomicraft')) {
+  throw new Error('this is not an Atomicraft server; set REDIS_URL to redis://HOST:PORT of one');
+}
+
+const store = new RedisStore({
+  sendCommand: (command = '', ...args) => redis.call(command, args) as Promise<RedisReply>,
+});
 
 const app = express();
-app.use(rateLimit({ windowMs: 60_000, limit: 5, store: new AtomicraftStore(client, 'rate:web:') }));
+app.use(rateLimit({ windowMs: 60_000, limit: 5, store }));
 app.get('/', (_request, response) => {
   response.send('Hello\n');
 });
@@ -18,7 +30,3 @@ const server = app.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1', (err
   if (error) throw error;
   console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
 });
-
-for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.once(signal, () => server.close(() => void client.close()));
-}

@@ -4,12 +4,7 @@ import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../server/version.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
-import {
-  FIRST_OUTPUTS,
-  runRecipe,
-  SHARED_LIMIT,
-  statusesOfTwoInstances,
-} from '../support/recipes.ts';
+import { FIRST_OUTPUTS, runRecipe } from '../support/recipes.ts';
 import { requires } from '../support/requires.ts';
 import { oldestNodeVersion, Project } from './project.ts';
 import { snippetsOf } from './snippets.ts';
@@ -199,11 +194,6 @@ describe.each([
   }
 
   test('the recipes run from a copy of the installed examples', async () => {
-    const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as {
-      devDependencies: Record<string, string>;
-    };
-    const web = ['express', 'express-rate-limit'];
-    await root.install(...web.map((name) => `${name}@${devDependencies[name] ?? ''}`));
     // Node does not run TypeScript inside node_modules.
     const examples = join(root.folder, 'examples');
     cpSync(join(root.folder, 'node_modules/atomicraft/examples'), examples, { recursive: true });
@@ -212,7 +202,6 @@ describe.each([
       for (const [name, output] of Object.entries(FIRST_OUTPUTS)) {
         expect(await runRecipe(commandOf(name), conf)).toBe(output);
       }
-      expect(await statusesOfTwoInstances(commandOf('rate-limit'), conf)).toEqual(SHARED_LIMIT);
     });
   });
 

@@ -1,16 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { rateLimit } from 'express-rate-limit';
 import { connect } from '../../client/index.ts';
-import { AtomicraftStore } from '../../examples/rate-limit/store.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
-import {
-  FIRST_OUTPUTS,
-  runRecipe,
-  SHARED_LIMIT,
-  statusesOfTwoInstances,
-} from '../support/recipes.ts';
-
-const HOUR_MS = 3_600_000;
+import { FIRST_OUTPUTS, runRecipe } from '../support/recipes.ts';
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 29_640 });
 const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
@@ -41,11 +32,6 @@ describe('the recipes', () => {
     const keys = ['quota:user:ada', 'quota:user:bob', 'quota:tenant:acme'];
     expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
   });
-
-  it('share one rate limit between two web servers', async () => {
-    const statuses = await statusesOfTwoInstances(commandOf('rate-limit'), cluster.conf);
-    expect(statuses).toEqual(SHARED_LIMIT);
-  });
 });
 
 describe('client.sequence', () => {
@@ -60,52 +46,5 @@ describe('client.sequence', () => {
     await sequence.next();
     await client.delete('deleted');
     await expect(sequence.next()).rejects.toThrow('holds 0, but must hold at least 1');
-  });
-});
-
-describe('the store for express-rate-limit', () => {
-  function storeOf(prefix: string, windowMs = HOUR_MS): AtomicraftStore {
-    const store = new AtomicraftStore(client, prefix);
-    rateLimit({ windowMs, store });
-    return store;
-  }
-
-  it('counts hits within the window of its limiter, and does not extend the window', async () => {
-    const store = storeOf('window:');
-    expect(await store.get('ada')).toBeUndefined();
-    const { resetTime } = await store.increment('ada');
-    expect(resetTime?.getTime()).toBeGreaterThan(Date.now() + HOUR_MS / 2);
-    await client.expire('window:ada', HOUR_MS / 4);
-    expect(await store.increment('ada')).toMatchObject({ totalHits: 2 });
-    const info = await store.get('ada');
-    expect(info?.totalHits).toBe(2);
-    expect(info?.resetTime?.getTime()).toBeLessThan(Date.now() + HOUR_MS / 2);
-  });
-
-  it('starts again after the window, and creates no key for a late decrement', async () => {
-    const store = storeOf('short:', 50);
-    await store.increment('ada');
-    await cluster.until('the window ends', async () => (await store.get('ada')) === undefined);
-    await store.decrement('ada');
-    expect(await client.lookup('short:ada')).toMatchObject({ exists: false });
-    expect(await store.increment('ada')).toMatchObject({ totalHits: 1 });
-  });
-
-  it('decrements to zero at most, and keeps the window', async () => {
-    const store = storeOf('refund:');
-    await store.increment('ada');
-    await Promise.all([store.decrement('ada'), store.decrement('ada')]);
-    expect(await store.get('ada')).toEqual({ totalHits: 0, resetTime: expect.any(Date) });
-  });
-
-  it('resets one key, or all keys with its prefix', async () => {
-    const [store, other] = [storeOf('mine:'), storeOf('other:')];
-    await Promise.all([store.increment('ada'), store.increment('bob'), other.increment('bob')]);
-    await store.resetKey('ada');
-    expect(await store.get('ada')).toBeUndefined();
-    expect(await store.get('bob')).toMatchObject({ totalHits: 1 });
-    await store.resetAll();
-    expect(await store.get('bob')).toBeUndefined();
-    expect(await other.get('bob')).toMatchObject({ totalHits: 1 });
   });
 });

@@ -114,6 +114,13 @@ describe('the examples', () => {
     expect(statuses).toEqual(SHARED_LIMIT);
   });
 
+  it('express-rate-limit shares one limit between two instances', async () => {
+    const environment = `REDIS_URL=${await followerUrl()}`;
+    const program = [process.execPath, 'examples/rate-limit/main.ts'];
+    const statuses = await statusesOfTwoInstances(['env', environment, ...program], '');
+    expect(statuses).toEqual(SHARED_LIMIT);
+  });
+
   it('ioredis counts and applies a rate limit', async () => {
     const environment = `REDIS_URL=${await followerUrl()}`;
     const program = [process.execPath, 'examples/redis/main.ts'];
