@@ -1,4 +1,5 @@
-# An Envoy on port 10000 that asks the rate limit service about each request. See docs/guides/envoy.md.
+# An Envoy on port 10000 that limits the requests to an application on port 3000.
+# See docs/guides/envoy.md.
 static_resources:
   listeners:
     - address:
@@ -22,7 +23,7 @@ static_resources:
                             - request_headers: { header_name: x-api-key, descriptor_key: api_key }
                       routes:
                         - match: { prefix: / }
-                          direct_response: { status: 200, body: { inline_string: "Hello\n" } }
+                          route: { cluster: application }
                 http_filters:
                   - name: envoy.filters.http.ratelimit
                     typed_config:
@@ -38,6 +39,14 @@ static_resources:
                     typed_config:
                       '@type': type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
   clusters:
+    - name: application
+      load_assignment:
+        cluster_name: application
+        endpoints:
+          - lb_endpoints:
+              - endpoint:
+                  address:
+                    socket_address: { address: 127.0.0.1, port_value: 3000 }
     - name: ratelimit
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:

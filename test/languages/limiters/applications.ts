@@ -79,8 +79,8 @@ export const ENVOY_SERVICE: Application = {
   counts: 'all',
   command: async (redisPort, port) => [
     'env',
-    'RUNTIME_ROOT=examples/envoy',
-    'RUNTIME_SUBDIRECTORY=.',
+    'RUNTIME_ROOT=examples',
+    'RUNTIME_SUBDIRECTORY=envoy',
     'RUNTIME_WATCH_ROOT=false',
     'REDIS_SOCKET_TYPE=tcp',
     `REDIS_URL=127.0.0.1:${redisPort}`,
