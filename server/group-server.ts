@@ -211,7 +211,8 @@ function serve(
     settings,
     fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,
-    evaluator: new StepEvaluator({ scripts, clock, logger }).evaluate,
+    evaluator: new StepEvaluator({ scripts, clock, logger, entryBytesMax: options.pendingBytesMax })
+      .evaluate,
     limits: {
       entryOperationsMax: options.entryOperationsMax,
       inFlightBytesMax: options.pendingBytesMax,

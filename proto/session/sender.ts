@@ -406,12 +406,20 @@ export class Sender implements CounterService {
 
   #succeed(batch: Batch, value: unknown, position: CommitPosition | undefined): void {
     this.#backoffs = 0;
+    const complete = (call: PendingCall, at: number): void => {
+      if (call.isSettled) return;
+      this.#settle(call);
+      call.caller.succeeded(value, position, at);
+    };
+    // A caller sends its next procedure at once, so those that have had no turn are notified first.
+    if (batch.request.type === 'evaluate') {
+      const outputs = value as readonly Uint8Array[];
+      for (const [at, call] of batch.calls.entries())
+        if (outputs[at]?.length === 0) complete(call, at);
+    }
     let at = 0;
     for (const call of batch.calls) {
-      if (!call.isSettled) {
-        this.#settle(call);
-        call.caller.succeeded(value, position, at);
-      }
+      complete(call, at);
       at += call.size;
     }
   }

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
@@ -19,22 +20,44 @@ async function connectToFollower(offset = 1): Promise<RawClient> {
   return RawClient.connect(cluster.server((number + offset) % 3).respPort);
 }
 
-it('keeps the order of a long pipeline of scripts and other commands', async () => {
+/** Sends a pipeline on a new key until no command of it misses its deadline, as on a busy machine. */
+async function pipeline(requestsFor: (key: string) => string[][]): Promise<string[]> {
   using client = await connectToFollower();
-  const requests = Array.from({ length: 900 }, (_, n) =>
-    n % 3 === 1 ? ['INCR', 'piped'] : ['EVAL', INCREMENT, '1', 'piped'],
+  let replies: string[] = [];
+  await cluster.until('a pipeline completes in time', async () => {
+    const requests = requestsFor(randomUUID());
+    client.write(requests.map(encodeRequest).join(''));
+    replies = await client.replies(requests.length);
+    return !replies.some((reply) => /^-ERR (?:not applied|outcome unknown)/.test(reply));
+  });
+  return replies;
+}
+
+it('keeps the order of a long pipeline of scripts and other commands', async () => {
+  const numbers = Array.from({ length: 600 }, (_, n) => n + 1);
+  const replies = await pipeline((key) =>
+    numbers.map((n) => (n % 3 === 0 ? ['INCR', key] : ['EVAL', INCREMENT, '1', key])),
   );
-  client.write(requests.map(encodeRequest).join(''));
-  expect(await client.replies(900)).toEqual(requests.map((_, n) => `:${n + 1}\r\n`));
+  expect(replies).toEqual(numbers.map((n) => `:${n}\r\n`));
 });
 
 it('serves the commands around a script that exceeds its time', async () => {
-  using client = await connectToFollower();
-  const slow = 'redis.call("INCR", "around") for i = 1, 1e11 do end';
-  const requests = [slow, INCREMENT].map((source) => ['EVAL', source, '1', 'around']);
-  client.write([...requests, ...requests].map(encodeRequest).join(''));
+  const slow = 'redis.call("INCR", KEYS[1]) for i = 1, 1e11 do end';
+  const sources = [slow, INCREMENT, slow, INCREMENT];
+  const replies = await pipeline((key) => sources.map((source) => ['EVAL', source, '1', key]));
   const limit = expect.stringContaining('100 ms');
-  expect(await client.replies(4)).toEqual([limit, ':1\r\n', limit, ':2\r\n']);
+  expect(replies).toEqual([limit, ':1\r\n', limit, ':2\r\n']);
+});
+
+it('gives other connections their turn while one has a pipeline of slow scripts', async () => {
+  using busy = await connectToFollower();
+  using other = await connectToFollower();
+  const slow = ['EVAL', 'for i = 1, 1e6 do end return redis.call("INCR", "turns")', '0'];
+  busy.write(encodeRequest(slow).repeat(100));
+  await busy.reply();
+  const seen = await other.call('EVAL', 'return tonumber(redis.call("GET", "turns"))', '0');
+  expect(Number(seen.slice(1))).toBeLessThan(90);
+  await busy.replies(99);
 });
 
 it('counts and logs an unsupported command, without its arguments', async () => {

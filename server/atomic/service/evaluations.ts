@@ -50,7 +50,7 @@ type EvaluatedBatch = {
 /** A round takes no further batch once it has this many bytes of procedures. */
 const ROUND_BYTES_MAX = 1 << 20;
 /** After a round that took longer, ordinary calls have the leader to themselves for as long. */
-const SLOW_ROUND_MS = 25;
+const SLOW_ROUND_MS = 40;
 
 /**
  * The procedures that wait at the leader. A round evaluates them on a draft of the applied state,
@@ -82,7 +82,7 @@ export class Evaluations {
 
   /**
    * Starts a round. No entry that writes counters may be in flight, because the round's entry
-   * overwrites keys with values that follow from the applied state.
+   * holds writes that follow from the applied state.
    */
   startRound(): Round | undefined {
     const { stateMachine, groupClock, clock, leader } = this.#deps;

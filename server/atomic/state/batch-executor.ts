@@ -52,8 +52,8 @@ export function executeEvaluated(
   const session = sessions.admit(writeId, numbered, index);
   if (session === undefined) return undefined;
   const written = new Results(rows.count);
-  counters.executeTransaction(rows, written, 0);
-  const isDone = written.statuses.every((status) => status === DONE);
+  counters.executeLinked(rows, written, 0);
+  const isDone = !written.statuses.includes(MEMORY_FULL);
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;
   sessions.record(session, numbered);

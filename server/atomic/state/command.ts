@@ -48,7 +48,7 @@ const BATCH_HEADER_BYTES = 5;
 /** What the leader has made of a batch of procedures. */
 export type EvaluatedWrites = {
   readonly writeId: WriteId;
-  /** The net writes, which may be none. */
+  /** The operations that have changed the draft, which may be none. */
   readonly rows: Rows;
   /** The packed outputs, for a resent batch. They are not part of the state. */
   readonly outputs: Uint8Array;

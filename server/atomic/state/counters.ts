@@ -1,9 +1,7 @@
-import { Buffer } from 'node:buffer';
 import {
   INT64_MAX,
   INT64_MIN,
   NAME_BYTES_MAX,
-  canonicalKey,
   type Key,
 } from '../../../proto/counters/operation.ts';
 import type { Field } from '../../../proto/counters/operations/layout.ts';
@@ -121,7 +119,7 @@ export class Counters<Table extends CounterTable = KeyTable> {
       if (!row.next()) fail(`the batch has only ${index} of ${count} rows`);
       if (row.has(LINKED)) {
         const linked = linkedRows(row, count - index);
-        this.#executeAtomically(linked, results, at + index, (status) => status === MEMORY_FULL);
+        this.executeLinked(linked, results, at + index);
         index += linked.count - 1;
       } else {
         this.#find(row);
@@ -134,6 +132,11 @@ export class Counters<Table extends CounterTable = KeyTable> {
   executeTransaction(rows: Rows, results: Results, at: number): void {
     checkCapacity(results, at, rows.count);
     this.#executeAtomically(rows, results, at, (status) => status !== DONE);
+  }
+
+  /** Executes all rows or, if one of them exceeds the memory budget, none. */
+  executeLinked(rows: Rows, results: Results, at: number): void {
+    this.#executeAtomically(rows, results, at, (status) => status === MEMORY_FULL);
   }
 
   /** Reads the keys of `rows`. Remaining TTLs count from `nowMs` and are at least 1 ms. */
@@ -271,6 +274,8 @@ export class Counters<Table extends CounterTable = KeyTable> {
     const remainingMs = this.#expiresAt === NEVER ? Infinity : this.#expiresAt - timeMs;
     if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
     const expiresAt = this.#expiryFrom(row);
+    // PERSIST of a key without a TTL is not a write for WATCH.
+    if (expiresAt === NEVER && this.#expiresAt === NEVER) return DONE;
     this.#store(this.#low, this.#high, expiresAt);
     this.#expiresAt = expiresAt;
     return DONE;
@@ -376,16 +381,6 @@ export class Counters<Table extends CounterTable = KeyTable> {
       this.#report(results, index, CANCELLED);
     }
   }
-}
-
-/** Returns how many bytes a counter with this key counts towards the memory budget. */
-export function counterBytes(key: Key): number {
-  const canonical = canonicalKey(key);
-  const keyWords =
-    typeof canonical === 'bigint'
-      ? INT64_WORDS
-      : Math.ceil(Buffer.byteLength(canonical) / WORD_BYTES);
-  return logicalBytes(1, KEY_AT + keyWords + INT64_WORDS);
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */

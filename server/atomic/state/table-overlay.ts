@@ -5,10 +5,10 @@ import type { KeyTable } from './key-table.ts';
 import { KEY_AT, WORD_BYTES, expiryOf, nameLength, recordEnd, valueAt } from './record.ts';
 
 /** The offset of the record in a change, because 0 is `NO_RECORD`. */
-export const RECORD_AT = 1;
+const RECORD_AT = 1;
 
 /** A write to an overlay. */
-export type Change = {
+type Change = {
   /** Identifies the key. */
   readonly id: string;
   /** Holds the record that was stored or removed, at `RECORD_AT`. */
@@ -98,13 +98,6 @@ export class TableOverlay implements CounterTable {
       if (previous === undefined) this.#latest.delete(id);
       else this.#latest.set(id, previous);
     }
-  }
-
-  /** Returns the last change to each key between two marks. */
-  changesBetween(from: number, to: number): Change[] {
-    const changes = new Map<string, Change>();
-    for (const change of this.#journal.slice(from, to)) changes.set(change.id, change);
-    return [...changes.values()];
   }
 
   /** @param added - by how much the number of records changes. */

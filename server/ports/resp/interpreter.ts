@@ -156,7 +156,7 @@ export class Interpreter {
   #exec(request: Request): RequestPlan {
     const transaction = this.#transaction;
     this.#transaction = undefined;
-    const watched = transaction === undefined ? [] : this.#watched.take();
+    const watched = transaction === undefined && request.length === 1 ? [] : this.#watched.take();
     if (request.length > 1) return discarded("wrong number of arguments for 'exec' command");
     return transaction?.plan(this.#client, watched) ?? error('ERR EXEC without MULTI');
   }

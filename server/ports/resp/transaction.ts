@@ -14,7 +14,7 @@ import {
 } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
 import type { StepPlan } from './procedures/step.ts';
-import { array, error, nilArray, simple, type Reply } from './protocol/reply.ts';
+import { array, error, nilArray, simple, type Protocol, type Reply } from './protocol/reply.ts';
 import { ARGUMENT_OVERHEAD_BYTES, type Request } from './protocol/request-parser.ts';
 
 /** A command counts as one operation for each of its keys, and as at least one. */
@@ -25,6 +25,9 @@ type QueuedPlan = Reply | OperationsPlan | LeaderPlan;
 
 type StepContext = {
   readonly client: Client;
+  /** The protocol before the transaction, and that of each queued command. */
+  readonly protocol: Protocol;
+  readonly protocols: readonly Protocol[];
   readonly watched: readonly string[];
   /** Applies what HELLO and CLIENT SETNAME have changed. */
   readonly applySettings: () => void;
@@ -79,9 +82,13 @@ export class Transaction {
     if (this.#isAborted)
       return error('EXECABORT Transaction discarded because of previous errors.');
     const before = settingsOf(client);
+    const protocols: Protocol[] = [];
     let plans: QueuedPlan[];
     try {
-      plans = this.#queued.map(({ command, request }) => planQueued(command, request, client));
+      plans = this.#queued.map(({ command, request }) => {
+        protocols.push(client.protocol);
+        return planQueued(command, request, client);
+      });
     } catch (thrown) {
       if (!(thrown instanceof LimitError)) throw thrown;
       Object.assign(client, before);
@@ -96,24 +103,34 @@ export class Transaction {
     const plan =
       watched.length === 0 && plans.every(needsNoLeader)
         ? planOperations(plans, applySettings)
-        : this.#planStep(plans, { client, watched, applySettings });
+        : this.#planStep(plans, {
+            client,
+            protocol: before.protocol,
+            protocols,
+            watched,
+            applySettings,
+          });
     Object.assign(client, before);
     return { ...plan, changesClient };
   }
 
   #planStep(
     plans: readonly QueuedPlan[],
-    { client, watched, applySettings }: StepContext,
+    { client, protocol, protocols, watched, applySettings }: StepContext,
   ): StepPlan {
-    const requests = this.#queued
-      .filter((_, at) => typeof plans[at] !== 'string')
-      .map(({ request }) => request);
+    const isSent = (_: unknown, at: number): boolean => typeof plans[at] !== 'string';
+    const requests = this.#queued.filter(isSent).map(({ request }) => request);
     const digests = plans.flatMap((plan) => (needsNoLeader(plan) ? [] : (plan.digests ?? [])));
     return {
-      step: { protocol: client.protocol, requests, watched, digests: [...new Set(digests)] },
+      step: {
+        protocols: protocols.filter(isSent),
+        requests,
+        watched,
+        digests: [...new Set(digests)],
+      },
       reply: ({ status, unsupported, replies }) => {
         if (unsupported !== '') client.sentUnsupported(unsupported);
-        if (status === 'changed') return nilArray(client.protocol);
+        if (status === 'changed') return nilArray(protocol);
         if (status !== 'done') return discarded(replies[0] ?? '');
         applySettings();
         let at = 0;

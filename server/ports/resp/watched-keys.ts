@@ -34,7 +34,7 @@ export class WatchedKeys {
     // An argument keeps its whole chunk of input in memory, unless it is copied.
     for (const key of structuredClone(keys)) this.#versions.set(key, UNKNOWN);
     return {
-      step: { protocol, requests: [['watch', ...keys]], watched: [], digests: [] },
+      step: { protocols: [protocol], requests: [['watch', ...keys]], watched: [], digests: [] },
       changesClient: true,
       // A write in the same round would count as a later one.
       startsProcedure: true,

@@ -31,6 +31,7 @@ export class MemorySession {
   readonly #server = serverFacts({ wallTimeMs: () => this.wallTimeMs });
   readonly #evaluator = new StepEvaluator({
     scripts: this.#server.scripts,
+    entryBytesMax: 4 << 20,
     clock: systemClock,
     logger: silentLogger,
   });
@@ -84,7 +85,7 @@ export class MemorySession {
       const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft);
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
       const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
-      counters.executeTransaction(rows, new Results(rows.count), 0);
+      counters.executeLinked(rows, new Results(rows.count), 0);
       if (rows.count > 0) this.executions++;
       replies += procedure.takeReplies(evaluated.output);
     }

@@ -11,14 +11,13 @@ import {
   type Reply,
 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { argument, integerBetween, integerOf, syntaxError } from './arguments.ts';
+import { argument, integerOf, syntaxError } from './arguments.ts';
 import { CommandError, LimitError, type Client, type Commands } from './command.ts';
 import { REDIS_VERSION } from './server.ts';
 
 export const HANDSHAKE_COMMANDS: Commands = {
   hello: { arity: -1, plan: hello },
   auth: { arity: -2, plan: auth },
-  select: { arity: 2, plan: select },
   // These have no effect outside cluster mode. Some modes of valkey-cli send them anyway.
   readonly: { arity: 1, plan: () => OK },
   readwrite: { arity: 1, plan: () => OK },
@@ -36,8 +35,6 @@ export const HANDSHAKE_COMMANDS: Commands = {
 };
 
 const DEFAULT_USER = 'default';
-/** Valkey has this many databases by default, so a URL may well name one of them. */
-const VALKEY_DATABASES = 16;
 /** Each CLIENT GETNAME of a pipeline repeats the name. */
 const NAME_BYTES_MAX = 1_024;
 const PRINTABLE = /^[!-~]*$/;
@@ -109,17 +106,6 @@ function authenticate({ user, password }: Credentials, client: Client): void {
     throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
   }
   client.isAuthenticated = true;
-}
-
-function select(request: Request): Reply {
-  const index = integerBetween(argument(request, 1), -(2 ** 31), 2 ** 31 - 1);
-  if (index === 0) return OK;
-  const message = 'ERR DB index is out of range';
-  if (index < 0 || index >= VALKEY_DATABASES) throw new CommandError(message);
-  throw new LimitError(
-    `${message}; only database 0 exists, and this connection still uses it; remove the number ` +
-      'from the URL and use a key prefix',
-  );
 }
 
 function setName(request: Request, client: Client): Reply {

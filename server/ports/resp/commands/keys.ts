@@ -1,6 +1,6 @@
 // Commands that read or delete keys.
 import { DONE, type Result } from '../../../../proto/counters/results.ts';
-import { counterBytes } from '../../../atomic/state/counters.ts';
+import { counterBytes } from '../../../atomic/counter-bytes.ts';
 import { array, integer, nil, simple, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, firstKey, integerOf, keyOf, parseInteger, syntaxError } from './arguments.ts';

@@ -1,9 +1,15 @@
 // Commands that describe the server.
 import { INT64_MAX } from '../../../../proto/counters/operation.ts';
-import { array, bulk, integer, simple, verbatim, type Reply } from '../protocol/reply.ts';
+import { OK, array, bulk, integer, simple, verbatim, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, arityError, integerBetween, integerOf, parseInteger } from './arguments.ts';
-import { CommandError, type Client, type Commands, type DataCommands } from './command.ts';
+import {
+  CommandError,
+  LimitError,
+  type Client,
+  type Commands,
+  type DataCommands,
+} from './command.ts';
 
 /** Clients select their features by this version. Valkey reports the same one. */
 export const REDIS_VERSION = '7.2.4';
@@ -11,6 +17,7 @@ export const REDIS_VERSION = '7.2.4';
 export const STATELESS_COMMANDS: DataCommands = {
   ping: { arity: -1, plan: ping },
   echo: { arity: 2, plan: (request) => bulk(argument(request, 1)) },
+  select: { arity: 2, plan: select },
   time: { arity: 1, plan: () => ({ run: ({ wallTimeMs }) => timeReply(wallTimeMs) }) },
 };
 
@@ -20,11 +27,24 @@ export const SERVER_COMMANDS: Commands = {
   waitaof: { arity: 4, plan: waitForSync },
 };
 
+/** Valkey has this many databases by default, so a URL may well name one of them. */
+const VALKEY_DATABASES = 16;
 const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything']);
 
 function ping(request: Request): Reply {
   if (request.length > 2) throw arityError('ping');
   return request[1] === undefined ? simple('PONG') : bulk(request[1]);
+}
+
+function select(request: Request): Reply {
+  const index = integerBetween(argument(request, 1), -(2 ** 31), 2 ** 31 - 1);
+  if (index === 0) return OK;
+  const message = 'ERR DB index is out of range';
+  if (index < 0 || index >= VALKEY_DATABASES) throw new CommandError(message);
+  throw new LimitError(
+    `${message}; only database 0 exists, and this connection still uses it; remove the number ` +
+      'from the URL and use a key prefix',
+  );
 }
 
 /** Seconds and microseconds. */

@@ -1,7 +1,11 @@
+type Entry<Value> = { readonly key: string; readonly value: Value };
+
 /** A cache that evicts the least recently used values once their total size exceeds a limit. */
 export class SizedCache<Value> {
   /** Least recently used first. */
-  readonly #values = new Map<string, Value>();
+  readonly #values = new Map<string, Entry<Value>>();
+  /** Most lookups repeat the last one, and then need not reorder the map. */
+  #newest: Entry<Value> | undefined;
   readonly #sizeMax: number;
   readonly #sizeOf: (value: Value) => number;
 
@@ -11,22 +15,26 @@ export class SizedCache<Value> {
   }
 
   get(key: string): Value | undefined {
-    const value = this.#values.get(key);
-    if (value === undefined) return undefined;
+    const entry = this.#values.get(key);
+    if (entry === undefined || entry === this.#newest) return entry?.value;
+    this.#newest = entry;
     this.#values.delete(key);
-    this.#values.set(key, value);
-    return value;
+    this.#values.set(entry.key, entry);
+    return entry.value;
   }
 
   /** Adds up the sizes each time, because a script's time limit may have interrupted a change. */
-  set(key: string, value: Value): void {
-    this.#values.set(key, value);
+  set(given: string, value: Value): void {
+    // The caller's key may be a slice that keeps a whole request in memory.
+    const key = structuredClone(given);
+    this.#newest = { key, value };
+    this.#values.set(key, this.#newest);
     let size = 0;
-    for (const each of this.#values.values()) size += this.#sizeOf(each);
-    for (const [oldest, each] of this.#values) {
+    for (const entry of this.#values.values()) size += this.#sizeOf(entry.value);
+    for (const oldest of this.#values.values()) {
       if (size <= this.#sizeMax) return;
-      this.#values.delete(oldest);
-      size -= this.#sizeOf(each);
+      this.#values.delete(oldest.key);
+      size -= this.#sizeOf(oldest.value);
     }
   }
 

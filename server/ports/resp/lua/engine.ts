@@ -7,6 +7,7 @@ import { REQUEST_LIMITS, isRequest, type Request } from '../protocol/request-par
 import { ReplyBuilder, argumentAt, pushReply, pushTagged, truncated } from './conversions.ts';
 import { ENVIRONMENT, HOST_FUNCTIONS } from './environment.ts';
 import { HeapExhausted, LuaMachine, type LuaState, type MemoryImage } from './machine.ts';
+import { WebAssembly } from './web-assembly.ts';
 import { formatInteger } from './number-formats.ts';
 
 /** Executes a command of a script. An error is a reply. */
@@ -22,6 +23,14 @@ const MESSAGE_BYTES_MAX = 16_384;
 const FULL_COLLECTION = 2;
 /** The first byte of precompiled code, which Lua loads without verifying it. */
 const BYTECODE_MARK = '\x1b';
+
+const WARM_UP: ScriptCall = {
+  script: { digest: '', source: "return { redis.call('INCR', KEYS[1]) }" },
+  keys: ['key'],
+  parameters: [],
+  protocol: 2,
+  isReadOnly: false,
+};
 
 // The stack of an image. The compiled script is above these.
 const GLOBALS_AT = 1;
@@ -55,6 +64,8 @@ export class LuaEngine {
     }
     api.lua_gc(L, FULL_COLLECTION, 0);
     this.#emptyImage = machine.saveImage();
+    // V8 compiles code on first use, which must not count towards the time of the first script.
+    this.run(WARM_UP, () => ':1\r\n');
   }
 
   /** @throws CommandError if the script does not compile. */

@@ -21,6 +21,8 @@ export const ENVIRONMENT = String.raw`
 local call, protected_call, sha1hex, setresp, seed, format_wide = ...
 local getinfo, format, gsub, random, randomseed =
   debug.getinfo, string.format, string.gsub, math.random, math.randomseed
+-- A script can change the methods of strings, so the check for bytecode must not use them.
+local byte, tonumber = string.byte, tonumber
 local pcall, loadstring, rawset, setmetatable = pcall, loadstring, rawset, setmetatable
 
 local function fail(message) error({ err = 'ERR ' .. message }) end
@@ -77,6 +79,18 @@ function string.format(template, ...)
   return format(template, unpack(values, 1, count))
 end
 
+-- For the same reason, a number in another base would stop at 2^32 - 1.
+local function wide_tonumber(...)
+  local text, base = ...
+  local number = tonumber(...)
+  if number ~= 2^32 - 1 or base == nil or tonumber(base) == 10 then return number end
+  number = 0
+  for digit in tostring(text):gmatch('%w') do
+    number = number * base + (tonumber(digit, base) or 0)
+  end
+  return math.min(number, 2^64)
+end
+
 -- The generator's state is part of the copied memory, so every script would get the same numbers.
 local is_seeded = false
 
@@ -111,9 +125,10 @@ string.dump = nil
 local globals = {
   redis = read_only(redis), string = read_only(string), table = read_only(table),
   math = read_only(math), coroutine = read_only(coroutine),
+  tonumber = wide_tonumber,
   pcall = function(...) return unwrap_error(pcall(...)) end,
   loadstring = function(source, name)
-    if type(source) == 'string' and source:byte(1) == 27 then return nil, 'bytecode is not allowed' end
+    if type(source) == 'string' and byte(source, 1) == 27 then return nil, 'bytecode is not allowed' end
     return loadstring(source, name)
   end,
   rawset = function(target, key, value)
@@ -123,7 +138,7 @@ local globals = {
 }
 globals.server = globals.redis
 for name in ([[_VERSION assert collectgarbage error gcinfo getmetatable ipairs next pairs rawequal
-    rawget select setmetatable tonumber tostring type unpack xpcall]]):gmatch('%S+') do
+    rawget select setmetatable tostring type unpack xpcall]]):gmatch('%S+') do
   globals[name] = _G[name]
 end
 globals._G = read_only(setmetatable(globals, {

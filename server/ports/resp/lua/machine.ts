@@ -2,6 +2,7 @@
 // is not used: it emulates files and an environment, and lets the memory grow to 2 GiB.
 import { Buffer } from 'node:buffer';
 import { readPackageFile } from '../../resources/package-file.ts';
+import { WebAssembly, type Imports } from './web-assembly.ts';
 
 /** The address of a `lua_State`. */
 export type LuaState = number;
@@ -69,6 +70,8 @@ const LONG_JUMP = new Error('longjmp');
  */
 const WRAPPER_MODULE = '0061736d0100000001060160017f017f02070101650166000007050101660000';
 
+/** The memory above the stack, less the allocator's overhead. */
+const HEAP_BYTES = 11.9 * (1 << 20);
 /** More than half of the heap, so `malloc` can only take it from the unused end. */
 const PROBE_BYTES = 6.5 * (1 << 20);
 /** Includes the allocator's header of the unused end. */
@@ -88,7 +91,7 @@ export class LuaMachine {
 
   constructor() {
     const module = new WebAssembly.Module(readPackageFile('wasmoon-lua5.1/dist/liblua5.1.wasm'));
-    const imports: WebAssembly.Imports = {};
+    const imports: Imports = {};
     const provided = this.#runtimeImports();
     for (const { module: group, name } of WebAssembly.Module.imports(module)) {
       (imports[group] ??= {})[name] = provided[name] ?? unavailable;
@@ -100,6 +103,8 @@ export class LuaMachine {
     this.api.__wasm_call_ctors();
     this.#stackBase = this.api.emscripten_stack_get_base();
     this.#stackEnd = this.api.emscripten_stack_get_end();
+    // The allocator takes the whole heap now, because it cannot join a later part to a large request.
+    this.api.free(this.api.malloc(HEAP_BYTES));
   }
 
   /** Pushes a `lua_CFunction`. The machine keeps it forever. */

@@ -9,14 +9,13 @@ import { StepRun } from './step-run.ts';
 import { decodeSteps, encodeOutcome, type Step } from './step.ts';
 import { TimeLimit } from './time-limit.ts';
 
-/** A round starts no further step after this time, these changes or this much output. */
-const ROUND_MS = 10;
-const ROUND_CHANGES = 2_048;
-const ROUND_OUTPUT_BYTES = 256 * 1_024;
+/** A round starts no further step after this time, or this size of writes and outputs. */
+const ROUND_MS = 20;
+const ROUND_BYTES = 512 * 1_024;
 /** The time after which a round is interrupted. It is a tenth of the default election timeout. */
 const TIME_LIMIT_MS = 100;
 /** An interrupted round that had less processor time was throttled, so its step is tried again. */
-const GUILTY_CPU_MS = 25;
+const GUILTY_CPU_MS = 35;
 
 const BUG_LOG_INTERVAL_MS = 10_000;
 
@@ -24,6 +23,9 @@ const USES_LUA = /^(?:eval|script)/i;
 
 const TIMED_OUT = aborted(
   `ERR the script ran for more than ${TIME_LIMIT_MS} ms and had no effect; make it do less`,
+);
+const TOO_LARGE = aborted(
+  'ERR the writes and the reply exceed half of --pending_bytes_max and had no effect; raise it',
 );
 const FAILED = aborted("ERR internal error; the command had no effect; see the leader's log");
 
@@ -35,6 +37,8 @@ type QueuedStep = { readonly step: Step | undefined; readonly owner: number };
 
 export type StepEvaluatorOptions = {
   readonly scripts: ScriptCache;
+  /** The largest log entry that the node accepts. It holds a round's writes and outputs. */
+  readonly entryBytesMax: number;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Logger;
 };
@@ -96,7 +100,7 @@ export class StepEvaluator {
 
   /** Each step becomes final with one `push`, because the time limit can interrupt this anywhere. */
   #runSteps(queue: readonly QueuedStep[], draft: Draft, done: Progress[]): void {
-    const { scripts, clock } = this.#options;
+    const { scripts, clock, entryBytesMax } = this.#options;
     const deps = { draft, scripts, engine: this.#loadEngine };
     const endsAt = clock.now() + ROUND_MS;
     let bytes = 0;
@@ -109,13 +113,14 @@ export class StepEvaluator {
         continue;
       }
       const outcome = step && new StepRun(deps).evaluate(step);
-      if (outcome?.status !== 'done') draft.rollBack(mark);
-      const encoded = outcome === undefined ? FAILED : encodeOutcome(outcome);
+      let encoded = outcome === undefined ? FAILED : encodeOutcome(outcome);
+      const fits = encoded.length + draft.mark - mark <= entryBytesMax / 2;
+      if (!fits) encoded = TOO_LARGE;
+      if (!fits || outcome?.status !== 'done') draft.rollBack(mark);
+      bytes += encoded.length + draft.mark - mark;
       done.push({ outcome: encoded, mark: draft.mark, owner });
-      bytes += encoded.length;
       if (outcome?.status === 'needsScripts') waitingOwner = owner;
-      if (bytes >= ROUND_OUTPUT_BYTES || draft.mark >= ROUND_CHANGES) return;
-      if (clock.now() >= endsAt) return;
+      if (bytes >= Math.min(ROUND_BYTES, entryBytesMax / 4) || clock.now() >= endsAt) return;
     }
   }
 }

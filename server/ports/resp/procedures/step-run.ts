@@ -27,6 +27,9 @@ import type { Outcome, Step } from './step.ts';
 /** Bounds the size of a log entry. Most commands take one operation for each of their keys. */
 const OPERATIONS_MAX = 8_192;
 
+/** The error for a Lua library that only Valkey has. */
+const MISSING_LIBRARY = /nonexistent global variable '(?:bit|cjson|cmsgpack|struct)'/;
+
 export type StepRunDependencies = {
   readonly draft: Draft;
   readonly scripts: ScriptCache;
@@ -85,6 +88,10 @@ export class StepRun implements Leader {
     const { reply, hasRaised } = this.#deps
       .engine()
       .run(call, (request, protocol) => this.#callFromScript(request, protocol, call.isReadOnly));
+    if (hasRaised && MISSING_LIBRARY.test(reply)) {
+      this.#unsupported = 'eval';
+      this.#limitsHit++;
+    }
     // Its author could not expect the script to stop halfway at such a command.
     if (hasRaised && this.#limitsHit > limitsHit) throw new AbortError(reply.slice(1).trimEnd());
     return reply;
@@ -100,15 +107,15 @@ export class StepRun implements Leader {
     return versionsOf(this, keys).some((version, at) => version !== watched[2 * at + 1]);
   }
 
-  #runRequests({ requests, protocol }: Step): Reply[] {
+  #runRequests({ requests, protocols }: Step): Reply[] {
     let bytes = 0;
-    return requests.map((request) => {
+    return requests.map((request, at) => {
       const name = request[0].toLowerCase();
       const command = DATA_COMMANDS.get(fullNameOf(name, request));
       if (command === undefined) {
         throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
       }
-      const reply = this.#run(command, request, protocol);
+      const reply = this.#run(command, request, protocols[at] ?? 2);
       bytes += reply.length;
       if (bytes > REPLY_BYTES_MAX) throw replyTooLarge();
       return reply;

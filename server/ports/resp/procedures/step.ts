@@ -8,7 +8,8 @@ import { RequestParser, type Request, type RequestLimits } from '../protocol/req
 
 /** One command or one transaction, which the leader evaluates atomically. */
 export type Step = {
-  readonly protocol: Protocol;
+  /** The protocol of each request. HELLO can change it within a transaction. */
+  readonly protocols: readonly Protocol[];
   readonly requests: readonly Request[];
   /** Each watched key, followed by its version. */
   readonly watched: readonly string[];
@@ -53,7 +54,7 @@ export function stepPlanOf(
   { protocol, sentUnsupported }: Client,
 ): StepPlan {
   return {
-    step: { protocol, requests: [request], watched: [], digests },
+    step: { protocols: [protocol], requests: [request], watched: [], digests },
     reply: ({ status, unsupported, replies: [reply = ''] }) => {
       if (unsupported !== '') sentUnsupported(unsupported);
       if (status !== 'done') return error(reply);
@@ -63,8 +64,8 @@ export function stepPlanOf(
   };
 }
 
-export function encodeStep({ protocol, requests, watched, digests, sources }: Step): string {
-  const counts = [protocol, requests.length, watched.length, digests.length].map(String);
+export function encodeStep({ protocols, requests, watched, digests, sources }: Step): string {
+  const counts = [protocols.join(''), requests.length, watched.length, digests.length].map(String);
   return encode([...counts, ...watched, ...digests, ...sources]) + requests.map(encode).join('');
 }
 
@@ -73,13 +74,13 @@ export function decodeSteps(procedure: Uint8Array): Step[] {
   const arrays = decode(procedure);
   const steps: Step[] = [];
   for (let at = 0, header = arrays[0]; header !== undefined; header = arrays[at]) {
-    const [protocol, count, watched, digests] = header.slice(0, 4).map(Number);
+    const [count, watched, digests] = header.slice(1, 4).map(Number);
     if (count === undefined || watched === undefined || digests === undefined || !(count >= 0)) {
       throw new ProtocolError('a step has no valid header');
     }
     const digestsAt = 4 + watched;
     steps.push({
-      protocol: protocol === 3 ? 3 : 2,
+      protocols: Array.from(header[0], (digit) => (digit === '3' ? 3 : 2)),
       requests: arrays.slice(at + 1, (at += 1 + count)),
       watched: header.slice(4, digestsAt),
       digests: header.slice(digestsAt, digestsAt + digests),

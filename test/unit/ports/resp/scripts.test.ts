@@ -33,6 +33,11 @@ describe('a script', () => {
     expect(session.call('EVALSHA', good, '0')).toMatch(/^-NOSCRIPT/);
   });
 
+  it('may be as long as the limit allows', () => {
+    const source = `local n = 0\n${'n = n + 1\n'.repeat(26_000)}return n`;
+    expect(new MemorySession().call('EVAL', source, '0')).toMatch(/^:26000|100 ms/);
+  });
+
   it('is evicted from the cache by many others', () => {
     const session = new MemorySession();
     for (let n = 0; n <= 1_024; n++) session.call('SCRIPT', 'LOAD', `return ${n}`);
@@ -57,6 +62,12 @@ describe('a script', () => {
       'ERR value is not an integer or out of range',
     ],
     ['return coroutine.wrap(function() return redis.call("ECHO", "a\\0\\255") end)()', 'a\0\xff'],
+    [
+      'getmetatable("").__index.byte = math.abs return select(2, loadstring("\\27"))',
+      'bytecode is not allowed',
+    ],
+    ['return tonumber("0xffffffffff", 16) .. " " .. tonumber("z", 36)', '1099511627775 35'],
+    ['return redis.call("SELECT", 0).ok', 'OK'],
     ['return select(2, loadstring("\\27"))', 'bytecode is not allowed'],
   ])('%s', (source, text) => {
     expect(new MemorySession().call('EVAL', source, '0')).toBe(bulk(text));
@@ -73,6 +84,7 @@ describe('a script', () => {
   it.each([
     ['"HSET", "h", "f", 1', 'hset'],
     ['"SET", "s", "text"', 'set'],
+    ['"ECHO", cjson.encode(1)', 'eval'],
   ])('has no effect when it stops at the unsupported %s', (command, label) => {
     const session = new MemorySession();
     const source = `redis.call("INCR", "k") redis.call(${command})`;
