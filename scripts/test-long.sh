@@ -19,6 +19,7 @@ start_mutants() {
 
 stage_jest() {
   install_test_tools && install_language_tools &&
+    scripts/install-packages.sh default-jdk-headless=javac maven=mvn &&
     run_tests long npm test --silent -- test/long/
 }
 
@@ -46,7 +47,7 @@ stage_mutants() {
 }
 
 stage_faults() {
-  install_fault_tools && run_tests faults npm run --silent test:faults -- --minutes 5
+  install_fault_tools && run_tests faults npm run --silent test:faults -- --failovers 20 --minutes 5
 }
 
 stage_fuzz() {

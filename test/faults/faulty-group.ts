@@ -16,6 +16,7 @@ import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
 import { LoadChecker } from './load-checker.ts';
 import { peersOf } from './member-faults.ts';
 import type { FaultContext } from './fault-context.ts';
+import { failOver, type FailoverOptions } from './scripts/failover.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
 import { ServerProcesses } from './server-processes.ts';
@@ -137,6 +138,20 @@ export class FaultyGroup implements AsyncDisposable {
     );
   }
 
+  /**
+   * Kills the leader `count` times under scripts and WATCH loops, and partitions it as often if the
+   * servers have their own networks.
+   *
+   * @throws Error that names the violated guarantee.
+   */
+  async failovers(count: number): Promise<void> {
+    const { network, stop } = this.#options;
+    for (let number = 0; number < count && !stop.aborted; number++) {
+      await this.#failover('kill', number);
+      if (network !== undefined) await this.#failover('partition', number);
+    }
+  }
+
   /** Returns the operation and fault counts so far. */
   result() {
     return { ...this.#sums, faults: this.#tally.counts() };
@@ -152,6 +167,25 @@ export class FaultyGroup implements AsyncDisposable {
     await this.#context.admin.close();
     await this.#reader.close();
     await this.#clients[Symbol.asyncDispose]();
+  }
+
+  async #failover(fault: FailoverOptions['fault'], number: number): Promise<void> {
+    const { cluster, voters, seed, stop, print } = this.#options;
+    const members = cluster.servers.slice(0, voters);
+    const prefix = `${fault}-${number}`;
+    const random = new SimulationRandom(seed, prefix);
+    const history = await failOver(this.#context, { members, prefix, random, fault, number });
+    await this.#heal();
+    if (stop.aborted) return;
+    const { ok, failed, ambiguous } = outcomesOf(history);
+    this.#sums.operations += ok;
+    this.#sums.failed += failed;
+    this.#sums.unknown += ambiguous;
+    await this.#checkHistory(history);
+    print(
+      `seed ${seed}, leader ${fault} ${number}: ${ok} operations completed, ` +
+        `${failed} failed, ${ambiguous} unknown: ok`,
+    );
   }
 
   /** Starts a load that runs for its duration or until the window ends. */
@@ -228,12 +262,16 @@ export class FaultyGroup implements AsyncDisposable {
       this.#sums.operations += report.operations;
       this.#sums.failed += report.failures - report.unknown;
       this.#sums.unknown += report.unknown;
-      const broken = history === undefined ? undefined : await this.#checker.check(history);
-      if (broken === undefined) continue;
-      const file = this.#file('history.json');
-      writeFileSync(file, historyToJson(broken.history));
-      throw new Error([...broken.reasons, `history: ${file}`].join('\n'));
+      if (history !== undefined) await this.#checkHistory(history);
     }
+  }
+
+  async #checkHistory(history: History): Promise<void> {
+    const broken = await this.#checker.check(history);
+    if (broken === undefined) return;
+    const file = this.#file('history.json');
+    writeFileSync(file, historyToJson(broken.history));
+    throw new Error([...broken.reasons, `history: ${file}`].join('\n'));
   }
 
   #file(name: string): string {
@@ -241,6 +279,12 @@ export class FaultyGroup implements AsyncDisposable {
     mkdirSync(folder, { recursive: true });
     return join(folder, name);
   }
+}
+
+function outcomesOf({ operations }: History) {
+  const counts = { ok: 0, failed: 0, ambiguous: 0 };
+  for (const { result } of operations) counts[result.outcome]++;
+  return counts;
 }
 
 /** Returns the number of open files of a server, or 0 if /proc does not list them. */

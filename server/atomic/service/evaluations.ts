@@ -50,7 +50,7 @@ type EvaluatedBatch = {
 /** A round takes no further batch once it has this many bytes of procedures. */
 const ROUND_BYTES_MAX = 1 << 20;
 /** After a round that took longer, ordinary calls have the leader to themselves for as long. */
-const SLOW_ROUND_MS = 25;
+const SLOW_ROUND_MS = 40;
 /** The pause before procedures that wait for expired reservations are tried again. */
 const BLOCKED_REST_MS = 20;
 

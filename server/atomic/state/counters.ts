@@ -1,5 +1,4 @@
-import { Buffer } from 'node:buffer';
-import { INT64_MAX, INT64_MIN, canonicalKey, type Key } from '../../../proto/counters/operation.ts';
+import { INT64_MAX, INT64_MIN, type Key } from '../../../proto/counters/operation.ts';
 import { saturatedSum } from '../../../proto/counters/operations/add.ts';
 import type { Field } from '../../../proto/counters/operations/layout.ts';
 import { OPERATIONS, type OperationType } from '../../../proto/counters/operations/table.ts';
@@ -28,10 +27,9 @@ import {
 import { readInt64, readWord } from '../../../proto/counters/words.ts';
 import { fail } from '../../raft/index.ts';
 import { CounterCursor, type Environment, type Tables } from './counter-cursor.ts';
-import { logicalBytes } from './key-chunk.ts';
 import type { KeyTable, RecordTable } from './key-table.ts';
 import type { KeyVersions } from './key-versions.ts';
-import { INT64_WORDS, KEY_AT, NEVER, isExpired, keyWords } from './record.ts';
+import { NEVER, isExpired } from './record.ts';
 import { Reservations, reportPlain } from './reservations.ts';
 import { Results } from './results.ts';
 import { UndoLog } from './undo-log.ts';
@@ -291,6 +289,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const remainingMs = current.expiresAt === NEVER ? Infinity : current.expiresAt - timeMs;
     if (!allowsExpiry(row, remainingMs)) return NOT_APPLIED;
     const expiresAt = current.expiryFrom(row);
+    // PERSIST of a key without a TTL is not a write for WATCH.
+    if (expiresAt === NEVER && current.expiresAt === NEVER) return DONE;
     current.store(current.low, current.high, expiresAt);
     current.expiresAt = expiresAt;
     return DONE;
@@ -357,13 +357,6 @@ export class Counters<Table extends RecordTable = KeyTable> {
       this.#current.report(results, at + index, CANCELLED);
     }
   }
-}
-
-/** Returns how many bytes a counter with this key counts towards the memory budget. */
-export function counterBytes(key: Key): number {
-  const canonical = canonicalKey(key);
-  const nameBytes = typeof canonical === 'bigint' ? 0 : Buffer.byteLength(canonical);
-  return logicalBytes(1, KEY_AT + keyWords(nameBytes) + INT64_WORDS);
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */

@@ -34,6 +34,7 @@ export class MemorySession {
   readonly #server = serverFacts({ wallTimeMs: () => this.wallTimeMs });
   readonly #evaluator = new StepEvaluator({
     scripts: this.#server.scripts,
+    entryBytesMax: 4 << 20,
     clock: systemClock,
     logger: silentLogger,
   });

@@ -4,9 +4,11 @@ import { COMPILE_ERROR, digestOf } from '../commands/script-cache.ts';
 import { SizedCache } from '../commands/sized-cache.ts';
 import { error, type Protocol, type Reply } from '../protocol/reply.ts';
 import { REQUEST_LIMITS, isRequest, type Request } from '../protocol/request-parser.ts';
-import { ReplyBuilder, argumentAt, pushReply, pushTagged } from './conversions.ts';
+import { ReplyBuilder, argumentAt, pushReply, pushTagged, truncated } from './conversions.ts';
 import { ENVIRONMENT, HOST_FUNCTIONS } from './environment.ts';
 import { HeapExhausted, LuaMachine, type LuaState, type MemoryImage } from './machine.ts';
+import { WebAssembly } from './web-assembly.ts';
+import { formatInteger } from './number-formats.ts';
 
 /** Executes a command of a script. An error is a reply. */
 export type CommandRunner = (request: Request, protocol: Protocol) => Reply;
@@ -21,6 +23,14 @@ const MESSAGE_BYTES_MAX = 16_384;
 const FULL_COLLECTION = 2;
 /** The first byte of precompiled code, which Lua loads without verifying it. */
 const BYTECODE_MARK = '\x1b';
+
+const WARM_UP: ScriptCall = {
+  script: { digest: '', source: "return { redis.call('INCR', KEYS[1]) }" },
+  keys: ['key'],
+  parameters: [],
+  protocol: 2,
+  isReadOnly: false,
+};
 
 // The stack of an image. The compiled script is above these.
 const GLOBALS_AT = 1;
@@ -54,6 +64,8 @@ export class LuaEngine {
     }
     api.lua_gc(L, FULL_COLLECTION, 0);
     this.#emptyImage = machine.saveImage();
+    // V8 compiles code on first use, which must not count towards the time of the first script.
+    this.run(WARM_UP, () => ':1\r\n');
   }
 
   /** @throws CommandError if the script does not compile. */
@@ -137,6 +149,15 @@ export class LuaEngine {
         if (version !== 2 && version !== 3) return raise(L, 'RESP version must be 2 or 3.');
         this.#protocol = version;
         return 0;
+      },
+      format_wide: (L) => {
+        const [flags = '', width, dotted = '', conversion = ''] = [2, 3, 4, 5].map((index) =>
+          machine.stringAt(L, index),
+        );
+        const precision = dotted === '' ? undefined : Number(dotted.slice(1));
+        const format = { flags, width: Number(width), precision, conversion };
+        machine.pushString(L, formatInteger(BigInt(truncated(api.lua_tonumber(L, 1))), format));
+        return 1;
       },
       seed: (L) => {
         api.lua_pushnumber(L, randomInt(2 ** 31));
