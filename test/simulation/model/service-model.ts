@@ -48,6 +48,8 @@ export class ServiceModel {
     switch (command.type) {
       case 'writes':
         return command.batches.flatMap((batch) => this.#runBatch(index, batch) ?? []);
+      case 'evaluated':
+        throw new Error('the simulator sends no procedures');
       case 'tick':
         this.#sweep(command.sweep.to - command.sweep.from);
         break;

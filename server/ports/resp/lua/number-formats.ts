@@ -12,6 +12,10 @@ export function numberText(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (Number.isInteger(value) && Math.abs(value) <= FULL_INTEGER_MAX) return String(BigInt(value));
+  return shortestText(value);
+}
+
+function shortestText(value: number): string {
   const scientific = value.toExponential();
   const [mantissa = '', exponent = ''] = scientific.split('e');
   const zeros = Number(exponent) - (mantissa.split('.')[1]?.length ?? 0);

@@ -6,7 +6,7 @@ import type { Evaluated, Evaluator } from '../../../atomic/service/evaluations.t
 import type { ScriptCache } from '../commands/script-cache.ts';
 import { LuaEngine } from '../lua/engine.ts';
 import { StepRun } from './step-run.ts';
-import { decodeSteps, encodeOutcome, type Step } from './step.ts';
+import { decodeSteps, encodeOutcome, type Outcome, type Step } from './step.ts';
 import { TimeLimit } from './time-limit.ts';
 
 /** A round starts no further step after this time, or this size of writes and outputs. */
@@ -70,10 +70,10 @@ export class StepEvaluator {
       const cpuMs = this.#timeLimit.run(() => {
         this.#runSteps(queue, draft, done);
       }, TIME_LIMIT_MS);
-      if (cpuMs !== undefined) stop(cpuMs < GUILTY_CPU_MS ? '' : TIMED_OUT);
+      if (cpuMs !== undefined) stop(cpuMs < GUILTY_CPU_MS ? '' : encodeOutcome(TIMED_OUT));
     } catch (thrown) {
       this.#logBug(thrown);
-      stop(FAILED);
+      stop(encodeOutcome(FAILED));
     }
     return outputsOf(done);
   };
@@ -112,21 +112,21 @@ export class StepEvaluator {
         done.push({ outcome: '', mark, owner });
         continue;
       }
-      const outcome = step && new StepRun(deps).evaluate(step);
-      let encoded = outcome === undefined ? FAILED : encodeOutcome(outcome);
+      const outcome = step === undefined ? FAILED : new StepRun(deps).evaluate(step);
+      let encoded = encodeOutcome(outcome);
       const fits = encoded.length + draft.mark - mark <= entryBytesMax / 2;
-      if (!fits) encoded = TOO_LARGE;
-      if (!fits || outcome?.status !== 'done') draft.rollBack(mark);
+      if (!fits) encoded = encodeOutcome(TOO_LARGE);
+      if (!fits || outcome.status !== 'done') draft.rollBack(mark);
       bytes += encoded.length + draft.mark - mark;
       done.push({ outcome: encoded, mark: draft.mark, owner });
-      if (outcome?.status === 'needsScripts') waitingOwner = owner;
+      if (outcome.status === 'needsScripts') waitingOwner = owner;
       if (bytes >= Math.min(ROUND_BYTES, entryBytesMax / 4) || clock.now() >= endsAt) return;
     }
   }
 }
 
-function aborted(message: string): string {
-  return encodeOutcome({ status: 'aborted', unsupported: '', replies: [message] });
+function aborted(message: string): Outcome {
+  return { status: 'aborted', unsupported: '', replies: [message] };
 }
 
 function usesLua({ step }: QueuedStep): boolean {
