@@ -101,6 +101,7 @@ export class TargetServer implements AsyncDisposable {
     };
     const target = new TargetServer(ports, cluster, proxy);
     await cluster.start();
+    await target.#loadLua();
     // Make the server a follower to record a leader's traffic. Until then it may have received
     // none.
     await target.lead(false);
@@ -135,6 +136,15 @@ export class TargetServer implements AsyncDisposable {
       throw new Error(`a counter had the value ${wrong}, expected ${this.#value}`);
     await this.#checkOverResp(next);
     this.#value = next;
+  }
+
+  /** The first script at a leader allocates Lua's 16 MiB, which would look like a leak. */
+  async #loadLua(): Promise<void> {
+    await this.lead(true);
+    using redis = await RawClient.connect(this.ports.resp);
+    await this.#cluster.until('a script runs', async () => {
+      return (await redis.call('EVAL', 'return 1', '0')) === ':1\r\n';
+    });
   }
 
   async #checkOverResp(expected: bigint): Promise<void> {

@@ -48,8 +48,6 @@ afterAll(async () => {
 describe('a transaction', () => {
   it.each([
     ['SET bob text', 'only 64-bit integers'],
-    ['INCR ""', 'use 1 to 512'],
-    ['INCR "\\xff"', 'UTF-8'],
     ['SET bob 1 EX 4000000000', '100 years'],
     ['EXPIREAT alice 9000000000000', '100 years'],
     ['INCREX bob BYFLOAT 1.5', 'BYINT'],

@@ -6,6 +6,7 @@ import { STOPPING } from '../../proto/counters/failure.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { OperationCounts } from '../../server/atomic/service/operation-counts.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
+import { newRespStats } from '../../server/ports/resp/stats.ts';
 import { createServerMetrics } from '../../server/ports/http/metrics.ts';
 import { LEADER_STATUS } from './leader-status.ts';
 
@@ -19,14 +20,20 @@ export async function serverText(): Promise<string> {
   counts.recordRejection(STOPPING);
   const measured = { group: 'Atomic', appliedOperations: 1, state, counts };
   const rejectedMessages = { lineageMismatch: 1 };
-  const metrics = createServerMetrics('1.0.0', groups, () => [
-    {
-      ...measured,
-      clockSkews: [{ peer: LEADER_STATUS.peer, skewMs: 1 }],
-      routing: { forwarded: 1, resent: 1, held: 1 },
-      status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages },
-    },
-  ]);
+  const resp = { ...newRespStats(), unsupported: new Map([['set', 1]]) };
+  const metrics = createServerMetrics(
+    '1.0.0',
+    groups,
+    () => [
+      {
+        ...measured,
+        clockSkews: [{ peer: LEADER_STATUS.peer, skewMs: 1 }],
+        routing: { forwarded: 1, resent: 1, held: 1 },
+        status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages },
+      },
+    ],
+    { resp },
+  );
   metrics.recordWrite('Atomic', 1);
   metrics.recordRead('Atomic', 1);
   metrics.recordLogSync('Atomic', 1);

@@ -22,7 +22,7 @@ it('rejects a workload flag in the comparison with Valkey', async () => {
 
 it.each([
   [['--only=resp'], '--only requires --peer valkey'],
-  [['--peer=valkey', '--only=resp,disk'], 'expected resp, grpc'],
+  [['--peer=valkey', '--only=resp,disk'], 'expected resp, scripts, grpc'],
   [['--slot-seconds=0'], 'expected more than 0 seconds'],
 ])('rejects %j', async (flags, message) => {
   const { code, stderr } = await runProgram('test/bench/main.ts', flags);

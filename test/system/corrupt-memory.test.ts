@@ -93,10 +93,10 @@ describe('a snapshot with correct checksums and invalid content', () => {
     cluster.restart(server);
     expect(await exitCodeOf(server)).toBe(74);
     cluster.restart(server, ['--inspect_on_corruption']);
-    await cluster.until(
-      'it is live',
-      async () => (await cluster.http(server, '/healthz'))?.ok === true,
-    );
+    await cluster.until('it is live', async () => {
+      if (server.child.exitCode !== null) throw new Error(readFileSync(server.log, 'utf8'));
+      return (await cluster.http(server, '/healthz'))?.ok === true;
+    });
     expect((await admin.getReplica(server.peer)).corruption).toContain(path);
   });
 });

@@ -51,7 +51,7 @@ function selectorsIn(expression: string): readonly Selector[] {
     .replaceAll(/"[^"]*"/g, '')
     .replaceAll(/\[[^\]]*\]/g, '')
     .replaceAll(/\b(by|without|on|ignoring) \([^)]*\)/g, '')
-    .replaceAll(/\b(and|or|unless)\b/g, '');
+    .replaceAll(/\b(and|or|unless|offset)\b/g, '');
   // A name followed by a parenthesis is a function.
   const found = [...bare.matchAll(/\b([a-z]\w*)(?!\w|\s*\()(?:\{([^}]*)\})?/g)];
   return found.map(([, metric = '', matchers = '']) => ({
