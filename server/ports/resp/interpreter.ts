@@ -156,9 +156,12 @@ export class Interpreter {
   #exec(request: Request): RequestPlan {
     const transaction = this.#transaction;
     this.#transaction = undefined;
-    const watched = transaction === undefined && request.length === 1 ? [] : this.#watched.take();
-    if (request.length > 1) return discarded("wrong number of arguments for 'exec' command");
-    return transaction?.plan(this.#client, watched) ?? error('ERR EXEC without MULTI');
+    if (request.length > 1) {
+      this.#watched.take();
+      return discarded("wrong number of arguments for 'exec' command");
+    }
+    if (transaction === undefined) return error('ERR EXEC without MULTI');
+    return transaction.plan(this.#client, this.#watched.take());
   }
 
   #discard(request: Request): Reply {
