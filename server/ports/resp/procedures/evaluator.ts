@@ -16,6 +16,8 @@ const ROUND_BYTES = 512 * 1_024;
 const TIME_LIMIT_MS = 100;
 /** An interrupted round that had less processor time was throttled, so its step is tried again. */
 const GUILTY_CPU_MS = 35;
+/** A garbage collection uses processor time too, so one step in this interval gets a second try. */
+const SECOND_TRY_INTERVAL_MS = 10_000;
 
 const BUG_LOG_INTERVAL_MS = 10_000;
 
@@ -49,6 +51,7 @@ export class StepEvaluator {
   #timeLimit: TimeLimit | undefined;
   #engine: LuaEngine | undefined;
   #bugLoggedAt = -Infinity;
+  #secondTryAt = -Infinity;
 
   constructor(options: StepEvaluatorOptions) {
     this.#options = options;
@@ -70,7 +73,7 @@ export class StepEvaluator {
       const cpuMs = this.#timeLimit.run(() => {
         this.#runSteps(queue, draft, done);
       }, TIME_LIMIT_MS);
-      if (cpuMs !== undefined) stop(cpuMs < GUILTY_CPU_MS ? '' : encodeOutcome(TIMED_OUT));
+      if (cpuMs !== undefined) stop(this.#grantsRetry(cpuMs) ? '' : encodeOutcome(TIMED_OUT));
     } catch (thrown) {
       this.#logBug(thrown);
       stop(encodeOutcome(FAILED));
@@ -79,6 +82,15 @@ export class StepEvaluator {
   };
 
   readonly #loadEngine = (): LuaEngine => (this.#engine ??= new LuaEngine());
+
+  /** Decides whether an interrupted step is deferred, given the processor time of its round. */
+  #grantsRetry(cpuMs: number): boolean {
+    if (cpuMs < GUILTY_CPU_MS) return true;
+    const now = this.#options.clock.now();
+    if (now - this.#secondTryAt < SECOND_TRY_INTERVAL_MS) return false;
+    this.#secondTryAt = now;
+    return true;
+  }
 
   #logBug(thrown: unknown): void {
     const { clock, logger } = this.#options;

@@ -1,5 +1,5 @@
-import { describe, expect, it } from '@jest/globals';
-import { digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
+import { describe, expect, it, jest } from '@jest/globals';
+import { ScriptCache, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
 
 const NIL = '$-1\r\n';
@@ -40,9 +40,28 @@ describe('a script', () => {
 
   it('is evicted from the cache by many others', () => {
     const session = new MemorySession();
-    for (let n = 0; n <= 1_024; n++) session.call('SCRIPT', 'LOAD', `return ${n}`);
-    const digests = [0, 1].map((n) => digestOf(`return ${n}`));
+    const sources = Array.from({ length: 1_025 }, (_, n) => `return ${n}`);
+    for (const source of sources) {
+      const load = (): string => session.call('SCRIPT', 'LOAD', source);
+      const reply = load();
+      // An overloaded machine can exceed the time limit twice.
+      expect(reply.includes('100 ms') ? load() : reply).toBe(bulk(digestOf(source)));
+    }
+    const digests = sources.slice(0, 2).map(digestOf);
     expect(session.call('SCRIPT', 'EXISTS', ...digests)).toBe('*2\r\n:0\r\n:1\r\n');
+  });
+
+  it('does not fail because of one long pause, such as a garbage collection', () => {
+    const session = new MemorySession();
+    const lookup = jest.spyOn(ScriptCache.prototype, 'get').mockImplementationOnce(() => {
+      // Only the time limit ends this.
+      for (;;);
+    });
+    try {
+      expect(session.call('EVAL', FIXED_WINDOW, '1', 'k', '1000')).toBe('*2\r\n:1\r\n:1000\r\n');
+    } finally {
+      lookup.mockRestore();
+    }
   });
 
   it.each([
