@@ -16,6 +16,8 @@ const ROUND_BYTES = 512 * 1_024;
 const TIME_LIMIT_MS = 100;
 /** An interrupted round that had less processor time was throttled, so its step is tried again. */
 const GUILTY_CPU_MS = 35;
+/** A garbage collection uses processor time too, so one step in this interval gets a second try. */
+const SECOND_TRY_INTERVAL_MS = 10_000;
 
 const BUG_LOG_INTERVAL_MS = 10_000;
 
@@ -49,6 +51,7 @@ export class StepEvaluator {
   #timeLimit: TimeLimit | undefined;
   #engine: LuaEngine | undefined;
   #bugLoggedAt = -Infinity;
+  #secondTryAt = -Infinity;
 
   constructor(options: StepEvaluatorOptions) {
     this.#options = options;
@@ -70,15 +73,24 @@ export class StepEvaluator {
       const cpuMs = this.#timeLimit.run(() => {
         this.#runSteps(queue, draft, done);
       }, TIME_LIMIT_MS);
-      if (cpuMs !== undefined) stop(cpuMs < GUILTY_CPU_MS ? '' : TIMED_OUT);
+      if (cpuMs !== undefined) stop(this.#grantsRetry(cpuMs) ? '' : encodeOutcome(TIMED_OUT));
     } catch (thrown) {
       this.#logBug(thrown);
-      stop(FAILED);
+      stop(encodeOutcome(FAILED));
     }
     return outputsOf(done);
   };
 
   readonly #loadEngine = (): LuaEngine => (this.#engine ??= new LuaEngine());
+
+  /** Decides whether an interrupted step is deferred, given the processor time of its round. */
+  #grantsRetry(cpuMs: number): boolean {
+    if (cpuMs < GUILTY_CPU_MS) return true;
+    const now = this.#options.clock.now();
+    if (now - this.#secondTryAt < SECOND_TRY_INTERVAL_MS) return false;
+    this.#secondTryAt = now;
+    return true;
+  }
 
   #logBug(thrown: unknown): void {
     const { clock, logger } = this.#options;
@@ -112,20 +124,20 @@ export class StepEvaluator {
         done.push({ outcome: '', mark, owner });
         continue;
       }
-      const outcome = step && evaluateStep(step, deps);
+      const outcome = step === undefined ? FAILED : evaluateStep(step, deps);
       if (outcome === 'blocked') {
         draft.rollBack(mark);
         done.push({ outcome: '', mark, owner });
         waitingOwner = owner;
         continue;
       }
-      let encoded = outcome === undefined ? FAILED : encodeOutcome(outcome);
+      let encoded = encodeOutcome(outcome);
       const fits = encoded.length + draft.mark - mark <= entryBytesMax / 2;
-      if (!fits) encoded = TOO_LARGE;
-      if (!fits || outcome?.status !== 'done') draft.rollBack(mark);
+      if (!fits) encoded = encodeOutcome(TOO_LARGE);
+      if (!fits || outcome.status !== 'done') draft.rollBack(mark);
       bytes += encoded.length + draft.mark - mark;
       done.push({ outcome: encoded, mark: draft.mark, owner });
-      if (outcome?.status === 'needsScripts') waitingOwner = owner;
+      if (outcome.status === 'needsScripts') waitingOwner = owner;
       if (bytes >= Math.min(ROUND_BYTES, entryBytesMax / 4) || clock.now() >= endsAt) return;
     }
   }
@@ -140,8 +152,8 @@ function evaluateStep(step: Step, deps: StepRunDependencies): Outcome | 'blocked
   }
 }
 
-function aborted(message: string): string {
-  return encodeOutcome({ status: 'aborted', unsupported: '', replies: [message] });
+function aborted(message: string): Outcome {
+  return { status: 'aborted', unsupported: '', replies: [message] };
 }
 
 function usesLua({ step }: QueuedStep): boolean {
