@@ -143,6 +143,18 @@ export class ClusterProcess {
     return fetch(url, { signal }).catch(() => undefined);
   }
 
+  /** Waits until a server reports a metric that has one sample, and returns its value. */
+  async metric(server: ServerProcess, name: string): Promise<number> {
+    const sample = new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'm');
+    let value = NaN;
+    await this.until(`server ${String(server.number)} reports ${name}`, async () => {
+      const response = await this.http(server, '/metrics');
+      value = Number(sample.exec((await response?.text().catch(() => '')) ?? '')?.[1]);
+      return !Number.isNaN(value);
+    });
+    return value;
+  }
+
   async leader(): Promise<ServerProcess> {
     let leader: ServerProcess | undefined;
     await this.until('a leader is elected', async () => {

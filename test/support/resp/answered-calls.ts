@@ -1,0 +1,37 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { elementsOf, encodeRequest, type RawClient } from './raw-client.ts';
+
+const RETRY_MS = 20;
+
+/** Whether a reply reports a timeout or a lost majority, which a busy machine can always cause. */
+export function isUnanswered(reply: string): boolean {
+  return /^-ERR (not applied|outcome unknown): /.test(reply);
+}
+
+/** Pipelines idempotent commands, and resends all of them until none is unanswered. */
+export async function answersTo(
+  client: RawClient,
+  requests: () => readonly (readonly string[])[],
+): Promise<string[]> {
+  for (;;) {
+    const encoded = requests().map(encodeRequest);
+    client.write(encoded.join(''));
+    const replies = await client.replies(encoded.length);
+    if (!replies.some(isUnanswered)) return replies;
+    await pause(RETRY_MS);
+  }
+}
+
+/** Resends an idempotent command until it is answered. */
+export async function answerTo(client: RawClient, request: readonly string[]): Promise<string> {
+  return (await answersTo(client, () => [request])).join('');
+}
+
+/** Parses a RESP2 integer or bulk string, or an array of them. A null counts as 0. */
+export function numbersOf(reply: string): number[] {
+  if (reply.startsWith('*')) return elementsOf(reply).flatMap(numbersOf);
+  if (reply === '$-1\r\n') return [0];
+  const digits = /^(?::|\$\d+\r\n)(-?\d+)\r\n$/.exec(reply)?.[1];
+  if (digits === undefined) throw new Error(`expected a number, got ${JSON.stringify(reply)}`);
+  return [Number(digits)];
+}
