@@ -1,0 +1,4 @@
+import { useLongBudget } from '../support/budget.ts';
+
+useLongBudget();
+await import('../system/reservation-expiry.test.ts');
