@@ -10,6 +10,8 @@ const RESERVATIONS = budget({ short: 20_000, long: 1_000_000 });
 const ELECTION_TIMEOUT_MS = budget({ short: 5_000, long: 1_000 });
 /** Only the long run takes enough time to observe the group while it returns the amounts. */
 const IS_OBSERVABLE = budget({ short: false, long: true });
+/** On a busy machine, sending the long run's commands alone can take ten minutes. */
+const HANG_GUARD_MS = budget({ short: 300_000, long: 1_800_000 });
 const BATCH = 1_000;
 const BATCHES = Array.from({ length: RESERVATIONS / BATCH }, (_, batch) => batch);
 const CONNECTIONS = 2;
@@ -182,4 +184,5 @@ it.each([
       expect(others.answered).toBeGreaterThan(0);
     }
   },
+  HANG_GUARD_MS,
 );
