@@ -56,8 +56,8 @@ it('compares with Valkey and etcd, and fails only if a goal is missed', async ()
     readonly slots: unknown;
     readonly goals: readonly Goal[];
   };
-  expect(slots).toMatchObject(Array(24).fill({ failures: 0, discrepancy: 0 }));
-  expect(goals).toHaveLength(10);
+  expect(slots).toMatchObject(Array(25).fill({ failures: 0, discrepancy: 0 }));
+  expect(goals).toHaveLength(11);
   expect(code).toBe(goals.every(holds) ? 0 : 1);
   expect(readFileSync(svg, 'utf8')).toContain('Valkey, 64 connections, asynchronous');
 });

@@ -65,6 +65,13 @@ const SPEED_GOALS: readonly SpeedGoal[] = [
     aim: 0.65,
   },
   {
+    what: 'CL.THROTTLE, 100,000 keys, 64 connections at the leader / the script on synced Valkey',
+    own: 'throttle',
+    others: ['scriptPipelined', 'scriptApart'],
+    atLeast: 1.25,
+    aim: 2,
+  },
+  {
     what: 'Stock Go gRPC Add, 64 connections / etcd CAS',
     own: 'stock',
     others: ['etcdConnections'],

@@ -50,7 +50,7 @@ type Setup = ModeOptions & {
 };
 
 /** A load over the Redis protocol. By default, `CALLERS` connections send INCR for one key. */
-type RespLoad = Partial<Pick<IncrPlan, 'inFlight' | 'scriptKeys'>>;
+type RespLoad = Partial<Pick<IncrPlan, 'inFlight' | 'scriptKeys' | 'throttleKeys'>>;
 type OwnLoad = RespLoad & { readonly at: 'leader' | 'all' };
 type ValkeyLoad = RespLoad & Pick<IncrPlan, 'wait'> & { readonly policy?: FsyncPolicy };
 type Loads<Plan> = readonly (readonly [Workload, Plan])[];
@@ -78,6 +78,7 @@ const OWN_SCRIPTS: Loads<OwnLoad> = [
   ['script', { at: 'leader', scriptKeys: SCRIPT_KEYS }],
   ['scriptSpread', { at: 'all', scriptKeys: SCRIPT_KEYS }],
   ['scriptHot', { at: 'all', scriptKeys: 1 }],
+  ['throttle', { at: 'leader', throttleKeys: SCRIPT_KEYS }],
 ];
 
 const VALKEY_SCRIPTS: Loads<ValkeyLoad> = [

@@ -24,6 +24,7 @@ const PAIRINGS: readonly Pairing[] = [
   { own: 'single', others: ['singleAsynchronous'] },
   { own: 'script', others: ['scriptPipelined', 'scriptApart'] },
   { own: 'scriptSpread', others: ['scriptPipelined', 'scriptApart'] },
+  { own: 'throttle', others: ['scriptPipelined', 'scriptApart'] },
   { own: 'stock', others: ['etcdConnections'] },
   { own: 'client', others: ['etcdClient'] },
   { own: 'clientSingle', others: ['etcdSingle'] },
@@ -31,7 +32,7 @@ const PAIRINGS: readonly Pairing[] = [
 
 const LOADS_OF_PART: Readonly<Record<Part, string>> = {
   resp: 'all INCR loads',
-  scripts: 'all script loads, with 100,000 keys',
+  scripts: 'all rate limits, with 100,000 keys each',
   grpc: 'all gRPC loads',
 };
 
@@ -115,7 +116,7 @@ export function chartOf({ slots, memory }: Measurements): BarChart {
   }));
   const panels = [
     { title: 'Redis protocol: INCR of one key per second', bars: throughput('resp') },
-    { title: 'Redis protocol: fixed-window scripts per second', bars: throughput('scripts') },
+    { title: 'Redis protocol: rate limit calls per second', bars: throughput('scripts') },
     { title: 'gRPC: writes per second', bars: throughput('grpc') },
     { title: 'Peak resident memory of a server (less is better)', bars: peaks },
   ];

@@ -28,6 +28,7 @@ export const WORKLOADS = {
   script: 'script, 100,000 keys, at the leader',
   scriptSpread: 'script, 100,000 keys, over all members',
   scriptHot: 'script, one key, over all members',
+  throttle: 'CL.THROTTLE, 100,000 keys, at the leader',
   scriptPipelined: 'script, 100,000 keys, WAITAOF pipelined',
   scriptApart: 'script, 100,000 keys, WAITAOF apart',
   stock: 'stock Go client, Add, 64 connections',

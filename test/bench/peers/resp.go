@@ -23,18 +23,20 @@ var (
 	waitCommand = encodeCommand("WAITAOF", "1", "1", "0")
 )
 
-// A respWorkload consists of requests that each add 1 to one of its keys.
+// A respWorkload consists of requests that each add one unit to one of its keys.
 type respWorkload struct {
 	keys    []string
 	request func() []byte
-	// The first byte of each line of a reply.
-	replyLines string
+	unit    int64
+	// Reads one reply, and fails unless the request was applied.
+	readReply func(respConnection) error
 }
 
 var plainIncr = respWorkload{
-	keys:       []string{sharedKey},
-	request:    func() []byte { return incrCommand },
-	replyLines: ":",
+	keys:      []string{sharedKey},
+	request:   func() []byte { return incrCommand },
+	unit:      1,
+	readReply: func(c respConnection) error { return c.readPositive(":") },
 }
 
 // A respPlan has the JSON fields of IncrPlan in systems/go-client.ts.
@@ -44,6 +46,8 @@ type respPlan struct {
 	Wait string `json:"wait"`
 	// If positive, a fixed-window script on this many keys replaces INCR.
 	ScriptKeys int `json:"scriptKeys"`
+	// If positive, CL.THROTTLE on this many keys replaces INCR.
+	ThrottleKeys int `json:"throttleKeys"`
 }
 
 // serveResp increments keys over the Redis protocol. Each caller has its own connection, and the
@@ -73,19 +77,22 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	}
 	// The reads also make the server accept every connection before the measurement starts.
 	for _, connection := range connections {
-		if _, err := connection.sum(plainIncr.keys); err != nil {
+		if _, err := connection.sum(plainIncr); err != nil {
 			return countingReport{}, err
 		}
 	}
 	workload := plainIncr
+	var err error
 	if p.ScriptKeys > 0 {
-		var err error
-		if workload, err = fixedWindow(connections, p.ScriptKeys); err != nil {
-			return countingReport{}, err
-		}
+		workload, err = fixedWindow(connections, p.ScriptKeys)
+	} else if p.ThrottleKeys > 0 {
+		workload, err = throttle(connections[0], p.ThrottleKeys)
+	}
+	if err != nil {
+		return countingReport{}, err
 	}
 	increment := func(caller int64) error { return connections[caller].increment(workload, p.Wait) }
-	total := func() (int64, error) { return connections[0].sum(workload.keys) }
+	total := func() (int64, error) { return connections[0].sum(workload) }
 	return measureCounting(p.plan, increment, total)
 }
 
@@ -99,9 +106,9 @@ func (c respConnection) send(request []byte) error {
 	return err
 }
 
-// sum adds up the values of the keys. An absent key counts as 0.
-func (c respConnection) sum(keys []string) (sum int64, err error) {
-	for some := range slices.Chunk(keys, keysPerCommand) {
+// sum adds up the whole units in the keys of a workload. An absent key counts as 0.
+func (c respConnection) sum(w respWorkload) (sum int64, err error) {
+	for some := range slices.Chunk(w.keys, keysPerCommand) {
 		if err := c.send(encodeCommand(append([]string{"MGET"}, some...)...)); err != nil {
 			return 0, err
 		}
@@ -117,7 +124,7 @@ func (c respConnection) sum(keys []string) (sum int64, err error) {
 			if err != nil {
 				return 0, err
 			}
-			sum += value
+			sum += value / w.unit
 		}
 	}
 	return sum, nil
@@ -131,7 +138,7 @@ func (c respConnection) increment(w respWorkload, wait string) error {
 	if err := c.send(request); err != nil {
 		return err
 	}
-	if err := c.readPositive(w.replyLines); err != nil || wait == "none" {
+	if err := w.readReply(c); err != nil || wait == "none" {
 		return err
 	}
 	if wait == "apart" {

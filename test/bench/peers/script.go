@@ -31,18 +31,23 @@ func fixedWindow(connections []respConnection, keyCount int) (respWorkload, erro
 			return respWorkload{}, err
 		}
 	}
+	workload := onRandomKey("rate-limit:", keyCount, func(key string) []byte {
+		return encodeCommand("EVALSHA", digest, "1", key, windowMs)
+	})
+	workload.readReply = func(c respConnection) error { return c.readPositive("*::") }
+	return workload, connections[0].delete(workload.keys[:keyCount/newWindowsOneIn])
+}
+
+// onRandomKey returns a workload without readReply, whose requests each take a random key.
+func onRandomKey(prefix string, keyCount int, encode func(key string) []byte) respWorkload {
 	keys := make([]string, keyCount)
 	requests := make([][]byte, keyCount)
 	for i := range keys {
-		keys[i] = "rate-limit:" + strconv.Itoa(i)
-		requests[i] = encodeCommand("EVALSHA", digest, "1", keys[i], windowMs)
+		keys[i] = prefix + strconv.Itoa(i)
+		requests[i] = encode(keys[i])
 	}
-	workload := respWorkload{
-		keys:       keys,
-		request:    func() []byte { return requests[rand.IntN(keyCount)] },
-		replyLines: "*::",
-	}
-	return workload, connections[0].delete(keys[:keyCount/newWindowsOneIn])
+	request := func() []byte { return requests[rand.IntN(keyCount)] }
+	return respWorkload{keys: keys, request: request, unit: 1}
 }
 
 func (c respConnection) delete(keys []string) error {

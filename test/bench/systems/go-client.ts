@@ -14,6 +14,8 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly wait: 'none' | 'pipelined' | 'apart';
   /** Replaces INCR with a fixed-window script, called by EVALSHA on one of this many keys. */
   readonly scriptKeys?: number;
+  /** Replaces INCR with CL.THROTTLE on one of this many keys. */
+  readonly throttleKeys?: number;
 };
 
 /** A closed loop of callers that each increment their own counter with unary calls. */
