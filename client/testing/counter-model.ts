@@ -48,13 +48,23 @@ export function expiresAtOf(state: KeyState): number {
   return state?.expiresAt ?? Infinity;
 }
 
+export function clamp(value: bigint, min: bigint, max: bigint): bigint {
+  if (value < min) return min;
+  return value > max ? max : value;
+}
+
 function add(
   before: KeyState,
-  { delta, min = INT64_MIN, max = INT64_MAX, ttlMs }: Extract<HistoryCall, { kind: 'add' }>,
+  call: Extract<HistoryCall, { kind: 'add' }>,
   expiryOf: ExpiryOf,
 ): Transition {
-  const sum = valueOf(before) + delta;
-  if (sum < INT64_MIN || sum > INT64_MAX) return { type: 'overflow' };
+  const { delta, min = INT64_MIN, max = INT64_MAX, ttlMs, saturate } = call;
+  const exact = valueOf(before) + delta;
+  const sum = saturate === true ? clamp(exact, min, max) : exact;
+  // A saturating add reports the amount that it has added, which must be an int64 too.
+  if ([sum, sum - valueOf(before)].some((it) => BigInt.asIntN(64, it) !== it)) {
+    return { type: 'overflow' };
+  }
   if (sum < min || sum > max) return NOT_APPLIED;
   const current = expiresAtOf(before);
   return stored(sum, current === Infinity && ttlMs !== undefined ? expiryOf(ttlMs) : current);

@@ -11,6 +11,7 @@ export type HistoryCall =
       readonly min?: bigint | undefined;
       readonly max?: bigint | undefined;
       readonly ttlMs?: number | undefined;
+      readonly saturate?: boolean | undefined;
     }
   | {
       readonly kind: 'exchange';
@@ -35,7 +36,7 @@ export type RegisterCall = Extract<HistoryCall, { kind: 'get' | 'exchange' | 'co
 export type HistoryResult =
   | {
       readonly outcome: 'ok';
-      /** The value before the call. For an applied add, this is the new value less the delta. */
+      /** The value before the call. For an applied add, this is the new value less what it added. */
       readonly oldValue: bigint;
       /** False if a bound or a condition failed, or the transaction was cancelled. */
       readonly exchanged: boolean;
@@ -79,14 +80,17 @@ export type History = {
   readonly operations: readonly HistoryOperation[];
 };
 
+/** An operation whose result is the state of its counter. */
+export type PlainOperation = Exclude<Operation, { type: 'throttle' }>;
+
 /** Converts an operation of the client library to a call. */
-export function callOf(operation: Operation): HistoryCall {
+export function callOf(operation: PlainOperation): HistoryCall {
   switch (operation.type) {
     case 'get':
       return { kind: 'get' };
     case 'add': {
-      const { delta, min, max, ttlMs } = operation;
-      return { kind: 'add', delta, min, max, ttlMs };
+      const { delta, min, max, ttlMs, saturate } = operation;
+      return { kind: 'add', delta, min, max, ttlMs, saturate };
     }
     case 'exchange': {
       const { value: newValue, ttlMs, ifAbsent } = operation;
@@ -103,7 +107,10 @@ export function callOf(operation: Operation): HistoryCall {
   }
 }
 
-/** Converts a response, whose value is the new one after an applied add and otherwise the old. */
+/**
+ * Converts a response, whose value is the old one, except after an applied add. A saturating add
+ * may have added less than its delta, so the caller passes its old value.
+ */
 export function observedResult(
   call: HistoryCall,
   response: {
@@ -115,7 +122,8 @@ export function observedResult(
 ): HistoryResult {
   const { applied: exchanged, cancelled, value, exists: existed } = response;
   if (call.kind === 'add' && exchanged) {
-    return { outcome: 'ok', oldValue: value - call.delta, exchanged };
+    const oldValue = call.saturate === true ? value : value - call.delta;
+    return { outcome: 'ok', oldValue, exchanged };
   }
   return { outcome: 'ok', oldValue: value, exchanged, existed, cancelled };
 }
@@ -233,6 +241,7 @@ const operationSchema = z.object({
       min: int64.optional(),
       max: int64.optional(),
       ttlMs,
+      saturate: z.boolean().optional(),
     }),
     z.object({
       kind: z.literal('exchange'),

@@ -6,10 +6,10 @@ import {
   type RegisterCall,
   type HistoryResult,
   type OpenCall,
+  type PlainOperation,
 } from './history.ts';
 import { Latencies, type LatencySummary } from './latencies.ts';
 import { resultOfError, runNamed, variedOperations, type NamedTarget } from './named-calls.ts';
-import type { Operation } from '../../proto/counters/operation.ts';
 import type { CompareExchangeResult } from '../api/call-types.ts';
 
 export type LoadKind = 'get' | 'exchange' | 'cas';
@@ -205,7 +205,10 @@ class Load {
     );
   }
 
-  #runNamed(process: number, operations: readonly Operation[]): Promise<HistoryResult> | undefined {
+  #runNamed(
+    process: number,
+    operations: readonly PlainOperation[],
+  ): Promise<HistoryResult> | undefined {
     const client = this.#options.named?.client();
     return client && runNamed(client, operations, { recorder: this.#recorder, process });
   }

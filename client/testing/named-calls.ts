@@ -1,20 +1,25 @@
-import type { Operation } from '../../proto/counters/operation.ts';
 import type { OperationResults } from '../api/call-types.ts';
 import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import { callOf, observedResult, type HistoryRecorder, type HistoryResult } from './history.ts';
+import {
+  callOf,
+  observedResult,
+  type HistoryRecorder,
+  type HistoryResult,
+  type PlainOperation,
+} from './history.ts';
 
 /** The client methods that the calls on named counters use. */
 export type NamedTarget = Pick<AtomicClient, 'execute' | 'transaction' | 'delete'>;
 
-type Response = OperationResults[keyof OperationResults];
+type Response = OperationResults[PlainOperation['type']];
 
 const LIMIT = 50n;
 const TTL_MS = 400;
 
 /** Returns a random call: one operation on `key`, or a transaction that also involves `other`. */
-export function variedOperations(key: string, other: string): readonly Operation[] {
-  const choices: (readonly Operation[])[] = [
+export function variedOperations(key: string, other: string): readonly PlainOperation[] {
+  const choices: (readonly PlainOperation[])[] = [
     [{ type: 'get', key }],
     [{ type: 'get', key }],
     [{ type: 'add', key, delta: 1n }],
@@ -39,7 +44,7 @@ export function variedOperations(key: string, other: string): readonly Operation
 /** Runs and records one operation, or several as a transaction. Returns the last one's result. */
 export async function runNamed(
   client: NamedTarget,
-  operations: readonly Operation[],
+  operations: readonly PlainOperation[],
   {
     recorder,
     process,
@@ -72,7 +77,7 @@ export function resultOfError(error: unknown): HistoryResult {
 
 async function send(
   client: NamedTarget,
-  operations: readonly Operation[],
+  operations: readonly PlainOperation[],
 ): Promise<{ readonly results: readonly Response[]; readonly failedIndex: number | undefined }> {
   const [first] = operations;
   if (first === undefined || operations.length > 1) return client.transaction(operations);
@@ -83,6 +88,9 @@ async function send(
 }
 
 function stateOf(response: Response): { value: bigint; exists: boolean | undefined } {
-  if ('value' in response) return { value: response.value, exists: response.exists };
+  if ('value' in response) {
+    const added = 'added' in response ? response.added : undefined;
+    return { value: response.value - (added ?? 0n), exists: response.exists };
+  }
   return { value: response.oldValue, exists: 'existed' in response ? response.existed : undefined };
 }

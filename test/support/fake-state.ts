@@ -1,3 +1,4 @@
+import { clamp } from '../../client/testing/counter-model.ts';
 import { INT64_MAX, INT64_MIN, type Key, type Operation } from '../../proto/counters/operation.ts';
 import {
   CANCELLED,
@@ -68,8 +69,10 @@ export class FakeState {
     switch (operation.type) {
       case 'get':
         return before;
-      case 'add':
-        return this.#row(this.#add(operation, before.value), key);
+      case 'add': {
+        const after = this.#row(this.#add(operation, before.value), key);
+        return operation.saturate === true ? { ...after, value: before.value } : after;
+      }
       case 'exchange': {
         const isKept = operation.ifAbsent === true && this.values.has(key);
         const status = isKept ? NOT_APPLIED : this.#store(key, operation.value, operation.ttlMs);
@@ -82,12 +85,14 @@ export class FakeState {
         return { ...before, status: this.#delete(key, before.value, operation.expectedValue) };
       case 'expire':
         return this.#expire(key, operation.ttlMs);
+      case 'throttle':
+        throw new Error('a rate needs time to pass; test it with a real server');
     }
   }
 
   #add(operation: Extract<Operation, { type: 'add' }>, value: bigint): number {
     const { key, delta, min = INT64_MIN, max = INT64_MAX, ttlMs } = operation;
-    const sum = value + delta;
+    const sum = operation.saturate === true ? clamp(value + delta, min, max) : value + delta;
     if (sum < INT64_MIN || sum > INT64_MAX) return OVERFLOW;
     if (sum < min || sum > max) return NOT_APPLIED;
     return this.#store(key, sum, this.ttls.get(key) ?? ttlMs);

@@ -7,7 +7,6 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-  SATURATE,
 } from '../../proto/counters/rows.ts';
 
 const EXCHANGE = { type: 'exchange', key: 'a', value: 2n } as const;
@@ -24,7 +23,6 @@ export const MEMBER_ONLY_ROWS = {
   'compare-exchange with a TTL': { ...COMPARE, ttlMs: 9 },
   'compare-exchange with modifiers': { ...COMPARE, modifiers: IF_EXISTS | REPLACE_TTL },
   'add that replaces the TTL': { ...ADD, modifiers: REPLACE_TTL },
-  'saturating add': { ...ADD, modifiers: SATURATE },
   'expire if it has a TTL': { ...EXPIRE, modifiers: IF_TTL },
   'expire if it has no TTL': { ...EXPIRE, modifiers: IF_NO_TTL },
   'expire if later': { ...EXPIRE, modifiers: IF_LATER },

@@ -33,7 +33,9 @@ export function operationsOf(record: ClientRecord, number: number): HistoryOpera
   const shared = { process: client, invokedAt: calledAtMs, returnedAt: returnedAtMs, transaction };
   return request.operations.flatMap((operation, at) => {
     if (isMarker(operation)) return [];
-    const call = callOf(clientOperation(operation));
+    const plain = clientOperation(operation);
+    if (plain.type === 'throttle') return [];
+    const call = callOf(plain);
     return {
       ...shared,
       key: canonicalKey(operation.key),

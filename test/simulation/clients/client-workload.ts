@@ -15,7 +15,6 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-  SATURATE,
 } from '../../../proto/counters/rows.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
@@ -162,7 +161,8 @@ export class ClientWorkload {
         min: 0n,
         max: 6n,
         ttlMs,
-        modifiers: SATURATE | replace,
+        saturate: true,
+        modifiers: replace,
       },
       { type: 'exchange', key, value: 2n, ttlMs, modifiers: IF_EXISTS | replace },
       { ...compare, ttlMs, modifiers: IF_EXISTS | replace },

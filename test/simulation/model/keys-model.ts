@@ -49,7 +49,9 @@ export class KeysModel {
       const result = this.#apply(operation);
       if (transaction ? result.status !== DONE : result.status === MEMORY_FULL) {
         this.#stored = before;
-        const cancelled = operations.map(({ key }) => this.#resultOf(CANCELLED, this.#live(key)));
+        const cancelled = operations.map(({ key, type }) =>
+          this.#resultOf(CANCELLED, type === 'count' ? undefined : this.#live(key)),
+        );
         return { results: cancelled.with(at, result), hasChanged: false };
       }
       results.push(result);
@@ -79,6 +81,16 @@ export class KeysModel {
       return this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity });
     }
     const { key, type } = operation;
+    if (
+      type === 'throttle' ||
+      type === 'reserve' ||
+      type === 'hold' ||
+      type === 'settle' ||
+      type === 'settlement' ||
+      type === 'extend'
+    ) {
+      throw new Error(`the model has no ${type}`);
+    }
     const before = this.#live(key);
     const next = rowTransition(before, operation, this.timeMs);
     if (next.type !== 'applied') {
@@ -91,7 +103,12 @@ export class KeysModel {
     } else if (before !== undefined) {
       this.#stored.delete(key);
     }
-    return this.#resultOf(DONE, type === 'add' || type === 'expire' ? after : before);
+    if (type === 'add' && operation.saturate === true)
+      return { ...this.#resultOf(DONE, after), value: valueOf(before) };
+    return this.#resultOf(
+      DONE,
+      (type === 'add' && operation.saturate !== true) || type === 'expire' ? after : before,
+    );
   }
 
   #fits(key: Key): boolean {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { SATURATE } from '../../../proto/counters/rows.ts';
 import fc from 'fast-check';
 import { encodeWrites, encodeRegisterSession } from '../../../server/atomic/state/command.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
@@ -163,15 +162,15 @@ describe('logAppliedTask', () => {
     ]);
   });
 
-  it('logs no old value for an add that may have stopped at its bound', () => {
+  it('logs both values of an add that has stopped at its bound', () => {
     const lines: string[] = [];
     const logger = { ...silentLogger, info: (line: string) => void lines.push(line) };
     const log = new StateLog(new AtomicStateMachine({ logAppliedTask: true, logger })).configure();
-    const add = { type: 'add', key: 1n, delta: 3n, max: 5n, modifiers: SATURATE } as const;
+    const add = { type: 'add', key: 1n, delta: 3n, max: 5n, saturate: true } as const;
     log.write([add, add, { type: 'count', key: 0n }]);
     expect(lines).toEqual([
       'Handled operation add on id=1 at log_index=2 success=1 old_value=0 new_value=3',
-      'Handled operation add on id=1 at log_index=2 success=1 old_value=unknown new_value=5',
+      'Handled operation add on id=1 at log_index=2 success=1 old_value=3 new_value=5',
       'Handled operation count on all keys at log_index=2 success=1 old_value=1 new_value=1',
     ]);
   });

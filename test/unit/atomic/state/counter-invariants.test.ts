@@ -16,11 +16,12 @@ it.each<[string, (counters: Counters) => void]>([
   ],
   [
     '1 results at 1: there are 1',
-    (counters) => counters.executeTransaction(ADD, new Results(1), 1),
+    (counters) => counters.executeAtomically(ADD, new Results(1), 1, 'atAnyFailure'),
   ],
   ['1 rows, but its count is 2', (counters) => counters.read({ ...GET, count: 2 }, 0)],
   ['row 0 of a read is the write add', (counters) => counters.read(ADD, 0)],
 ])('the counters report a violated invariant: %s', (message, call) => {
-  const table = new KeyTable(new KeyedHashing({ low: 1, high: 2 }));
-  expect(() => call(new Counters(table, { timeMs: 0, settings: undefined }))).toThrow(message);
+  const hashing = new KeyedHashing({ low: 1, high: 2 });
+  const tables = { counters: new KeyTable(hashing), reservations: new KeyTable(hashing) };
+  expect(() => call(new Counters(tables, { timeMs: 0, settings: undefined }))).toThrow(message);
 });

@@ -75,6 +75,8 @@ export class MapModel {
         return old === undefined ? DONE : undefined;
       case 'expire':
         return old === undefined ? DONE : { ...old, expiresAt: this.#after(operation.ttlMs) };
+      case 'throttle':
+        throw new Error('only the model in test/simulation has rates');
     }
   }
 

@@ -23,7 +23,6 @@ import {
   IF_TTL,
   LINKED,
   REPLACE_TTL,
-  SATURATE,
 } from '../../../../proto/counters/rows.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { KeysModel } from '../../../simulation/model/keys-model.ts';
@@ -54,7 +53,8 @@ const row: fc.Arbitrary<RowOperation> = fc.oneof(
       min: bound,
       max: bound,
       ttlMs,
-      modifiers: someOf(REPLACE_TTL, SATURATE),
+      saturate: fc.boolean(),
+      modifiers: someOf(REPLACE_TTL),
     })
     .filter(({ min = INT64_MIN, max = INT64_MAX }) => min <= max),
   fc.record({
@@ -189,9 +189,10 @@ describe('the rows that only members may send', () => {
   ])('saturate an add: case %#', (start, add, status, value) => {
     const results = new StateLog().configure().write([
       { type: 'exchange', key: 'a', value: start },
-      { type: 'add', key: 'a', ...add, modifiers: SATURATE },
+      { type: 'add', key: 'a', ...add, saturate: true },
+      { type: 'get', key: 'a' },
     ]);
-    expect(results[1]).toMatchObject({ status, value });
+    expect(results.slice(1)).toMatchObject([{ status, value: start }, { value }]);
   });
 
   it.each([

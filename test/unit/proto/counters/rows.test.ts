@@ -126,7 +126,6 @@ describe('member-only rows', () => {
     ],
     ['compare-exchange with modifiers', '03 4300 03 010061 0200000000000000 0300000000000000'],
     ['add that replaces the TTL', '04 4100 01 010061 0200000000000000'],
-    ['saturating add', '04 8100 01 010061 0200000000000000'],
     ['expire if it has a TTL', '06 0500 01 010061 0900000000000000'],
     ['expire if it has no TTL', '06 0900 01 010061 0900000000000000'],
     ['expire if later', '06 1100 01 010061 0900000000000000'],
