@@ -83,6 +83,10 @@ export type Settings = {
   readonly upgradeAfter: number | undefined;
   /** The share of the calls in `namedShare` that use the rows that only members may send. */
   readonly modifierShare: number;
+  /** The share of the other calls in `namedShare` that use reservations or rates. */
+  readonly budgetShare: number;
+  /** The share of those that use keys or IDs that other operations also change. */
+  readonly overlapShare: number;
   /** Whether servers give some writes a short timeout, and commit a barrier after an unknown outcome. */
   readonly barriers: boolean;
   readonly memoryBudgetBytes: number;
@@ -182,6 +186,14 @@ export function drawSteadySettings(seed: number): Settings {
     turnMs: new SimulationRandom(seed, 'turns').pick(TURNS_MS) ?? 0,
     ...drawCounterSettings(new SimulationRandom(seed, 'counters')),
     ...drawRedisSettings(new SimulationRandom(seed, 'redis')),
+    ...drawBudgetSettings(new SimulationRandom(seed, 'budgets')),
+  };
+}
+
+function drawBudgetSettings(random: SimulationRandom) {
+  return {
+    budgetShare: random.pick([0, 0.3, 0.6, 0.6]) ?? 0,
+    overlapShare: random.pick([0.2, 0.5]) ?? 0,
   };
 }
 

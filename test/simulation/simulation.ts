@@ -92,8 +92,11 @@ const HASH_FETCH_MS = 100;
 const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
 const BLACK_BOX_EVERY = 5;
-/** The search knows only the operations of the gRPC API, and each unknown outcome slows it down. */
-const BLACK_BOX_LIMITS: Partial<Settings> = { modifierShare: 0, barriers: false };
+/**
+ * The checker knows only the operations of the gRPC API, and reservations and rates only on keys of
+ * their own. Each unknown outcome slows it down.
+ */
+const BLACK_BOX_LIMITS: Partial<Settings> = { modifierShare: 0, overlapShare: 0, barriers: false };
 const RETRIES = ['none', 'session', 'requestId'] as const;
 /** The workload of the client that checks whether writes succeed. It works during an upgrade. */
 const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;
@@ -307,6 +310,8 @@ class Simulation {
         hugeValues,
         namedShare: this.#settings.namedShare,
         modifierShare: this.#settings.modifierShare,
+        budgetShare: this.#settings.budgetShare,
+        overlapShare: this.#settings.overlapShare,
         retries: RETRIES[number % RETRIES.length] ?? 'none',
         anyMember: (seed + number) % 2 === 1,
         writesCanary: number === 0 && this.#settings.faultKinds.has('memoryFlip'),

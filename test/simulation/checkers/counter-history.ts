@@ -14,6 +14,7 @@ import { AtMostOnce } from './at-most-once.ts';
 import { CANARY } from './canary.ts';
 import { BarredWrites } from './barred-writes.ts';
 import { GroupTime, type RealTime } from './group-time.ts';
+import { LiveReservations, type Listed } from './live-reservations.ts';
 import { check } from './violation.ts';
 
 /** The commit indexes at the start and at the end of a call. */
@@ -41,6 +42,7 @@ export class CounterHistory {
   readonly #model = new ServiceModel();
   readonly #atMostOnce = new AtMostOnce();
   readonly #barred = new BarredWrites();
+  readonly #reservations = new LiveReservations();
   /** The number of keys from each log index on at which it changed. */
   readonly #sizes = [{ from: 0, size: 0 }];
   readonly #time: GroupTime;
@@ -70,7 +72,8 @@ export class CounterHistory {
     if (isTick) this.#ticks.add(index);
     if (stampMs !== undefined) this.#time.stamped(index, stampMs);
     for (const execution of executions.flatMap(splitMerged)) this.#executed(execution);
-    const { timeMs, size } = this.#model.keys;
+    const { timeMs, size, reservations } = this.#model.keys;
+    this.#reservations.committed(index, reservations);
     if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
     for (const [key, state] of this.#model.keys.takeChanges()) {
       append(this.#versions, key, { from: index, timeMs, state });
@@ -164,10 +167,15 @@ export class CounterHistory {
   }
 
   /**
-   * Compares all keys of a state machine that has applied the entry at `index` with the model. This
-   * also covers writes whose response was lost, such as a transaction that was applied in part.
+   * Compares all keys and reservations of a state machine after the entry at `index` with the model.
+   * This also covers writes whose response was lost, such as a transaction that was applied in part.
    */
-  stateReached(index: number, read: (keys: readonly Key[]) => readonly Result[]): void {
+  stateReached(
+    index: number,
+    read: (keys: readonly Key[]) => readonly Result[],
+    listed: Listed,
+  ): void {
+    this.#reservations.stateReached(index, listed);
     const keys = [...this.#versions.keys()];
     const results = keys.length === 0 ? [] : read(keys);
     for (const [at, key] of keys.entries()) {

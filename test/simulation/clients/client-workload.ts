@@ -18,6 +18,7 @@ import {
 } from '../../../proto/counters/rows.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
+import { BudgetWorkload } from './budget-workload.ts';
 import type { CounterOperation, CounterResult, ListRequest } from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
 import { uniqueValue } from './write-identity.ts';
@@ -35,6 +36,10 @@ export type ClientProfile = {
   readonly namedShare: number;
   /** The share of those calls that use the rows that only members may send. */
   readonly modifierShare: number;
+  /** The share of the other named calls that use reservations or rates. */
+  readonly budgetShare: number;
+  /** The share of those that use keys or IDs that other operations also change. */
+  readonly overlapShare: number;
   /** What makes it safe for the client to retry a write with an unknown outcome. */
   readonly retries: 'none' | 'session' | 'requestId';
   /** Whether the client sends each call to a random member instead of the leader. */
@@ -64,6 +69,7 @@ const TTLS_MS = [1, 40, 300, 2_000, 15_000] as const;
 export class ClientWorkload {
   readonly #profile: ClientProfile;
   readonly #random: SimulationRandom;
+  readonly #budgets: BudgetWorkload;
   #sequence = 0;
   #isFirstCall = true;
   /** The last value that the client observed for each key, which it expects in comparisons. */
@@ -72,6 +78,13 @@ export class ClientWorkload {
   constructor(profile: ClientProfile, random: SimulationRandom) {
     this.#profile = profile;
     this.#random = random;
+    this.#budgets = new BudgetWorkload({
+      client: profile.number,
+      random,
+      sharedKey: () => this.#anyKey(),
+      lastSeen: (key) => this.#lastSeen(key),
+      overlapShare: profile.overlapShare,
+    });
   }
 
   /** Returns the first request of a scan, if the next call is to be one. */
@@ -96,7 +109,8 @@ export class ClientWorkload {
   learn({ operations }: CounterOperation, { results }: CounterResult): void {
     for (const [at, { status, value }] of results.entries()) {
       const operation = operations[at];
-      if (operation === undefined) continue;
+      // The value of a throttle's result is not that of its key.
+      if (operation === undefined || operation.type === 'throttle') continue;
       const stored = status === DONE ? storedBy(operation) : undefined;
       this.#seen.set(canonicalKey(operation.key), stored ?? value);
     }
@@ -115,8 +129,9 @@ export class ClientWorkload {
   }
 
   #drawNamed(): () => CounterOperation {
-    const { modifierShare } = this.#profile;
+    const { modifierShare, budgetShare } = this.#profile;
     if (modifierShare > 0 && this.#random.chance(modifierShare)) return this.#drawModified();
+    if (budgetShare > 0 && this.#random.chance(budgetShare)) return this.#drawBudget();
     const choice = this.#random.fraction();
     const count = this.#random.integer(2, 4);
     const anyKey = (): Key => this.#anyKey();
@@ -131,6 +146,12 @@ export class ClientWorkload {
       keys.map((key) => this.#operationOn(key)),
       transaction,
     );
+  }
+
+  #drawBudget(): () => CounterOperation {
+    if (this.#random.chance(0.15)) return this.#read(this.#budgets.drawKeys());
+    const { operations, transaction } = this.#budgets.drawWrite();
+    return this.#marked(operations, transaction);
   }
 
   #drawModified(): () => CounterOperation {

@@ -1,36 +1,84 @@
+import { isDeepStrictEqual } from 'node:util';
 import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
+import type { PlainOperation } from '../../../client/testing/history.ts';
 import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
   MEMORY_FULL,
+  MISMATCH,
   NOT_APPLIED,
   OVERFLOW,
   type Result,
 } from '../../../proto/counters/results.ts';
 import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
-import { keyBytes } from './logical-size.ts';
+import { debtOf, taken } from './bucket.ts';
+import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
+import { GENERATION_BYTES, keyBytes, reservationBytes } from './logical-size.ts';
 import { hasModifier, rowTransition } from './row-transition.ts';
 
 type Executed = { readonly results: Result[]; readonly hasChanged: boolean };
 
-/** The reference model of the keys: operations, transactions, expiry and the memory budget. */
+type Row<Type> = Extract<RowOperation, { type: Type }>;
+
+/** The rows of one operation: the first one and its parts. */
+type Rows = [RowOperation, ...RowOperation[]];
+
+export type Reservation = {
+  readonly expiresAt: number;
+  /** The arguments of `reserve`. */
+  readonly call: {
+    readonly ttlMs: number;
+    readonly keepOnExpiry: boolean;
+    readonly holds: readonly Omit<Row<'hold'>, 'type' | 'modifiers'>[];
+  };
+};
+
+/** The status of a `reserve`, and the position of the key that caused it. */
+type Outcome = { readonly status: number; readonly position?: number };
+
+/**
+ * The reference model of the keys: operations, reservations, transactions, expiry and the memory budget.
+ */
 export class KeysModel {
-  timeMs = 0;
   budgetBytes = Infinity;
+  #timeMs = 0;
   /** Includes expired keys, which use memory until they are swept. */
-  #stored = new Map<Key, KeyState>();
+  #stored = new Map<Key, HeldCounter>();
+  #reservations: ReadonlyMap<string, Reservation> = new Map();
   /** The states that `takeChanges` has reported. */
   readonly #reported = new Map<Key, KeyState>();
+
+  get timeMs(): number {
+    return this.#timeMs;
+  }
 
   /** The number of keys that use memory. */
   get size(): number {
     return this.#stored.size;
   }
 
-  /** Executes a write. `hasChanged` is true if it stored or removed a key. */
-  execute({ operations, transaction }: Write): Executed {
+  /** The live reservations by ID. Every change replaces the map. */
+  get reservations(): ReadonlyMap<string, Reservation> {
+    return this.#reservations;
+  }
+
+  /** Advances the time, and ends the expired reservations. They are too few to need several entries. */
+  stamp(stampMs: number): void {
+    this.#timeMs = Math.max(this.#timeMs, stampMs);
+    for (const [id, { expiresAt, call }] of this.#reservations) {
+      if (expiresAt > this.#timeMs) continue;
+      this.#end(
+        id,
+        call.holds.map(({ amount }) => (call.keepOnExpiry ? amount : 0n)),
+      );
+    }
+  }
+
+  /** Executes a write. `hasChanged` is true if it stored or removed a key or a reservation. */
+  execute({ operations: rows, transaction }: Write): Executed {
+    const operations = withParts(rows);
     const units = transaction ? [operations] : linkedUnits(operations);
     const executed = units.map((unit) => this.#executeUnit(unit, transaction));
     return {
@@ -40,22 +88,24 @@ export class KeysModel {
   }
 
   /** Any failure undoes a transaction. Only the memory budget undoes linked operations. */
-  #executeUnit(operations: readonly RowOperation[], transaction: boolean): Executed {
-    const before = new Map(this.#stored);
+  #executeUnit(operations: readonly Rows[], transaction: boolean): Executed {
+    const undo = this.#save();
     const results: Result[] = [];
     let hasChanged = false;
-    for (const [at, operation] of operations.entries()) {
-      const found = this.#live(operation.key);
-      const result = this.#apply(operation);
-      if (transaction ? result.status !== DONE : result.status === MEMORY_FULL) {
-        this.#stored = before;
-        const cancelled = operations.map(({ key, type }) =>
-          this.#resultOf(CANCELLED, type === 'count' ? undefined : this.#live(key)),
+    for (const operation of operations) {
+      const [{ key }] = operation;
+      const [found, reservations] = [this.#live(key), this.#reservations];
+      const own = this.#apply(operation);
+      const status = own[0]?.status;
+      if (transaction ? status !== DONE : status === MEMORY_FULL) {
+        undo();
+        const undone = operations.flatMap((rows) =>
+          rows === operation ? own : rows.map((row) => this.#report(CANCELLED, row)),
         );
-        return { results: cancelled.with(at, result), hasChanged: false };
+        return { results: undone, hasChanged: false };
       }
-      results.push(result);
-      hasChanged ||= found !== this.#live(operation.key);
+      results.push(...own);
+      hasChanged ||= found !== this.#live(key) || reservations !== this.#reservations;
     }
     return { results, hasChanged };
   }
@@ -76,67 +126,193 @@ export class KeysModel {
     return changes;
   }
 
-  #apply(operation: RowOperation): Result {
-    if (operation.type === 'count') {
-      return this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity });
+  /** Returns a function that restores the present state. */
+  #save(): () => void {
+    const [stored, reservations] = [new Map(this.#stored), this.#reservations];
+    return () => {
+      this.#stored = stored;
+      this.#reservations = reservations;
+    };
+  }
+
+  #apply([row, ...parts]: Rows): Result[] {
+    switch (row.type) {
+      case 'count':
+        return [this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity })];
+      case 'throttle':
+        return [this.#report(this.#throttle(row), row)];
+      case 'reserve':
+        return this.#reserve(
+          row,
+          parts.filter((part) => part.type === 'hold'),
+        );
+      case 'settle':
+        return this.#settle(
+          `${row.key}`,
+          parts.filter((part) => part.type === 'settlement'),
+        );
+      case 'extend':
+        return [this.#report(this.#extend(`${row.key}`, row.ttlMs), row)];
+      case 'hold':
+      case 'settlement':
+        throw new Error(`a ${row.type} row is not part of an operation`);
+      case 'get':
+      case 'add':
+      case 'exchange':
+      case 'compareExchange':
+      case 'delete':
+      case 'expire':
+        return [this.#applyPlain(row)];
     }
+  }
+
+  #applyPlain(operation: Row<PlainOperation['type']>): Result {
     const { key, type } = operation;
-    if (
-      type === 'throttle' ||
-      type === 'reserve' ||
-      type === 'hold' ||
-      type === 'settle' ||
-      type === 'settlement' ||
-      type === 'extend'
-    ) {
-      throw new Error(`the model has no ${type}`);
-    }
     const before = this.#live(key);
-    const next = rowTransition(before, operation, this.timeMs);
+    const next = rowTransition(before, operation, this.#timeMs);
     if (next.type !== 'applied') {
       return this.#resultOf(next.type === 'overflow' ? OVERFLOW : NOT_APPLIED, before);
     }
     const { after } = next;
-    if (after !== undefined && after.expiresAt > this.timeMs) {
+    const changesInPlace = type === 'add' || type === 'expire';
+    if (after === undefined || after.expiresAt <= this.#timeMs) {
+      if (before !== undefined) this.#stored.delete(key);
+    } else if (after !== before) {
       if (!this.#fits(key)) return this.#resultOf(MEMORY_FULL, before);
-      this.#stored.set(key, after);
-    } else if (before !== undefined) {
-      this.#stored.delete(key);
+      this.#stored.set(key, written(after, changesInPlace ? before : undefined));
     }
-    if (type === 'add' && operation.saturate === true)
-      return { ...this.#resultOf(DONE, after), value: valueOf(before) };
-    return this.#resultOf(
-      DONE,
-      (type === 'add' && operation.saturate !== true) || type === 'expire' ? after : before,
-    );
+    const result = this.#resultOf(DONE, changesInPlace ? after : before);
+    const saturates = type === 'add' && operation.saturate === true;
+    return saturates ? { ...result, value: valueOf(before) } : result;
   }
 
-  #fits(key: Key): boolean {
+  #throttle(row: Row<'throttle'>): number {
+    if (row.cost === 0n) return DONE;
+    const after = taken(this.#live(row.key), row, this.#timeMs);
+    if (after === undefined) return NOT_APPLIED;
+    if (!this.#fits(row.key)) return MEMORY_FULL;
+    this.#stored.set(row.key, { ...written(after, undefined), fullAt: after.fullAt });
+    return DONE;
+  }
+
+  #reserve(row: Row<'reserve'>, rows: readonly Row<'hold'>[]): Result[] {
+    const id = `${row.key}`;
+    const holds = rows.map(({ key, amount, max, ttlMs }) => ({ key, amount, max, ttlMs }));
+    const call = { ttlMs: row.ttlMs, keepOnExpiry: row.keepOnExpiry === true, holds };
+    const live = this.#reservations.get(id);
+    const undo = this.#save();
+    const { status, position }: Outcome =
+      live === undefined
+        ? this.#create(id, call)
+        : { status: isDeepStrictEqual(live.call, call) ? DONE : MISMATCH };
+    if (status !== DONE) undo();
+    return [
+      this.#report(status, row),
+      ...rows.map((hold, at) =>
+        this.#report(status === DONE || at === position ? status : CANCELLED, hold),
+      ),
+    ];
+  }
+
+  #create(id: string, call: Reservation['call']): Outcome {
+    const pendingBytes = this.#reservations.size === 0 ? GENERATION_BYTES : 0;
+    for (const [position, { key, amount, max, ttlMs = Infinity }] of call.holds.entries()) {
+      const after = withHold(this.#live(key), { id, position, amount }, this.#timeMs + ttlMs);
+      if (after.value > max) return { status: NOT_APPLIED, position };
+      if (!this.#fits(key, pendingBytes)) return { status: MEMORY_FULL, position };
+      this.#stored.set(key, after);
+    }
+    const expiresAt = this.#timeMs + call.ttlMs;
+    this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call });
+    return { status: this.#usedBytes() <= this.budgetBytes ? DONE : MEMORY_FULL };
+  }
+
+  /** The value of the first result is the number of the reservation's keys. */
+  #settle(id: string, rows: readonly Row<'settlement'>[]): Result[] {
+    const holds = this.#reservations.get(id)?.call.holds;
+    const amounts = (rows.length === 1 ? holds?.flatMap(() => rows) : undefined) ?? rows;
+    let status = amounts.length === holds?.length ? DONE : MISMATCH;
+    if (holds === undefined) status = NOT_APPLIED;
+    if (status === DONE)
+      this.#end(
+        id,
+        amounts.map(({ amount }) => amount),
+      );
+    return [
+      { ...this.#resultOf(status, undefined), value: BigInt(holds?.length ?? 0) },
+      ...rows.map((row) => this.#report(status === DONE ? DONE : CANCELLED, row)),
+    ];
+  }
+
+  #extend(id: string, ttlMs: number): number {
+    const live = this.#reservations.get(id);
+    if (live === undefined) return NOT_APPLIED;
+    const expiresAt = this.#timeMs + ttlMs;
+    this.#reservations = new Map(this.#reservations).set(id, { ...live, expiresAt });
+    return DONE;
+  }
+
+  #end(id: string, amounts: readonly bigint[]): void {
+    for (const [position, { key }] of this.#reservations.get(id)?.call.holds.entries() ?? []) {
+      const before = this.#live(key);
+      if (before === undefined) continue;
+      const after = withoutHold(before, { id, position }, amounts[position] ?? 0n);
+      if (after === undefined) this.#stored.delete(key);
+      else this.#stored.set(key, after);
+    }
+    this.#reservations = new Map([...this.#reservations].filter(([other]) => other !== id));
+  }
+
+  #fits(key: Key, pendingBytes = 0): boolean {
     if (this.#stored.has(key)) return true;
-    let bytes = keyBytes(key);
-    for (const other of this.#stored.keys()) bytes += keyBytes(other);
-    return bytes <= this.budgetBytes;
+    return this.#usedBytes() + pendingBytes + keyBytes(key, false) <= this.budgetBytes;
   }
 
-  #live(key: Key): KeyState {
+  #usedBytes(): number {
+    let bytes = this.#reservations.size === 0 ? 0 : GENERATION_BYTES;
+    for (const [key, { holds }] of this.#stored) bytes += keyBytes(key, holds.length > 0);
+    for (const [id, { call }] of this.#reservations) bytes += reservationBytes(id, call.holds);
+    return bytes;
+  }
+
+  #live(key: Key): HeldCounter | undefined {
     const state = this.#stored.get(key);
-    return expiresAtOf(state) <= this.timeMs ? undefined : state;
+    return expiresAtOf(state) <= this.#timeMs ? undefined : state;
+  }
+
+  /** Returns a result that describes the row's counter as it is now, if the row has one. */
+  #report(status: number, { type, key }: RowOperation): Result {
+    const hasCounter = !['count', 'reserve', 'settle', 'settlement', 'extend'].includes(type);
+    const state = hasCounter ? this.#live(key) : undefined;
+    const result = this.#resultOf(status, state);
+    return type === 'throttle' ? { ...result, value: debtOf(state, this.#timeMs) } : result;
   }
 
   #resultOf(status: number, state: KeyState): Result {
-    const remainingMs = expiresAtOf(state) - this.timeMs;
+    const remainingMs = expiresAtOf(state) - this.#timeMs;
     // The result of a row with a TTL of 0 describes the key just before its removal.
     const ttlMs = remainingMs === Infinity ? undefined : Math.max(1, remainingMs);
     return { status, value: valueOf(state), exists: state !== undefined, ttlMs };
   }
 }
 
+/** Groups rows into operations. */
+function withParts(rows: readonly RowOperation[]): Rows[] {
+  const operations: Rows[] = [];
+  for (const row of rows) {
+    const isPart = row.type === 'hold' || row.type === 'settlement';
+    if (isPart) operations.at(-1)?.push(row);
+    else operations.push([row]);
+  }
+  return operations;
+}
+
 /** Splits operations after each one that is not linked to the next. */
-function linkedUnits(operations: readonly RowOperation[]): RowOperation[][] {
-  const units: RowOperation[][] = [[]];
-  for (const operation of operations) {
-    units.at(-1)?.push(operation);
-    if (!hasModifier(operation, LINKED)) units.push([]);
+function linkedUnits(operations: readonly Rows[]): Rows[][] {
+  const units: Rows[][] = [[]];
+  for (const rows of operations) {
+    units.at(-1)?.push(rows);
+    if (!rows.every((row) => hasModifier(row, LINKED))) units.push([]);
   }
   return units;
 }

@@ -1,17 +1,29 @@
 // The logical sizes that the memory budget and the request capacity limit. They are part of the
 // data format, so the model states them independently of the server.
 import { Buffer } from 'node:buffer';
-import type { Key } from '../../../proto/counters/operation.ts';
+import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
 
 const RECORD_BYTES = 50;
 const BYTES_PER_WORD = 6;
 
-export function keyBytes(key: Key): number {
-  return RECORD_BYTES + BYTES_PER_WORD * ((typeof key === 'bigint' ? 2 : wordsOf(key)) + 2);
+/** The record of the last generation, which exists while any reservation does. */
+export const GENERATION_BYTES = RECORD_BYTES + BYTES_PER_WORD * 3;
+
+export function keyBytes(key: Key, hasHolds: boolean): number {
+  return RECORD_BYTES + BYTES_PER_WORD * (keyWords(key) + (hasHolds ? 5 : 2));
+}
+
+export function reservationBytes(id: string, holds: readonly { readonly key: Key }[]): number {
+  const holdWords = holds.reduce((sum, { key }) => sum + 5 + keyWords(key), 0);
+  return RECORD_BYTES + BYTES_PER_WORD * (keyWords(canonicalKey(id)) + 3 + holdWords);
 }
 
 export function requestBytes(requestId: string, operations: number): number {
   return RECORD_BYTES + BYTES_PER_WORD * (wordsOf(requestId) + 2 + 5 * operations);
+}
+
+function keyWords(key: Key): number {
+  return typeof key === 'bigint' ? 2 : wordsOf(key);
 }
 
 function wordsOf(text: string): number {

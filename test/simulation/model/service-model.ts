@@ -40,7 +40,7 @@ export class ServiceModel {
   apply(index: number, data: Uint8Array): Applied {
     const command = decodeCommand(data);
     const stampMs = 'stampMs' in command ? command.stampMs : undefined;
-    this.keys.timeMs = Math.max(this.keys.timeMs, stampMs ?? 0);
+    if (stampMs !== undefined) this.keys.stamp(stampMs);
     return { stampMs, isTick: command.type === 'tick', executions: this.#run(index, command) };
   }
 

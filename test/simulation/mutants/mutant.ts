@@ -19,6 +19,7 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   registers: 1,
   namedShare: 0.2,
   modifierShare: 0,
+  budgetShare: 0,
   barriers: false,
   upgradeAfter: undefined,
   staleMajority: false,

@@ -166,7 +166,14 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     const { state } = machine;
     const { machines, counters } = tracker.observer;
     const isFirst = machines.stateReached(peer, index, state.hash().toString(16));
-    if (isFirst) counters.stateReached(index, (keys) => readKeys(machine, keys));
+    if (!isFirst) return;
+    const { reservations } = state.listReservations({
+      prefix: '',
+      position: 0,
+      pageSize: Infinity,
+    });
+    const listed = { timeMs: state.timeMs, reservations };
+    counters.stateReached(index, (keys) => readKeys(machine, keys), listed);
   };
   const audit = { peer, tracker, verifier, checkState, onError: parts.onError };
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);

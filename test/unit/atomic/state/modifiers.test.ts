@@ -4,6 +4,7 @@ import {
   INT64_MAX,
   INT64_MIN,
   TTL_MS_MAX,
+  canonicalKey,
   type RowOperation,
 } from '../../../../proto/counters/operation.ts';
 import {
@@ -81,11 +82,61 @@ const row: fc.Arbitrary<RowOperation> = fc.oneof(
     modifiers: fc.constantFrom(0, IF_TTL, IF_NO_TTL, IF_LATER, IF_EARLIER, IF_TTL | IF_EARLIER),
   }),
 );
+const id = fc.constantFrom('a', '0');
+const lifeMs = fc.constantFrom(1, 3, 8, TTL_MS_MAX);
+const amount = fc.constantFrom(1n, 1n, 2n, INT64_MAX);
+const withParts = (head: fc.Arbitrary<RowOperation>, part: fc.Arbitrary<RowOperation>) =>
+  fc
+    .tuple(head, fc.array(part, { minLength: 1, maxLength: 2 }))
+    .map(([first, parts]) => [{ ...first, parts: BigInt(parts.length) }, ...parts]);
+const budgetRows: fc.Arbitrary<RowOperation[]> = fc.oneof(
+  withParts(
+    fc.record({
+      type: fc.constant('reserve'),
+      key: id,
+      parts: fc.constant(1n),
+      ttlMs: lifeMs,
+      keepOnExpiry: fc.boolean(),
+    }),
+    fc.record({
+      type: fc.constant('hold'),
+      key,
+      amount,
+      max: fc.constantFrom(2n, INT64_MAX),
+      ttlMs: optional(lifeMs),
+    }),
+  ),
+  withParts(
+    fc.record({ type: fc.constant('settle'), key: id, parts: fc.constant(1n) }),
+    fc.record({
+      type: fc.constant('settlement'),
+      key: fc.constant(0n),
+      amount: fc.oneof(fc.constant(0n), amount),
+    }),
+  ),
+  fc.tuple(fc.record({ type: fc.constant('extend'), key: id, ttlMs: lifeMs })),
+  fc.tuple(
+    fc.record({
+      type: fc.constant('throttle'),
+      key,
+      count: fc.constantFrom(3n, 6n, 10_000_019n),
+      periodMs: fc.constantFrom(4, 3_000),
+      cost: fc.constantFrom(0n, 1n, 2n, INT64_MAX),
+      burst: optional(fc.constant(2n)),
+    }),
+  ),
+);
 const maybeLinked = fc
-  .tuple(row, someOf(LINKED))
-  .map(([one, link]) => ({ ...one, modifiers: (one.modifiers ?? 0) | link }));
+  .tuple(fc.oneof(fc.tuple(row), budgetRows), someOf(LINKED))
+  .map(([rows, link]) =>
+    rows.map((one) => ({
+      ...one,
+      key: canonicalKey(one.key),
+      modifiers: (one.modifiers ?? 0) | link,
+    })),
+  );
 const step = fc.record({
-  operations: fc.array(maybeLinked, { minLength: 1, maxLength: 6 }),
+  operations: fc.array(maybeLinked, { minLength: 1, maxLength: 6 }).map((rows) => rows.flat()),
   transaction: fc.constantFrom(false, false, false, true),
   elapsedMs: fc.constantFrom(0, 0, 1, 2),
   sweep: fc.boolean(),
@@ -98,7 +149,7 @@ function countOf({ state, nowMs }: StateLog): bigint {
 describe('the rows that only members may send', () => {
   it('match the model, and give equal states whatever the snapshots and the table layout', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 30 });
-    const budgets = fc.constantFrom(150, 300, 5_000);
+    const budgets = fc.constantFrom(150, 300, 600, 5_000);
     const property = fc.asyncProperty(
       steps,
       budgets,
@@ -111,7 +162,7 @@ describe('the rows that only members may send', () => {
         steady.configure({ memoryBudgetBytes });
         for (const [at, each] of plan.entries()) {
           if (at === snapshotAt) await restarted.restart();
-          model.timeMs += each.elapsedMs;
+          model.stamp(model.timeMs + each.elapsedMs);
           const { results } = model.execute(each);
           if (each.sweep) model.sweep();
           for (const log of [restarted, steady]) {

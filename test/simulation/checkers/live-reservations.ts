@@ -1,0 +1,47 @@
+import type { ReservationInfo } from '../../../proto/counters/reservations.ts';
+import { describe } from '../clients/write-identity.ts';
+import type { Reservation } from '../model/keys-model.ts';
+import { check } from './violation.ts';
+
+type Live = ReadonlyMap<string, Reservation>;
+
+/** The reservations that a state machine lists, at its group time. */
+export type Listed = { readonly timeMs: number; readonly reservations: readonly ReservationInfo[] };
+
+/**
+ * Checks that a state machine has exactly the model's reservations, with their deadlines and amounts.
+ * So none ends early, and none outlives its end, which would let it end again.
+ */
+export class LiveReservations {
+  readonly #versions: { readonly from: number; readonly live: Live }[] = [];
+
+  /** Records the model's reservations after the entry at `index`. */
+  committed(index: number, live: Live): void {
+    if (live !== this.#versions.at(-1)?.live) this.#versions.push({ from: index, live });
+  }
+
+  stateReached(index: number, { timeMs, reservations }: Listed): void {
+    const live = this.#versions.findLast(({ from }) => from <= index)?.live ?? [];
+    const expected = textOf(
+      [...live].map(([id, { expiresAt, call }]) => ({
+        id,
+        ttlMs: expiresAt - timeMs,
+        keepOnExpiry: call.keepOnExpiry,
+        holds: call.holds.map(({ key, amount }) => ({ name: `${key}`, amount })),
+      })),
+    );
+    const found = textOf(reservations);
+    check(
+      found === expected,
+      'reservations',
+      () => `after ${index}, the reservations are [${found}]; the model has [${expected}]`,
+    );
+  }
+}
+
+function textOf(reservations: readonly ReservationInfo[]): string {
+  return reservations
+    .map(({ id, ttlMs, keepOnExpiry, holds }) => describe({ id, ttlMs, keepOnExpiry, holds }))
+    .sort()
+    .join();
+}

@@ -1,0 +1,133 @@
+import { INT64_MAX, type Key, type RowOperation } from '../../../proto/counters/operation.ts';
+import { LINKED } from '../../../proto/counters/rows.ts';
+import type { SimulationRandom } from '../random.ts';
+import type { Write } from './write-identity.ts';
+
+/** The parts of a client's other workload that these calls use. */
+type Dependencies = {
+  readonly client: number;
+  readonly random: SimulationRandom;
+  /** Returns a key that other operations also write, delete and give a TTL. */
+  readonly sharedKey: () => Key;
+  readonly lastSeen: (key: Key) => bigint;
+  /** The share of keys and IDs that are shared. The black-box checker needs 0. */
+  readonly overlapShare: number;
+};
+
+type Reserved = {
+  readonly id: string;
+  readonly keys: readonly Key[];
+  readonly rows: RowOperation[];
+};
+
+/** Only reservations write these keys. Those on `SLOTS` are a concurrency limit, and return to 0. */
+const SLOTS = 'held/slots';
+const BUDGETS = ['held/user', 'held/tenant', 102n] as const;
+/** IDs that several clients use, with equal and with different arguments. One looks like a key. */
+const SHARED_IDS = ['101', 'job/é'] as const;
+const TTLS_MS = [1, 60, 400, 2_000, 6_000] as const;
+/** A client forgets older reservations, and so abandons those that it has not settled. */
+const REMEMBERED = 3;
+/** The interval of a token is no whole number of nanoseconds. The last rate is too fine to be exact. */
+const RATES = [
+  { key: 'rate/slow', count: 3n, periodMs: 2_000, burst: undefined, unit: 1n },
+  { key: 'rate/fast', count: 7n, periodMs: 3, burst: 4_000n, unit: 1_000n },
+  { key: 'rate/fine', count: 10_000_019n, periodMs: 5_000, burst: 3_000_001n, unit: 1_000_001n },
+] as const;
+
+/** Generates the reservations and throttles of one client. */
+export class BudgetWorkload {
+  readonly #deps: Dependencies;
+  #recent: Reserved[] = [];
+  #ids = 0;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** Returns the keys of a read. */
+  drawKeys(): Key[] {
+    return [SLOTS, this.#pick<Key>(BUDGETS)];
+  }
+
+  drawWrite(): Write {
+    const { random, sharedKey } = this.#deps;
+    const first = this.#operation();
+    if (!this.#isShared()) {
+      if (first[0]?.type !== 'throttle') return { operations: first, transaction: false };
+      // A rate and a quota.
+      const quota = { type: 'add', key: 'quota', delta: 2n, max: 5n, ttlMs: 2_000 } as const;
+      const transaction = random.chance(0.3);
+      const both = random.chance(0.5) ? [quota, ...first] : [...first, quota];
+      return { operations: transaction ? both : first, transaction };
+    }
+    const rows = [...first, ...this.#operation()];
+    const last = { type: 'add', key: sharedKey(), delta: 1n, max: 6n } as const;
+    if (random.chance(0.6)) return { operations: [...rows, last], transaction: true };
+    const linked = rows.map((row) => ({ ...row, modifiers: LINKED }));
+    return { operations: [...linked, last], transaction: false };
+  }
+
+  #operation(): RowOperation[] {
+    const { random } = this.#deps;
+    const choice = random.fraction();
+    const earlier = random.pick(this.#recent);
+    if (choice < 0.3) return [this.#throttle()];
+    if (choice < 0.6 || earlier === undefined) return this.#reserve();
+    if (choice < 0.72) return [{ type: 'extend', key: earlier.id, ttlMs: this.#pick(TTLS_MS) }];
+    return this.#isShared() && choice < 0.85 ? earlier.rows : this.#settle(earlier);
+  }
+
+  #reserve(): RowOperation[] {
+    const { client, random, sharedKey } = this.#deps;
+    const id = this.#isShared() ? this.#pick(SHARED_IDS) : `job/${client}/${++this.#ids}`;
+    const budgets = random.chance(0.5) ? BUDGETS.filter(() => random.chance(0.6)) : [];
+    const own: readonly Key[] = budgets.length === 0 ? [SLOTS] : budgets;
+    const keys = this.#isShared() ? [sharedKey(), sharedKey()] : own;
+    const keepOnExpiry = !keys.includes(SLOTS) && random.chance(0.3);
+    const ttlMs = this.#pick(TTLS_MS);
+    const rows: RowOperation[] = [
+      { type: 'reserve', key: id, parts: BigInt(keys.length), ttlMs, keepOnExpiry },
+      ...keys.map((key) => this.#hold(key, keys !== own)),
+    ];
+    this.#recent = [...this.#recent, { id, keys, rows }].slice(-REMEMBERED);
+    return rows;
+  }
+
+  #hold(key: Key, isShared: boolean): RowOperation {
+    if (key === SLOTS) return { type: 'hold', key, amount: 1n, max: 2n };
+    const { random, lastSeen } = this.#deps;
+    // Settled amounts accumulate, so only a maximum near the value both admits and rejects.
+    const max = lastSeen(key) + BigInt(random.integer(1, 12));
+    const ttlMs = isShared && random.chance(0.4) ? this.#pick(TTLS_MS) : undefined;
+    const amount = BigInt(random.integer(1, 3));
+    return { type: 'hold', key, amount, max: max > INT64_MAX ? INT64_MAX : max, ttlMs };
+  }
+
+  #settle({ id, keys }: Reserved): RowOperation[] {
+    const parts = this.#isShared() ? 2 : this.#pick([1, keys.length]);
+    const amounts = keys.includes(SLOTS) ? ([0n] as const) : ([0n, 0n, 1n, 5n] as const);
+    return [
+      { type: 'settle', key: id, parts: BigInt(parts) },
+      ...Array.from({ length: parts }, (): RowOperation => {
+        return { type: 'settlement', key: 0n, amount: this.#pick<bigint>(amounts) };
+      }),
+    ];
+  }
+
+  #throttle(): RowOperation {
+    const { key, count, periodMs, burst, unit } = this.#pick<(typeof RATES)[number]>(RATES);
+    // The last cost is above each burst.
+    const cost = unit * this.#pick([0n, 1n, 1n, 1n, 2n, 5n]);
+    const target = this.#isShared() ? this.#deps.sharedKey() : key;
+    return { type: 'throttle', key: target, count, periodMs, burst, cost };
+  }
+
+  #isShared(): boolean {
+    return this.#deps.random.chance(this.#deps.overlapShare);
+  }
+
+  #pick<T>(from: readonly [T, ...T[]]): T {
+    return this.#deps.random.pick(from) ?? from[0];
+  }
+}

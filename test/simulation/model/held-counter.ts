@@ -1,0 +1,65 @@
+// A counter as the sum of what was settled and what is held. The server stores only that sum, and
+// recognizes a counter's holds by a generation. Here each counter lists its holds instead.
+import { clamp, type KeyState } from '../../../client/testing/counter-model.ts';
+import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
+import type { FullAt } from './bucket.ts';
+
+/** The amount of the key at `position` of the reservation `id`. */
+type Hold = { readonly id: string; readonly position: number; readonly amount: bigint };
+
+export type HeldCounter = {
+  /** Always `settled` plus the amounts of `holds`. */
+  readonly value: bigint;
+  /** The effect of all other writes, and of the reservations that have ended. */
+  readonly settled: bigint;
+  readonly holds: readonly Hold[];
+  readonly expiresAt: number;
+  readonly isCreatedByReserve: boolean;
+  /** Only if the last write was a throttle whose rate must not drift. */
+  readonly fullAt?: FullAt | undefined;
+};
+
+/** Returns the counter after a write. One that overwrites the value passes no `before`. */
+export function written(
+  { value, expiresAt }: NonNullable<KeyState>,
+  before: HeldCounter | undefined,
+): HeldCounter {
+  const { holds = [], isCreatedByReserve = false } = before ?? {};
+  return { value, settled: value - sumOf(holds), holds, expiresAt, isCreatedByReserve };
+}
+
+/** @param expiresAt - applies only if the counter has no TTL. */
+export function withHold(
+  before: HeldCounter | undefined,
+  hold: Hold,
+  expiresAt: number,
+): HeldCounter {
+  const { settled = 0n, holds: earlier = [], isCreatedByReserve = true } = before ?? {};
+  const holds = [...earlier, hold];
+  return {
+    value: settled + sumOf(holds),
+    settled,
+    holds,
+    expiresAt: before === undefined || before.expiresAt === Infinity ? expiresAt : before.expiresAt,
+    isCreatedByReserve,
+  };
+}
+
+/** Replaces a hold with the actual amount. Returns undefined if that removes the counter. */
+export function withoutHold(
+  before: HeldCounter,
+  { id, position }: Omit<Hold, 'amount'>,
+  actual: bigint,
+): HeldCounter | undefined {
+  const holds = before.holds.filter((hold) => hold.id !== id || hold.position !== position);
+  // The counter is a successor of the one that the reservation held.
+  if (holds.length === before.holds.length) return before;
+  const value = clamp(before.settled + actual + sumOf(holds), INT64_MIN, INT64_MAX);
+  if (before.isCreatedByReserve && holds.length === 0 && value === 0n) return undefined;
+  const isCreatedByReserve = before.isCreatedByReserve && holds.length > 0;
+  return written({ value, expiresAt: before.expiresAt }, { ...before, holds, isCreatedByReserve });
+}
+
+function sumOf(holds: readonly Hold[]): bigint {
+  return holds.reduce((sum, { amount }) => sum + amount, 0n);
+}
