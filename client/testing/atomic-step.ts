@@ -1,23 +1,23 @@
 import type { Key } from '../../proto/counters/operation.ts';
 import { expiresAtOf, transition, valueOf, type KeyState } from './counter-model.ts';
-import type { HistoryOperation } from './history.ts';
+import type { CounterOperation } from './history.ts';
 
 /** The states of a set of connected keys, by each key's position in the set. */
 export type States = readonly KeyState[];
 
 /** Group time counts whole milliseconds, so a TTL can be shorter by up to this much. */
-const ROUNDING_MS = 1;
+export const ROUNDING_MS = 1;
 
 /** One operation, or all operations of a transaction: what takes effect at a single instant. */
 export class AtomicStep {
-  readonly first: HistoryOperation;
+  readonly first: CounterOperation;
   /** Whether the result shows that the step changed nothing. */
   readonly isReadOnly: boolean;
-  readonly #parts: readonly { readonly operation: HistoryOperation; readonly slot: number }[];
+  readonly #parts: readonly { readonly operation: CounterOperation; readonly slot: number }[];
   readonly #clockRateError: number;
 
   constructor(
-    operations: readonly [HistoryOperation, ...HistoryOperation[]],
+    operations: readonly [CounterOperation, ...CounterOperation[]],
     keys: ReadonlyMap<Key, number>,
     clockRateError: number,
   ) {
@@ -94,13 +94,13 @@ export class AtomicStep {
   }
 }
 
-function observes({ result }: HistoryOperation, state: KeyState): boolean {
+function observes({ result }: CounterOperation, state: KeyState): boolean {
   if (result.outcome !== 'ok') return true;
   const exists = state !== undefined;
   return result.oldValue === valueOf(state) && (result.existed ?? exists) === exists;
 }
 
-function changesNothing({ call, result }: HistoryOperation): boolean {
+function changesNothing({ call, result }: CounterOperation): boolean {
   if (call.kind === 'get') return true;
   if (result.outcome !== 'ok') return false;
   const needsKey = call.kind === 'delete' || call.kind === 'expire';

@@ -1,7 +1,7 @@
 // The sequential specification of a counter. It shares no code with the server, so that the
 // checkers do not inherit the server's bugs.
 import { INT64_MAX, INT64_MIN } from '../../proto/counters/operation.ts';
-import type { HistoryCall } from './history.ts';
+import type { CounterCall } from './history.ts';
 
 /** The state of a key, or undefined if the key is absent. `expiresAt` is Infinity without a TTL. */
 export type KeyState = { readonly value: bigint; readonly expiresAt: number } | undefined;
@@ -17,7 +17,7 @@ export type ExpiryOf = (ttlMs: number) => number;
 const NOT_APPLIED: Transition = { type: 'notApplied' };
 
 /** Returns the effect of `call` on a key that has not expired. */
-export function transition(before: KeyState, call: HistoryCall, expiryOf: ExpiryOf): Transition {
+export function transition(before: KeyState, call: CounterCall, expiryOf: ExpiryOf): Transition {
   switch (call.kind) {
     case 'get':
       return { type: 'applied', after: before };
@@ -55,7 +55,7 @@ export function clamp(value: bigint, min: bigint, max: bigint): bigint {
 
 function add(
   before: KeyState,
-  call: Extract<HistoryCall, { kind: 'add' }>,
+  call: Extract<CounterCall, { kind: 'add' }>,
   expiryOf: ExpiryOf,
 ): Transition {
   const { delta, min = INT64_MIN, max = INT64_MAX, ttlMs, saturate } = call;
@@ -72,7 +72,7 @@ function add(
 
 function exchange(
   before: KeyState,
-  { newValue, ttlMs, ifAbsent }: Extract<HistoryCall, { kind: 'exchange' }>,
+  { newValue, ttlMs, ifAbsent }: Extract<CounterCall, { kind: 'exchange' }>,
   expiryOf: ExpiryOf,
 ): Transition {
   if (ifAbsent === true && before !== undefined) return NOT_APPLIED;

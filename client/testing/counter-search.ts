@@ -1,7 +1,7 @@
 import type { Key } from '../../proto/counters/operation.ts';
 import { AtomicStep, type States } from './atomic-step.ts';
 import { valueOf } from './counter-model.ts';
-import { isRegisterOperation, type HistoryOperation } from './history.ts';
+import { isRegisterOperation, type CounterOperation } from './history.ts';
 
 export type SearchOptions = {
   readonly initialValues: ReadonlyMap<Key, bigint>;
@@ -15,7 +15,7 @@ export type Linearizability =
   | {
       readonly type: 'violation';
       /** The first operation, by return time, that has no valid linearization. */
-      readonly operation: HistoryOperation;
+      readonly operation: CounterOperation;
       /** Values that the key may have held just before the operation returned. */
       readonly possibleValues: readonly bigint[];
     }
@@ -72,7 +72,7 @@ const KEPT_MAX = 32;
  * results show which ambiguous writes are needed, so one unlimited pass is enough.
  */
 export function checkCounters(
-  operations: readonly HistoryOperation[],
+  operations: readonly CounterOperation[],
   options: SearchOptions,
 ): Linearizability {
   return new CounterSearch(operations, options).run();
@@ -91,7 +91,7 @@ class CounterSearch {
   readonly #stepsMax: number;
   #steps = 0;
 
-  constructor(operations: readonly HistoryOperation[], options: SearchOptions) {
+  constructor(operations: readonly CounterOperation[], options: SearchOptions) {
     for (const { key } of operations) this.#keys.set(key, this.#keys.get(key) ?? this.#keys.size);
     const steps = groupTransactions(operations)
       .map((group) => new AtomicStep(group, this.#keys, options.clockRateError))
@@ -287,10 +287,10 @@ function sorted(numbers: number[]): number[] {
   return numbers.sort((a, b) => a - b);
 }
 
-type Group = [HistoryOperation, ...HistoryOperation[]];
+type Group = [CounterOperation, ...CounterOperation[]];
 
-function groupTransactions(operations: readonly HistoryOperation[]): Group[] {
-  const groups = new Map<number | HistoryOperation, Group>();
+function groupTransactions(operations: readonly CounterOperation[]): Group[] {
+  const groups = new Map<number | CounterOperation, Group>();
   for (const operation of operations) {
     const id = operation.transaction ?? operation;
     const group = groups.get(id);

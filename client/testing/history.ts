@@ -3,7 +3,9 @@ import { z } from 'zod';
 import { canonicalKey, type Key, type Operation } from '../../proto/counters/operation.ts';
 
 /** An operation that a client invoked on one key. */
-export type HistoryCall =
+export type HistoryCall = CounterCall | BudgetCall;
+
+export type CounterCall =
   | { readonly kind: 'get' }
   | {
       readonly kind: 'add';
@@ -26,6 +28,30 @@ export type HistoryCall =
     }
   | { readonly kind: 'delete'; readonly expectedValue?: bigint | undefined }
   | { readonly kind: 'expire'; readonly ttlMs?: number | undefined };
+
+/**
+ * A call on a rate or a reservation. Record a reserve as a transaction with one call for each key, and
+ * with results like those of adds; its keys must have no TTL. The key of a settle or an extend is the
+ * reservation's ID. Of their results, and of a throttle's, only `exchanged` is checked.
+ */
+type BudgetCall =
+  | {
+      readonly kind: 'throttle';
+      readonly count: bigint;
+      readonly periodMs: number;
+      readonly cost: bigint;
+      readonly burst?: bigint | undefined;
+    }
+  | {
+      readonly kind: 'reserve';
+      readonly id: string;
+      readonly amount: bigint;
+      readonly max: bigint;
+      readonly ttlMs: number;
+      readonly keepOnExpiry?: boolean | undefined;
+    }
+  | { readonly kind: 'settle'; readonly amounts: readonly bigint[] }
+  | { readonly kind: 'extend'; readonly ttlMs: number };
 
 export type RegisterCall = Extract<HistoryCall, { kind: 'get' | 'exchange' | 'compareExchange' }>;
 
@@ -61,6 +87,13 @@ export type HistoryOperation = {
   readonly transaction?: number | undefined;
 };
 
+export type CounterOperation = HistoryOperation & { readonly call: CounterCall };
+
+export function isCounterOperation(operation: HistoryOperation): operation is CounterOperation {
+  const { kind } = operation.call;
+  return kind !== 'throttle' && kind !== 'reserve' && kind !== 'settle' && kind !== 'extend';
+}
+
 /** A get, exchange or compare-exchange that involves no TTL, existence or transaction. */
 export type RegisterOperation = HistoryOperation & {
   readonly call: RegisterCall;
@@ -84,7 +117,7 @@ export type History = {
 export type PlainOperation = Exclude<Operation, { type: 'throttle' }>;
 
 /** Converts an operation of the client library to a call. */
-export function callOf(operation: PlainOperation): HistoryCall {
+export function callOf(operation: PlainOperation): CounterCall {
   switch (operation.type) {
     case 'get':
       return { kind: 'get' };
@@ -108,8 +141,8 @@ export function callOf(operation: PlainOperation): HistoryCall {
 }
 
 /**
- * Converts a response, whose value is the old one, except after an applied add. A saturating add
- * may have added less than its delta, so the caller passes its old value.
+ * Converts a response, whose value is the old one, except after an applied add or reserve. A
+ * saturating add may have added less than its delta, so the caller passes its old value.
  */
 export function observedResult(
   call: HistoryCall,
@@ -124,6 +157,9 @@ export function observedResult(
   if (call.kind === 'add' && exchanged) {
     const oldValue = call.saturate === true ? value : value - call.delta;
     return { outcome: 'ok', oldValue, exchanged };
+  }
+  if (call.kind === 'reserve' && exchanged) {
+    return { outcome: 'ok', oldValue: value - call.amount, exchanged };
   }
   return { outcome: 'ok', oldValue: value, exchanged, existed, cancelled };
 }
@@ -252,6 +288,23 @@ const operationSchema = z.object({
     z.object({ kind: z.literal('delete'), expectedValue: int64.optional() }),
     z.object({ kind: z.literal('expire'), ttlMs }),
     z.object({ kind: z.literal('compareExchange'), expectedValue: int64, newValue: int64 }),
+    z.object({
+      kind: z.literal('throttle'),
+      count: int64,
+      periodMs: z.number(),
+      cost: int64,
+      burst: int64.optional(),
+    }),
+    z.object({
+      kind: z.literal('reserve'),
+      id: z.string(),
+      amount: int64,
+      max: int64,
+      ttlMs: z.number(),
+      keepOnExpiry: z.boolean().optional(),
+    }),
+    z.object({ kind: z.literal('settle'), amounts: z.array(int64) }),
+    z.object({ kind: z.literal('extend'), ttlMs: z.number() }),
   ]),
   invokedAt: z.number(),
   returnedAt: z.number(),

@@ -1,7 +1,10 @@
 import type { Key } from '../../proto/counters/operation.ts';
+import { checkBudgets } from './budget-rules.ts';
 import { checkCounters, type SearchOptions } from './counter-search.ts';
 import {
+  isCounterOperation,
   isRegisterOperation,
+  type CounterOperation,
   type History,
   type HistoryCall,
   type HistoryOperation,
@@ -11,7 +14,8 @@ import {
 /** A consistency violation in one key's history, with a readable reason. */
 export type Violation = {
   readonly key: Key;
-  readonly rule: 'inventedValue' | 'lostUpdate' | 'inconsistentResult' | 'notLinearizable';
+  readonly rule:
+    'inventedValue' | 'lostUpdate' | 'inconsistentResult' | 'notLinearizable' | 'budget';
   readonly reason: string;
   /** The operations involved, usually the offending one and its neighbours in time. */
   readonly operations: readonly HistoryOperation[];
@@ -24,7 +28,7 @@ export type Verdict = {
   readonly operations: number;
   readonly ambiguous: number;
   readonly violations: readonly Violation[];
-  /** Keys for which the search reached its step limit. */
+  /** Keys for which the search reached its step limit, or whose mix of calls cannot be checked. */
   readonly undecided: readonly Key[];
 };
 
@@ -42,6 +46,13 @@ const CLOCK_RATE_ERROR = 0.001;
  * self-contradictory results, values that were never written and lost writes are reported under
  * their own rules.
  *
+ * Keys with reservations or rates are only checked against the rule `budget`: no reservation ends
+ * twice or early, no reserve passes its maximum, a value is within the range of what can be settled
+ * and held, and a rate admits no more than its burst and its tokens. This takes quadratic time for the
+ * reservations of a key, and assumes that their sum does not saturate. It does not detect a wrong
+ * rejection by a reserve or a throttle, or an abandoned reservation that never expires. Such a key is
+ * undecided if other writes change it, if it has several rates, or if one of its IDs is repeated.
+ *
  * @param options.stepsMax - search steps per set of keys before it is reported as undecided.
  * @param options.clockRateError - the fraction by which a server's clock may be faster than the
  * history's.
@@ -52,9 +63,14 @@ export function checkHistory(
 ): Verdict {
   const { stepsMax = STEPS_MAX, clockRateError = CLOCK_RATE_ERROR } = options;
   const search = { initialValues: history.initialValues, stepsMax, clockRateError };
-  const violations: Violation[] = [];
-  const undecided: Key[] = [];
-  for (const [key, operations] of byConnectedKeys(history.operations)) {
+  const { keys: budgetKeys, breaches, undecided } = checkBudgets(history.operations, search);
+  const violations = breaches.map(({ operation, reason }): Violation => {
+    const { key } = operation;
+    const sameKey = history.operations.filter((other) => other.key === key);
+    const operations = around(sameKey, operation);
+    return { key, rule: 'budget', reason: `"${operationText(operation)}" ${reason}`, operations };
+  });
+  for (const [key, operations] of byConnectedKeys(withoutKeys(history.operations, budgetKeys))) {
     const found = findViolation(key, operations, search);
     if (found === 'undecided') undecided.push(key);
     else if (found !== undefined) violations.push(found);
@@ -90,16 +106,30 @@ function callText({ key, call, result }: HistoryOperation): string {
 
 function argumentTexts(call: HistoryCall): string[] {
   if (call.kind === 'compareExchange') return [`${call.expectedValue} -> ${call.newValue}`];
-  return Object.entries<bigint | number | boolean | string | undefined>(call).flatMap(
-    ([name, value]) => {
-      if (name === 'kind' || value === undefined || value === false) return [];
-      return name === 'newValue' || name === 'delta' ? `${value}` : `${name} ${value}`;
-    },
-  );
+  return Object.entries<bigint | readonly bigint[] | number | boolean | string | undefined>(
+    call,
+  ).flatMap(([name, value]) => {
+    if (name === 'kind' || value === undefined || value === false) return [];
+    return name === 'newValue' || name === 'delta' ? String(value) : `${name} ${String(value)}`;
+  });
+}
+
+/** Returns the operations for the search. It could not explain a transaction that one of `keys` cancelled. */
+function withoutKeys(all: readonly HistoryOperation[], keys: ReadonlySet<Key>): CounterOperation[] {
+  const isKept = (it: HistoryOperation): it is CounterOperation =>
+    isCounterOperation(it) && !keys.has(it.key);
+  const partial = new Set(all.filter((it) => !isKept(it)).map(({ transaction }) => transaction));
+  partial.delete(undefined);
+  return all
+    .filter(isKept)
+    .filter(
+      ({ transaction, result }) =>
+        !partial.has(transaction) || result.outcome !== 'ok' || result.exchanged,
+    );
 }
 
 /** Partitions the operations into sets that no transaction connects, each under one of its keys. */
-function byConnectedKeys(operations: readonly HistoryOperation[]): Map<Key, HistoryOperation[]> {
+function byConnectedKeys(operations: readonly CounterOperation[]): Map<Key, CounterOperation[]> {
   const parents = new Map<Key, Key>();
   const rootOf = (key: Key): Key => {
     let root = key;
@@ -121,7 +151,7 @@ type Register = { readonly key: Key; readonly initialValue: bigint };
 
 function findViolation(
   key: Key,
-  operations: readonly HistoryOperation[],
+  operations: readonly CounterOperation[],
   search: SearchOptions,
 ): Violation | 'undecided' | undefined {
   const initialValue = search.initialValues.get(key) ?? 0n;

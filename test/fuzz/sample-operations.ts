@@ -11,11 +11,12 @@ import {
 /** Every kind of operation, with every optional field. */
 export const OPERATIONS: readonly Operation[] = [
   { type: 'get', key: 'a' },
-  { type: 'add', key: 'zähler', delta: 1n, min: -5n, max: 5n, ttlMs: 1_000 },
+  { type: 'add', key: 'zähler', delta: 1n, min: -5n, max: 5n, ttlMs: 1_000, saturate: true },
   { type: 'exchange', key: 'stock', value: 7n, ttlMs: 50, ifAbsent: true },
   { type: 'compareExchange', key: -77n, expectedValue: 0n, newValue: 1n },
   { type: 'delete', key: '07', expectedValue: 0n },
   { type: 'expire', key: 'stock', ttlMs: 9 },
+  { type: 'throttle', key: 'rate', count: 3n, periodMs: 1_000, cost: 2n, burst: 5n },
 ];
 
 const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
@@ -35,6 +36,16 @@ export const BATCHES: readonly WriteBatch[] = [
   {
     rows: encodeRows(OPERATIONS.slice(1, 3)),
     writeId: { sessionId: 3, sequence: 1, lowestPending: 1 },
+  },
+  {
+    rows: encodeRows([
+      { type: 'reserve', key: 'job', parts: 2n, ttlMs: 500, keepOnExpiry: true },
+      { type: 'hold', key: 'zähler', amount: 1n, max: 9n },
+      { type: 'hold', key: 8n, amount: 2n, max: 9n, ttlMs: 700 },
+      { type: 'extend', key: 'job', ttlMs: 600 },
+      { type: 'settle', key: 'other', parts: 1n },
+      { type: 'settlement', key: 0n, amount: 3n },
+    ]),
   },
 ];
 

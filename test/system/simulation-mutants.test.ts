@@ -15,6 +15,7 @@ const FAST = [
   'returns a stored result for other arguments',
   'expires keys by its local clock',
   'applies half of a transaction',
+  'returns an expired reservation twice',
   'commits a read as a barrier',
   'omits request IDs from its snapshots',
   'uses the voters of a reset before its lineage is durable',

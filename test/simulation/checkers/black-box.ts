@@ -26,7 +26,11 @@ export class BlackBox {
       { clockRateError: this.#clockRateError },
     );
     const [violation] = violations;
-    check(undecided.length === 0, 'linearizability', () => 'the history is too complex to check');
+    check(
+      undecided.length === 0,
+      'linearizability',
+      () => `the history of ${undecided.join()} is too complex to check`,
+    );
     check(violation === undefined, 'linearizability', () =>
       [violation?.reason, ...(violation?.operations ?? []).map(operationText)].join('\n  '),
     );

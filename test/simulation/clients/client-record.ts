@@ -5,7 +5,7 @@ import {
   type HistoryOperation,
   type HistoryResult,
 } from '../../../client/testing/history.ts';
-import { canonicalKey } from '../../../proto/counters/operation.ts';
+import { canonicalKey, type RowOperation } from '../../../proto/counters/operation.ts';
 import { CANCELLED, DONE, MEMORY_FULL, OVERFLOW } from '../../../proto/counters/results.ts';
 import { clientOperation } from '../../support/client-operation.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
@@ -29,13 +29,12 @@ export type ClientRecord = {
 /** Converts a record to the format of the linearizability checker. `number` must be unique. */
 export function operationsOf(record: ClientRecord, number: number): HistoryOperation[] {
   const { client, request, calledAtMs, returnedAtMs } = record;
-  const transaction = isTransaction(request) ? number : undefined;
+  const isAtomic = isTransaction(request) || request.operations[0]?.type === 'reserve';
+  const transaction = isAtomic ? number : undefined;
   const shared = { process: client, invokedAt: calledAtMs, returnedAt: returnedAtMs, transaction };
   return request.operations.flatMap((operation, at) => {
-    if (isMarker(operation)) return [];
-    const plain = clientOperation(operation);
-    if (plain.type === 'throttle') return [];
-    const call = callOf(plain);
+    const call = isMarker(operation) ? undefined : callOfRow(operation, request.operations);
+    if (call === undefined) return [];
     return {
       ...shared,
       key: canonicalKey(operation.key),
@@ -43,6 +42,25 @@ export function operationsOf(record: ClientRecord, number: number): HistoryOpera
       result: resultOf(record, call, at),
     };
   });
+}
+
+/** With the black-box checker, a write has at most one call on a reservation, and starts with it. */
+function callOfRow(row: RowOperation, rows: readonly RowOperation[]): HistoryCall | undefined {
+  const [head] = rows;
+  if (row.type === 'reserve' || row.type === 'settlement') return undefined;
+  if (row.type === 'extend') return { kind: 'extend', ttlMs: row.ttlMs };
+  if (row.type === 'settle') {
+    const amounts = rows.flatMap((part) => (part.type === 'settlement' ? part.amount : []));
+    return { kind: 'settle', amounts };
+  }
+  if (row.type === 'hold' && head?.type === 'reserve') {
+    const { key, ttlMs, keepOnExpiry } = head;
+    return { kind: 'reserve', id: `${key}`, amount: row.amount, max: row.max, ttlMs, keepOnExpiry };
+  }
+  const operation = clientOperation(row);
+  if (operation.type !== 'throttle') return callOf(operation);
+  const { count, periodMs, cost, burst } = operation;
+  return { kind: 'throttle', count, periodMs, cost, burst };
 }
 
 function isTransaction(request: CounterOperation): boolean {

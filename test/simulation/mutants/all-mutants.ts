@@ -1,3 +1,4 @@
+import { BUDGETS } from './budgets.ts';
 import { CLIENTS } from './clients.ts';
 import { COMMITS } from './commits.ts';
 import { COUNTERS } from './counters.ts';
@@ -24,6 +25,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DISKS,
   ...CLIENTS,
   ...COUNTERS,
+  ...BUDGETS,
   ...LINEAGES,
   ...HEALTH,
 ];

@@ -150,7 +150,7 @@ function withoutLinks(batch: WriteBatch): WriteBatch {
 }
 
 /** Changes every batch before it is applied. All members still agree. */
-function rewriting(change: (batch: LoggedBatch) => LoggedBatch) {
+export function rewriting(change: (batch: LoggedBatch) => LoggedBatch) {
   const rewritten = (data: Uint8Array): Uint8Array => {
     const command = decodeCommand(data);
     if (command.type !== 'writes') return data;

@@ -1,0 +1,128 @@
+import { INT64_MAX, type RowOperation } from '../../../proto/counters/operation.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Proposal } from '../../../server/atomic/proposal.ts';
+import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
+import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
+import { decodeCommand } from '../../../server/atomic/state/command.ts';
+import { Counters } from '../../../server/atomic/state/counters.ts';
+import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
+import { NO_RECORD } from '../../../server/atomic/state/key-chunk.ts';
+import { KeyTable } from '../../../server/atomic/state/key-table.ts';
+import { INT64_WORDS, KEY_AT, setHeader } from '../../../server/atomic/state/record.ts';
+import { keepsAmounts } from '../../../server/atomic/state/reservation-record.ts';
+import { dueReservations } from '../../../server/atomic/state/reservations.ts';
+import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
+import type { Settings } from '../settings.ts';
+import { replaced } from './bug.ts';
+import { rewriting } from './counters.ts';
+import type { Mutant } from './mutant.ts';
+
+const SEPARATE: Partial<Settings> = { namedShare: 0.9, budgetShare: 0.6, overlapShare: 0 };
+const OVERLAPPING: Partial<Settings> = { ...SEPARATE, overlapShare: 0.5 };
+
+/** Bugs in reservations and rates. */
+export const BUDGETS: readonly Mutant[] = [
+  {
+    name: 'expires a reservation a millisecond early',
+    bug: {
+      machine: beforeStamp(({ counters }, stampMs) => {
+        counters.expireReservations(
+          dueReservations(counters.reservationTable, stampMs + 1).records,
+        );
+      }),
+    },
+    settings: SEPARATE,
+  },
+  {
+    name: 'returns an expired reservation twice',
+    bug: {
+      machine: beforeStamp(({ counters }, stampMs) => {
+        for (const record of dueReservations(counters.reservationTable, stampMs).records) {
+          if (keepsAmounts(record)) continue;
+          counters.expireReservations([record]);
+          // The stamp finds the record again.
+          counters.reservationTable.set(record, 0);
+        }
+      }),
+    },
+    settings: SEPARATE,
+  },
+  {
+    name: 'lets a reservation change the successor of its counter',
+    bug: {
+      machine: beforeStamp(({ counters: { reservationTable: table } }) => {
+        // Resets the last generation to 0, so that a successor gets the generation of older holds.
+        const record = new Int32Array(KEY_AT + 1 + INT64_WORDS);
+        setHeader(record, 1, INT64_WORDS);
+        record[KEY_AT] = 0xff;
+        if (table.find(record) !== NO_RECORD) table.put(record);
+      }),
+    },
+    settings: OVERLAPPING,
+  },
+  {
+    name: 'checks the maximum of only the first key of a reservation',
+    bug: {
+      machine: rewritingRows((row, at, rows) =>
+        row.type === 'hold' && rows[at - 1]?.type === 'hold' ? { ...row, max: INT64_MAX } : row,
+      ),
+    },
+    settings: SEPARATE,
+  },
+  {
+    name: 'omits reservations from its snapshots',
+    bug: {
+      machine: (machine) =>
+        replaced(machine, {
+          onSnapshotSave: (writer) => {
+            const { state } = machine;
+            const { counters } = state;
+            const reservations = new KeyTable(new KeyedHashing(state.seed));
+            // The state is frozen before the first await.
+            state.counters = new Counters({ counters: counters.table, reservations }, state);
+            const saved = machine.onSnapshotSave(writer);
+            state.counters = counters;
+            return saved;
+          },
+        }),
+    },
+    settings: { ...SEPARATE, snapshotLogBytes: 2_000 },
+  },
+  {
+    name: 'rounds the interval of a rate down to whole nanoseconds',
+    bug: {
+      machine: rewritingRows((row) => {
+        if (row.type !== 'throttle') return row;
+        const periodMs = Number((BigInt(row.periodMs) * 1_000_000n) / row.count);
+        return { ...row, count: 1_000_000n, periodMs, burst: row.burst ?? row.count };
+      }),
+    },
+    settings: SEPARATE,
+  },
+];
+
+function rewritingRows(
+  change: (row: RowOperation, at: number, rows: readonly RowOperation[]) => RowOperation,
+) {
+  return rewriting((batch) => ({ ...batch, rows: encodeRows(decodeRows(batch.rows).map(change)) }));
+}
+
+/** Changes the state before each stamp is applied. All members still agree. */
+function beforeStamp(change: (state: AtomicState, stampMs: number) => void) {
+  return (machine: AtomicStateMachine): StateMachine<Proposal> =>
+    replaced(machine, {
+      onApply: (iterator) => {
+        let changedAt = 0;
+        const data = (): Uint8Array => {
+          const command = decodeCommand(iterator.data());
+          if ('stampMs' in command && changedAt !== iterator.index()) {
+            change(machine.state, command.stampMs);
+          }
+          changedAt = iterator.index();
+          return iterator.data();
+        };
+        return machine.onApply(replaced(iterator, { data }));
+      },
+    });
+}
