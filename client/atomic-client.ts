@@ -1,5 +1,13 @@
+import { randomUUID } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
+import type { RowOperation } from '../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts';
+import {
+  extendOperations,
+  reserveOperations,
+  reserveResult,
+  settleOperations,
+} from '../proto/counters/reservations.ts';
 import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
 import { typeName, type Draft } from '../proto/counters/validation.ts';
 import type { CounterPage as ServicePage } from '../proto/counters/service.ts';
@@ -8,6 +16,7 @@ import { messageOf } from '../proto/model/error.ts';
 import { percentEncoded } from '../proto/model/lineage-path.ts';
 import { parsePeers } from '../proto/model/peer-id.ts';
 import {
+  DIALECT,
   NO_OPTIONS,
   OPTION_NAMES,
   checkCallOptions,
@@ -37,11 +46,15 @@ import type {
   DeleteOptions,
   ExchangeOptions,
   GetOptions,
+  Hold,
   Int64,
   Key,
   ListOptions,
   LookupResult,
   OperationResults,
+  ReserveOptions,
+  ThrottleRate,
+  ThrottleResult,
   TransactionOperation,
   TransactionResult,
   WriteOptions,
@@ -52,6 +65,7 @@ import { AtomicError } from './errors/atomic-error.ts';
 import { errorOf } from './errors/failure.ts';
 import { errorOfResults, type Request } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
+import { Reservation, type Amounts } from './reservation.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
 import { SeenPositions } from './routing/seen-positions.ts';
@@ -158,6 +172,8 @@ export class AtomicClient implements AsyncDisposable {
   readonly #guard: LineageGuard;
   readonly #positions = new SeenPositions();
   readonly #timeoutMs: number;
+  /** Notifies the reservations that have timers. */
+  readonly #onClose = new Set<() => void>();
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
@@ -233,7 +249,8 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Adds `delta`, which may be negative, and returns the new value. A sum outside `min` or `max` is
    * not an error: nothing changes, and the result has `applied: false` and the current value.
-   * `ttlMs` is set only if the key has no TTL, so repeated calls form a fixed window.
+   * `ttlMs` is set only if the key has no TTL, so repeated calls form a fixed window. With
+   * `saturate`, a sum beyond a bound or int64 is stored as that limit, and `added` gives the change.
    *
    * @throws AtomicError `overflow` if the sum is outside int64.
    */
@@ -304,6 +321,80 @@ export class AtomicClient implements AsyncDisposable {
     options: WriteOptions = NO_OPTIONS,
   ): Promise<LookupResult> {
     return this.#run({ type: 'expire', key, ttlMs }, options, CLIENT_OPERATIONS.expire.api.result);
+  }
+
+  /**
+   * Takes `cost` tokens from a bucket that holds up to `burst` and gains `count` in each `periodMs`.
+   * Too few tokens are not an error: nothing changes, and the result has `applied: false` and
+   * `retryAfterMs`. The key stores the state of the bucket, so use it for nothing else.
+   */
+  async throttle(
+    key: Key,
+    rate: ThrottleRate,
+    options: WriteOptions = NO_OPTIONS,
+  ): Promise<ThrottleResult> {
+    checkNames('rate', rate, OPTION_NAMES.rate);
+    return this.execute({ ...rate, type: 'throttle', key }, options);
+  }
+
+  /**
+   * Adds an amount to each of 1 to 16 keys, or to none, until the reservation is settled, is released
+   * or expires. A sum above `max` is not an error: the result then has `applied: false`.
+   *
+   * If the call fails with an unknown outcome, the client tries to release the reservation in the
+   * background. With the option `id`, that is left to the caller, who can also repeat the call.
+   *
+   * @throws AtomicError `memoryFull`, or `invalidArgument` if a live reservation has this ID and
+   * other arguments. Nothing has changed then.
+   */
+  async reserve(holds: readonly Hold[], options: ReserveOptions): Promise<Reservation> {
+    checkNames('options', options, OPTION_NAMES.reserve);
+    const { id = randomUUID(), ttlMs, keepOnExpiry, renew = false, timeoutMs, signal } = options;
+    checkType('renew', renew, 'boolean');
+    const rows = reserveOperations({ id, ttlMs, keepOnExpiry, holds }, DIALECT);
+    const amounts = holds.map(({ amount }) => amount);
+    // The caller's ID may be that of an older reservation, whose TTL the signal could not count.
+    const mayExist = options.id !== undefined;
+    const operations = mayExist ? [...rows, ...extendOperations(id, ttlMs, DIALECT)] : rows;
+    const sentAt = performance.now();
+    try {
+      const result = await this.#submit(
+        () => ({ operations, path: 'write', transaction: mayExist }),
+        { timeoutMs, signal },
+        (results, at) => reserveResult(rows.map((_, index) => resultAt(results, at + index))),
+      );
+      // The client may have been closed since the result arrived.
+      if (this.#closing !== undefined) queueMicrotask(this.#notifyReservations);
+      const terms = { ...result, id, amounts, ttlMs, renew, sentAt };
+      return new Reservation({ client: this, onClose: this.#onClose }, terms);
+    } catch (error) {
+      const mayHold = error instanceof AtomicError && error.outcome === 'unknown';
+      // The caller has no handle. If this call fails too, the reservation expires.
+      if (mayHold && !mayExist) this.settle(id, 0n).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /**
+   * Ends the reservation with this ID, which may be another process's, and replaces the held amounts
+   * with the actual ones. No maximum applies. Succeeds even if the memory budget is used up.
+   *
+   * @param amounts - one for all keys, or one for each. Each is at least 0, and 0 releases the hold.
+   * @returns false if the reservation is unknown, or has expired or ended. Nothing has changed then.
+   * @throws AtomicError `invalidArgument` if the reservation has another number of keys.
+   */
+  settle(id: string, amounts: Amounts, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
+    return this.#change(() => settleOperations(id, [amounts].flat(), DIALECT), options);
+  }
+
+  /**
+   * Sets a new TTL in milliseconds, counted from now, for the reservation with this ID. The `signal`
+   * of its holder does not learn of that.
+   *
+   * @returns false if the reservation is unknown, or has expired or ended.
+   */
+  extend(id: string, ttlMs: number, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
+    return this.#change(() => extendOperations(id, ttlMs, DIALECT), options);
   }
 
   /**
@@ -396,7 +487,8 @@ export class AtomicClient implements AsyncDisposable {
 
   /**
    * Rejects the calls in progress with `closed`, releases the exactly-once session, and closes all
-   * connections. Waits at most a second for the servers, and never rejects.
+   * connections. Waits at most a second for the servers, and never rejects. Open reservations are
+   * not released, because their work may still be running: their signals abort, and they expire.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -409,8 +501,24 @@ export class AtomicClient implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#finder[Symbol.dispose]();
-    await Promise.all([this.#dispatcher.close(), this.#members.close()]);
+    const closed = Promise.all([this.#dispatcher.close(), this.#members.close()]);
+    // A listener of a signal may call `close` again, which must find `#closing` set.
+    queueMicrotask(this.#notifyReservations);
+    await closed;
     this.#pool[Symbol.dispose]();
+  }
+
+  readonly #notifyReservations = (): void => {
+    for (const notify of this.#onClose) notify();
+  };
+
+  /** Runs a call on an existing reservation, and returns whether it was applied. */
+  #change(build: () => RowOperation[], options: WriteOptions): Promise<boolean> {
+    const request = (): Request<RowOperation> => {
+      checkNames('options', options, OPTION_NAMES.write);
+      return { operations: build(), path: 'write', requestId: requestIdOf(options) };
+    };
+    return this.#submit(request, options, (results, at) => results.statuses[at] === DONE);
   }
 
   /** Runs one operation. It is built here so that an invalid argument rejects the promise. */
@@ -430,10 +538,10 @@ export class AtomicClient implements AsyncDisposable {
     );
   }
 
-  #submit<Value>(
-    build: () => Request,
+  #submit<Value, Row extends RowOperation>(
+    build: () => Request<Row>,
     options: CallOptions,
-    convert: (results: ResultColumns, at: number, request: Request) => Value,
+    convert: (results: ResultColumns, at: number, request: Request<Row>) => Value,
   ): Promise<Value> {
     return new Promise((resolve, reject) => {
       const request = build();

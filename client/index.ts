@@ -1,6 +1,8 @@
 /** The public API of `atomicraft/client`. */
 export { AtomicClient, connect, type ConnectOptions } from './atomic-client.ts';
 export type * from './api/call-types.ts';
+export type { Amounts, Reservation } from './reservation.ts';
+export type { ReservationInfo } from '../proto/counters/reservations.ts';
 export type { Sequence, SequenceOptions } from './sequence.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
 export {

@@ -1,13 +1,20 @@
 import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
+import type { ReservationInfo } from '../../proto/counters/reservations.ts';
+import {
+  AtomicServiceService,
+  type BackupResponse,
+  type ListRequest,
+  type ListReservationsResponse,
+} from '../../proto/gen/atomic/v1/atomic.ts';
 import {
   CliServiceService as CLI,
   type GetReplicaResponse,
   type GetStatusResponse,
   type ListPeersResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
+import { GROUP_METADATA } from '../../proto/grpc/call-metadata.ts';
 import {
   isServiceError,
   unaryCall,
@@ -66,12 +73,20 @@ export type MemberStatus = GetStatusResponse;
 export type MemberList = ListPeersResponse;
 
 /** The address to call, and the member to which it must relay the call, if any. */
-type Route = { readonly address: string; readonly relayTo?: string };
+type Route = {
+  readonly address: string;
+  readonly relayTo?: string;
+  /** For a request that has no field for the group. */
+  readonly group?: string;
+};
 
 /** Timeout of a GetLeader call to one member if the client has no timeout. */
 const GET_LEADER_TIMEOUT_MS = 10_000;
 /** A member that takes longer to connect is called through another one. */
 const PROBE_TIMEOUT_MS = 1_000;
+const RESERVATIONS_PER_PAGE = 1_000;
+/** After these errors, another member may serve a read. */
+const UNAVAILABLE: ReadonlySet<string> = new Set(['EHOSTDOWN', 'ETIMEDOUT', 'UNAVAILABLE']);
 
 /**
  * Administers one group. Offers braft's CLI functions (add_peer, change_peers, ...), plus learners,
@@ -268,6 +283,29 @@ export class MembershipClient implements AsyncDisposable {
     });
   }
 
+  /**
+   * Iterates over the live reservations whose IDs start with `prefix`, in no particular order. One
+   * that exists during the whole scan is returned at least once. The timeout applies to each page.
+   */
+  async *listReservations({
+    prefix = '',
+  }: { readonly prefix?: string | undefined } = {}): AsyncGenerator<ReservationInfo, void> {
+    let pageToken = '';
+    do {
+      const request = { prefix, pageToken, pageSize: RESERVATIONS_PER_PAGE };
+      const page = await this.#withRetries(() => this.#reservationPage(request));
+      for (const { reservationId: id, ttl, keepOnExpiry, holds } of page.reservations) {
+        yield {
+          id,
+          ttlMs: ttl === undefined ? 0 : Number(ttl.seconds) * 1e3 + ttl.nanos / 1e6,
+          keepOnExpiry,
+          holds: holds.map(({ name, amount = 0n }) => ({ name, amount })),
+        };
+      }
+      pageToken = page.nextPageToken;
+    } while (pageToken !== '');
+  }
+
   close(): Promise<void> {
     this.#pool[Symbol.dispose]();
     return Promise.resolve();
@@ -275,6 +313,23 @@ export class MembershipClient implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Every member serves the list, so this tries each peer in `conf` that can be reached. */
+  async #reservationPage(request: ListRequest): Promise<ListReservationsResponse> {
+    let failure: unknown = invalid('conf: at least one peer is required');
+    const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
+    for (const address of this.#conf.map(peerAddress)) {
+      this.#pool.dropIfFailed(address);
+      try {
+        const method = AtomicServiceService.listReservations;
+        return await this.#send({ address, group: this.#group }, method, request, timeoutMs);
+      } catch (error) {
+        if (!(error instanceof MembershipError) || !UNAVAILABLE.has(error.code)) throw error;
+        failure = error;
+      }
+    }
+    throw failure;
   }
 
   async #findLeader(): Promise<PeerId> {
@@ -365,8 +420,9 @@ export class MembershipClient implements AsyncDisposable {
     return Promise.any(probes).catch(() => undefined);
   }
 
-  #metadata({ relayTo }: Route): Metadata {
+  #metadata({ relayTo, group }: Route): Metadata {
     const metadata = new Metadata();
+    if (group !== undefined) metadata.set(GROUP_METADATA, group);
     if (this.#secret !== undefined) metadata.set(SECRET_METADATA, this.#secret());
     if (relayTo !== undefined) metadata.set(RELAY_METADATA, relayTo);
     return metadata;

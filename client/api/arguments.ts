@@ -39,6 +39,8 @@ export const OPTION_NAMES = {
   read: new Set(READ),
   write: new Set(WRITE),
   create: new Set(['ttlMs', ...WRITE]),
+  rate: new Set(layoutOf('throttle').clientFields.map(({ name }) => name)),
+  reserve: new Set(['ttlMs', 'id', 'keepOnExpiry', 'renew', ...CALL]),
   sequence: new Set(['blockSize']),
   list: new Set(['prefix', 'pageToken', 'pageSize', ...CALL]),
 } as const;
@@ -62,10 +64,10 @@ const NAMES = new Map(
   }),
 );
 
-const DIALECT: Dialect = {
+export const DIALECT = {
   nameOf: (field) => field,
   error: (message) => new AtomicError('invalidArgument', message),
-};
+} satisfies Dialect;
 
 const CONSISTENCIES: ReadonlySet<string> = new Set(['linearizable', 'lease', 'member']);
 

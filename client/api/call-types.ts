@@ -6,6 +6,8 @@ export type { AddResult } from '../../proto/counters/operations/add.ts';
 export type { CompareExchangeResult } from '../../proto/counters/operations/compare-exchange.ts';
 export type { ChangeResult } from '../../proto/counters/operations/exchange.ts';
 export type { LookupResult } from '../../proto/counters/operations/get.ts';
+export type { ThrottleResult } from '../../proto/counters/operations/throttle.ts';
+export type { Hold } from '../../proto/counters/reservations.ts';
 
 /**
  * A counter's name (1 to 512 bytes of UTF-8) or its numeric ID. There is one key space: `'7'` and
@@ -52,6 +54,25 @@ export type ExchangeOptions = WriteOptions & Omit<OperationArguments<'exchange'>
 export type CreateOptions = Omit<ExchangeOptions, 'ifAbsent'>;
 export type DeleteOptions = WriteOptions & OperationArguments<'delete'>;
 export type CompareExchangeValues = OperationArguments<'compareExchange'>;
+/** A rate, and the cost of one call. */
+export type ThrottleRate = OperationArguments<'throttle'>;
+
+export type ReserveOptions = CallOptions & {
+  /** The time until the reservation expires, in whole milliseconds from 1 ms to 100 years. */
+  readonly ttlMs: number;
+  /**
+   * 1 to 512 bytes. Repeating the call with the ID and the arguments of a live reservation adds
+   * nothing, and restarts its TTL. Default: a new UUID.
+   */
+  readonly id?: string | undefined;
+  /** Keeps the amounts in the counters at expiry, instead of returning them. Default: false. */
+  readonly keepOnExpiry?: boolean | undefined;
+  /**
+   * Extends the reservation after each third of its TTL, until it is settled or released, or its
+   * signal aborts. Default: false.
+   */
+  readonly renew?: boolean | undefined;
+};
 
 export type ListOptions = CallOptions & {
   /** Selects the keys that start with this text. An ID matches by its decimal form. */

@@ -19,6 +19,7 @@ const SYNONYMS = new Map(
     min: ['minimum', 'minvalue'],
     ifAbsent: ['nx', 'ifnotexists'],
     expectedValue: ['expected'],
+    periodMs: ['period', 'interval'],
     requestId: ['idempotencykey'],
     timeoutMs: ['timeout', 'deadline'],
     key: ['name', 'id'],

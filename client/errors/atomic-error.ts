@@ -1,18 +1,19 @@
 /** Cause of a failed call. Branch on `code` and `outcome`, not on the message. */
 export type AtomicErrorCode =
-  | 'invalidArgument' // An argument or option is invalid; nothing was sent.
+  | 'invalidArgument' // An argument or option is invalid; nothing has changed.
   | 'timeout' // The deadline passed.
   | 'cancelled' // The caller's AbortSignal fired.
   | 'connectionLost' // The stream broke while the call was in progress.
   | 'lostLeadership' // The server proposed the write but does not know if it will commit.
   | 'overflow' // The result of an add would be outside int64.
-  | 'memoryFull' // A new key does not fit in the group's memory budget.
+  | 'memoryFull' // A new key or reservation does not fit in the group's memory budget.
   | 'requestIdReused' // The request ID was used with other arguments within the request window.
   | 'upgradePending' // The call needs a version that not all members run yet.
   | 'busy' // The client's queue, or the group's storage for request IDs, is full.
   | 'sessionExpired' // The exactly-once session of this write no longer exists.
   | 'lineageMismatch' // All servers belong to an unexpected cluster or lineage.
   | 'historyLost' // The group lacks a commit that this client has seen.
+  | 'reservationLost' // Only as the reason of a reservation's signal.
   | 'rejected' // The server rejected the call permanently; a retry will not help.
   | 'closed'; // The client was closed.
 

@@ -1,24 +1,44 @@
-import type { Operation } from '../../proto/counters/operation.ts';
-import { MEMORY_FULL, OVERFLOW, type ResultColumns } from '../../proto/counters/results.ts';
+import { RESERVATION_MEMORY_FULL_TEXT } from '../../proto/counters/failure.ts';
+import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
+import { mismatchOf } from '../../proto/counters/reservations.ts';
+import {
+  MEMORY_FULL,
+  MISMATCH,
+  OVERFLOW,
+  resultAt,
+  type ResultColumns,
+} from '../../proto/counters/results.ts';
 import type { MergedCall } from '../../proto/session/sender.ts';
+import { DIALECT } from '../api/arguments.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 
 /** The validated arguments of a call. It has one operation, unless it is a transaction. */
-export type Request = Pick<MergedCall, 'path' | 'transaction' | 'requestId'> & {
-  readonly operations: readonly Operation[];
+export type Request<Row extends RowOperation = Operation> = Pick<
+  MergedCall,
+  'path' | 'transaction' | 'requestId'
+> & {
+  readonly operations: readonly Row[];
 };
 
 /** Returns the error of a call whose results start at `at`, if one of them is an error. */
 export function errorOfResults(
-  { operations, transaction }: Request,
-  { statuses }: ResultColumns,
+  { operations, transaction }: Request<RowOperation>,
+  results: ResultColumns,
   at: number,
 ): AtomicError | undefined {
   for (let index = 0; index < operations.length; index++) {
-    const status = statuses[at + index];
-    if (status !== OVERFLOW && status !== MEMORY_FULL) continue;
+    const status = results.statuses[at + index];
+    if (status !== OVERFLOW && status !== MEMORY_FULL && status !== MISMATCH) continue;
+    const operation = operations[index];
+    if (status === MISMATCH) {
+      const text = operation && mismatchOf(operation, resultAt(results, at + index), DIALECT);
+      return DIALECT.error(text ?? 'the arguments do not match the reservation');
+    }
+    if (operation?.type === 'reserve') {
+      return new AtomicError('memoryFull', `holds: ${RESERVATION_MEMORY_FULL_TEXT}`);
+    }
     const where = transaction === true ? `operations[${index}]: ` : '';
-    return operationError(status, JSON.stringify(String(operations[index]?.key)), where);
+    return operationError(status, JSON.stringify(String(operation?.key)), where);
   }
   return undefined;
 }

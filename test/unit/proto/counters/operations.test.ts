@@ -7,6 +7,7 @@ import {
 } from '@bufbuild/protobuf/wkt';
 import { describe, expect, it } from '@jest/globals';
 import { AtomicClient } from '../../../../client/atomic-client.ts';
+import type { Operation } from '../../../../proto/counters/operation.ts';
 import {
   LAYOUTS,
   OPERATIONS,
@@ -16,8 +17,9 @@ import {
   type OperationType,
 } from '../../../../proto/counters/operations/table.ts';
 import { DONE } from '../../../../proto/counters/results.ts';
+import { operationOf, type Draft } from '../../../../proto/counters/validation.ts';
 import { FILE_DESCRIPTORS } from '../../../../proto/gen/descriptors.ts';
-import { responseOf } from '../../../../server/ports/grpc/counters/messages.ts';
+import { DIALECT, responseOf } from '../../../../server/ports/grpc/counters/messages.ts';
 import type { Client } from '../../../../server/ports/resp/commands/command.ts';
 import { findCommand } from '../../../../server/ports/resp/commands/table.ts';
 
@@ -29,6 +31,7 @@ const REDIS_COMMANDS: Readonly<Record<OperationType, string>> = {
   compareExchange: 'set a 2 ifeq 1',
   delete: 'del a',
   expire: 'persist a',
+  throttle: 'cl.throttle a 4 1 60',
 };
 
 const PROTO = fromBinary(
@@ -55,10 +58,18 @@ function methodOf(type: OperationType): string {
   return type.charAt(0).toUpperCase() + type.slice(1);
 }
 
+/** Some properties of a result appear only with an optional field. */
+function withAllFields(type: OperationType): Operation {
+  const draft: Draft = { type, key: 'a' };
+  for (const { name, kind } of layoutOf(type).clientFields) draft[name] = kind === 'boolean' || 1;
+  return operationOf(draft, DIALECT);
+}
+
 describe('the table of operations', () => {
   it('has every definition, under its type', () => {
     const types = Object.keys(OPERATIONS);
-    const files = [...types.map((type) => wordsOf(type, '-')), 'define', 'layout', 'table'];
+    const own = [...OPERATION_TYPES, 'count'].map((type) => wordsOf(type, '-'));
+    const files = [...own, 'reservation-rows', 'define', 'layout', 'table'];
     expect(readdirSync('proto/counters/operations').sort()).toEqual(
       files.map((name) => `${name}.ts`).sort(),
     );
@@ -105,9 +116,10 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
       boolean: 'optional BOOL',
       object: DURATION,
     };
-    const response = responseOf(type, { status: DONE, value: 1n, exists: true, ttlMs: 1 });
+    const result = { status: DONE, value: 1n, exists: true, ttlMs: 1 };
+    const response = responseOf(withAllFields(type), result);
     const expected = Object.entries(response)
-      .filter(([name]) => name !== 'ttlMs')
+      .filter(([name]) => !name.endsWith('Ms'))
       .map(([name, value]) => [name, types[typeof value] ?? typeof value]);
     expect(fieldsOf(`${method}Response`)).toEqual(Object.fromEntries(expected));
   });

@@ -1,0 +1,244 @@
+import { performance } from 'node:perf_hooks';
+import { extendOperations, type ReserveResult } from '../proto/counters/reservations.ts';
+import { DIALECT } from './api/arguments.ts';
+import type { CallOptions, Int64 } from './api/call-types.ts';
+import { AtomicError } from './errors/atomic-error.ts';
+
+/** One amount for all keys of a reservation, or one for each. */
+export type Amounts = Int64 | readonly Int64[];
+
+type Dependencies = {
+  readonly client: {
+    settle(id: string, amounts: Amounts, options?: CallOptions): Promise<boolean>;
+    extend(id: string, ttlMs: number, options?: CallOptions): Promise<boolean>;
+  };
+  /** The client calls these functions when it is closed. */
+  readonly onClose: Set<() => void>;
+};
+
+type Terms = ReserveResult & {
+  readonly id: string;
+  readonly amounts: readonly Int64[];
+  readonly ttlMs: number;
+  readonly renew: boolean;
+  /** The monotonic time before the first attempt. The TTL cannot have started earlier. */
+  readonly sentAt: number;
+};
+
+/** The rest of a TTL is the margin for a late timer and for a leader whose clock runs fast. */
+const TRUSTED_SHARE = 0.9;
+/** The leader rounds group time down to this unit. */
+const STAMP_MS = 1;
+const RENEWALS_PER_TTL = 3;
+const RETRIES_PER_TTL = 10;
+/** Largest delay that `setTimeout` supports. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
+
+/**
+ * The result of `AtomicClient.reserve`. Declare it with `await using`, or call `release()` in a
+ * `finally` block. Its timers do not keep the process alive.
+ */
+export class Reservation implements AsyncDisposable {
+  /** False if a key would exceed its maximum. Nothing is held then, and the methods do nothing. */
+  readonly applied: boolean;
+  /** With this ID, any client of the group can `settle` or `extend` the reservation. */
+  readonly id: string;
+  /** The value of each key after `reserve`, including all held amounts. */
+  readonly values: readonly bigint[];
+  /** The position of the key that would exceed its maximum, from 0, or undefined if none would. */
+  readonly failedIndex: number | undefined;
+
+  readonly #deps: Dependencies;
+  readonly #terms: Terms;
+  readonly #lost = new AbortController();
+  readonly #expiry = new Alarm();
+  readonly #renewal = new Alarm();
+  /** False once the signal has fired, or the holder has begun to end the reservation. */
+  #isWatched = true;
+  #hasEnded: boolean;
+  /** What `release` settles: nothing, until `settle` shows that the work was done. */
+  #owed: Amounts = 0n;
+  #settling: Promise<unknown> | undefined;
+  #ttlMs: number;
+  /** Extensions that are in progress or have an unknown outcome. Any of them may be applied last. */
+  #extensionsInDoubt = 0;
+  /** The shortest TTL since no extension was in doubt. */
+  #shortestTtlMs: number;
+
+  /** Use `AtomicClient.reserve`. */
+  constructor(deps: Dependencies, terms: Terms) {
+    this.applied = terms.applied;
+    this.id = terms.id;
+    this.values = terms.values;
+    this.failedIndex = terms.failedIndex;
+    this.#deps = deps;
+    this.#terms = terms;
+    this.#hasEnded = !terms.applied;
+    this.#ttlMs = this.#shortestTtlMs = terms.ttlMs;
+    if (terms.applied) {
+      deps.onClose.add(this.#onClose);
+      this.#confirm(terms.sentAt);
+    } else {
+      this.#lose('was not made; check `applied` first');
+    }
+  }
+
+  /**
+   * Aborts before the reservation can have expired: after 90 % of the TTL, counted from the start of
+   * the last successful `reserve` or `extend`. It also aborts if an extension finds the reservation
+   * gone, if the client is closed, and if `applied` is false. It no longer aborts once `settle` or
+   * `release` was called. Its reason is an `AtomicError` with the code `reservationLost`.
+   */
+  get signal(): AbortSignal {
+    // Synchronous work may have kept the timer from firing.
+    if (performance.now() >= this.#expiry.at) this.#onExpiry();
+    return this.#lost.signal;
+  }
+
+  /**
+   * Replaces the held amounts with the actual ones, which no maximum limits, and ends the
+   * reservation and its renewal.
+   *
+   * @param amounts - one for all keys, or one for each. Each is at least 0.
+   * @returns false if the reservation had expired or ended, so that this call changed nothing.
+   * @throws AtomicError. `release` then repeats the call, or keeps the reserved amounts if these
+   * were invalid.
+   */
+  settle(amounts: Amounts, options?: CallOptions): Promise<boolean> {
+    const settled = this.#settle(amounts, options);
+    this.#settling = Promise.allSettled([this.#settling, settled]).then(() => undefined);
+    return settled;
+  }
+
+  /**
+   * Ends the reservation unless it has ended, and returns the held amounts. After a failed `settle`
+   * it settles instead, because the work was done. It never rejects, so that it cannot hide another
+   * error: if the group is unreachable, the reservation expires. To see errors, use `settle(0)`.
+   */
+  async release(): Promise<void> {
+    // The previous call may still fail, and must not be overtaken.
+    const previous = this.#settling ?? Promise.resolve();
+    this.#settling = previous.then(() => this.#settleOwed()).catch(() => undefined);
+    await this.#settling;
+  }
+
+  /**
+   * Sets a new TTL in milliseconds, which counts from now. Later renewals use it too.
+   *
+   * @returns false if the reservation had expired or ended.
+   * @throws AtomicError
+   */
+  async extend(ttlMs: number, options?: CallOptions): Promise<boolean> {
+    if (this.#hasEnded) return false;
+    // An invalid TTL must not reach the timers.
+    extendOperations(this.id, ttlMs, DIALECT);
+    const sentAt = performance.now();
+    if (this.#extensionsInDoubt++ === 0) this.#shortestTtlMs = ttlMs;
+    this.#shortestTtlMs = Math.min(this.#shortestTtlMs, ttlMs);
+    this.#ttlMs = ttlMs;
+    // A shorter TTL takes effect before its response arrives.
+    this.#trustUntil(Math.min(this.#expiry.at, trustedEnd(sentAt, ttlMs)));
+    try {
+      const applied = await this.#deps.client.extend(this.id, ttlMs, options);
+      this.#extensionsInDoubt--;
+      this.#hasEnded ||= !applied;
+      if (applied) this.#confirm(sentAt);
+      else this.#lose('has expired or was settled; stop the work');
+      return applied;
+    } catch (error) {
+      if (error instanceof AtomicError && error.outcome !== 'unknown') this.#extensionsInDoubt--;
+      this.#renewAt(performance.now() + this.#shortestTtlMs / RETRIES_PER_TTL);
+      throw error;
+    }
+  }
+
+  /** Calls `release`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  async #settle(amounts: Amounts, options?: CallOptions): Promise<boolean> {
+    if (this.#hasEnded) return false;
+    this.#unwatch();
+    this.#owed = amounts;
+    const applied = await this.#deps.client.settle(this.id, amounts, options);
+    this.#hasEnded = true;
+    return applied;
+  }
+
+  async #settleOwed(): Promise<void> {
+    try {
+      await this.#settle(this.#owed);
+    } catch (error) {
+      if (!(error instanceof AtomicError) || error.code !== 'invalidArgument') throw error;
+      // The cost is not known, so the estimate is the best substitute.
+      await this.#settle(this.#terms.amounts);
+    }
+  }
+
+  /** Records that a call which started at `sentAt` has set the TTL. */
+  #confirm(sentAt: number): void {
+    this.#trustUntil(trustedEnd(sentAt, this.#shortestTtlMs));
+    this.#renewAt(sentAt + this.#shortestTtlMs / RENEWALS_PER_TTL);
+  }
+
+  #trustUntil(at: number): void {
+    if (this.#isWatched) this.#expiry.set(at, this.#onExpiry);
+  }
+
+  #renewAt(at: number): void {
+    if (!this.#isWatched || !this.#terms.renew) return;
+    // A failed extension schedules the next one, until the signal fires.
+    this.#renewal.set(at, () => void this.extend(this.#ttlMs).catch(() => undefined));
+  }
+
+  readonly #onExpiry = (): void => {
+    this.#lose('is about to expire; stop the work, and use a longer ttlMs or renew');
+  };
+
+  readonly #onClose = (): void => {
+    this.#lose('cannot be settled or extended, because the client was closed');
+  };
+
+  #lose(text: string): void {
+    if (!this.#isWatched) return;
+    this.#unwatch();
+    const message = `the reservation ${JSON.stringify(this.id)} ${text}`;
+    this.#lost.abort(new AtomicError('reservationLost', message));
+  }
+
+  #unwatch(): void {
+    this.#isWatched = false;
+    this.#expiry.clear();
+    this.#renewal.clear();
+    this.#deps.onClose.delete(this.#onClose);
+  }
+}
+
+function trustedEnd(sentAt: number, ttlMs: number): number {
+  return sentAt + ttlMs * TRUSTED_SHARE - STAMP_MS;
+}
+
+/** A timer for a time on the monotonic clock, which may be years away. */
+class Alarm {
+  at = Infinity;
+  #timer: NodeJS.Timeout | undefined;
+
+  set(at: number, fire: () => void): void {
+    clearTimeout(this.#timer);
+    this.at = at;
+    const delayMs = Math.max(0, at - performance.now());
+    const again = (): void => {
+      this.set(at, fire);
+    };
+    this.#timer = setTimeout(
+      delayMs > DELAY_MS_MAX ? again : fire,
+      Math.min(delayMs, DELAY_MS_MAX),
+    ).unref();
+  }
+
+  clear(): void {
+    clearTimeout(this.#timer);
+    this.at = Infinity;
+  }
+}

@@ -1,0 +1,167 @@
+import { performance } from 'node:perf_hooks';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { AtomicError } from '../../../client/index.ts';
+import { Reservation, type Amounts } from '../../../client/reservation.ts';
+
+const TTL_MS = 3_000;
+const DAY_MS = 86_400_000;
+const UNKNOWN = new AtomicError('timeout', 'no response', { outcome: 'unknown' });
+const never = () => new Promise<boolean>(() => undefined);
+const pass = (ms: number) => jest.advanceTimersByTimeAsync(ms);
+
+beforeEach(() => {
+  jest.useFakeTimers({ now: 0 });
+  jest.spyOn(performance, 'now').mockImplementation(() => Date.now());
+});
+
+afterEach(() => {
+  jest.restoreAllMocks();
+  jest.useRealTimers();
+});
+
+function reserved(terms: Partial<ConstructorParameters<typeof Reservation>[1]> = {}) {
+  const settle = jest.fn((_id: string, _amounts: Amounts) => Promise.resolve(true));
+  const extend = jest.fn((_id: string, _ttlMs: number) => Promise.resolve(true));
+  const onClose = new Set<() => void>();
+  const result = { applied: true, failedIndex: undefined, values: [30n, 40n] };
+  const hold = new Reservation(
+    { client: { settle, extend }, onClose },
+    { ...result, id: 'r', amounts: [30n, 40n], ttlMs: TTL_MS, renew: false, sentAt: 0, ...terms },
+  );
+  const settled = () => settle.mock.calls.map(([, amounts]) => amounts);
+  return { hold, signal: hold.signal, settle, settled, extend, onClose };
+}
+
+describe('ending a reservation', () => {
+  it('releases it once, and leaves no timer', async () => {
+    const { hold, signal, settled, onClose } = reserved({ renew: true });
+    await Promise.all([hold.release(), hold[Symbol.asyncDispose]()]);
+    expect(await hold.settle(5)).toBe(false);
+    expect(await hold.extend(TTL_MS)).toBe(false);
+    expect(settled()).toEqual([0n]);
+    expect([jest.getTimerCount(), onClose.size, signal.aborted]).toEqual([0, 0, false]);
+  });
+
+  it('does not release after a settlement, even one that was not awaited', async () => {
+    const { hold, settled } = reserved();
+    void hold.settle(7);
+    await hold.release();
+    expect(settled()).toEqual([7]);
+  });
+
+  it('repeats a failed settlement instead of releasing', async () => {
+    const { hold, settle, settled } = reserved();
+    settle.mockRejectedValueOnce(UNKNOWN);
+    const failed = expect(hold.settle([1, 2])).rejects.toBe(UNKNOWN);
+    await hold.release();
+    await failed;
+    expect(settled()).toEqual([
+      [1, 2],
+      [1, 2],
+    ]);
+  });
+
+  it('keeps the reserved amounts if the actual ones are invalid', async () => {
+    const { hold, settle, settled } = reserved();
+    const invalid = new AtomicError('invalidArgument', 'amounts[0]: NaN');
+    settle.mockRejectedValueOnce(invalid).mockRejectedValueOnce(invalid);
+    await expect(hold.settle(NaN)).rejects.toBe(invalid);
+    await hold.release();
+    expect(settled().at(-1)).toEqual([30n, 40n]);
+  });
+
+  it('does not hide the error of the block if the release fails', async () => {
+    const { hold, settle } = reserved();
+    settle.mockRejectedValue(UNKNOWN);
+    const own = new Error('the work failed');
+    const block = async () => {
+      await using _hold = hold;
+      throw own;
+    };
+    await expect(block()).rejects.toBe(own);
+  });
+
+  it('sends nothing if it was not applied', async () => {
+    const { hold, signal, settled } = reserved({ applied: false, renew: true });
+    expect(await hold.settle(1)).toBe(false);
+    await hold.release();
+    expect([settled(), jest.getTimerCount(), signal.aborted]).toEqual([[], 0, true]);
+  });
+});
+
+describe('the signal', () => {
+  it.each([TTL_MS, 100 * DAY_MS])(
+    'aborts before %d ms have passed since sending',
+    async (ttlMs) => {
+      await pass(ttlMs / 2);
+      const { signal } = reserved({ ttlMs });
+      await pass(0.39 * ttlMs);
+      expect(signal.aborted).toBe(false);
+      await pass(0.01 * ttlMs);
+      expect(signal.reason).toMatchObject({ code: 'reservationLost' });
+    },
+  );
+
+  it('is aborted when it is read after a timer was due', () => {
+    const { hold } = reserved();
+    jest.setSystemTime(TTL_MS);
+    expect(hold.signal.aborted).toBe(true);
+  });
+
+  it('counts an extension from when it was sent', async () => {
+    const { hold, signal, extend } = reserved();
+    const response = Promise.withResolvers<boolean>();
+    extend.mockReturnValueOnce(response.promise);
+    void hold.extend(10_000);
+    await pass(2_000);
+    response.resolve(true);
+    await pass(6_900);
+    expect(signal.aborted).toBe(false);
+    await pass(100);
+    expect(signal.aborted).toBe(true);
+  });
+
+  it('follows a shorter TTL before its response arrives', async () => {
+    const { hold, signal, extend } = reserved();
+    extend.mockImplementation(never);
+    void hold.extend(100);
+    await pass(90);
+    expect(signal.aborted).toBe(true);
+  });
+
+  it('allows for a shorter TTL that may still be applied', async () => {
+    const { hold, signal, extend } = reserved();
+    extend.mockRejectedValueOnce(UNKNOWN);
+    await expect(hold.extend(1_000)).rejects.toBe(UNKNOWN);
+    await hold.extend(DAY_MS);
+    await pass(900);
+    expect(signal.aborted).toBe(true);
+  });
+
+  it('ignores an invalid TTL', async () => {
+    const { hold } = reserved();
+    await expect(hold.extend(0)).rejects.toThrow(/^ttlMs: /);
+    expect(hold.signal.aborted).toBe(false);
+  });
+});
+
+describe('renewal', () => {
+  it('keeps the signal from aborting, also after a failure', async () => {
+    const { signal, extend } = reserved({ renew: true });
+    extend.mockRejectedValueOnce(UNKNOWN);
+    await pass(10 * TTL_MS);
+    expect(signal.aborted).toBe(false);
+    expect(extend).toHaveBeenCalledTimes(30);
+  });
+
+  it.each([
+    ['finds the reservation gone', () => Promise.resolve(false), TTL_MS / 3],
+    ['keeps failing', () => Promise.reject(UNKNOWN), 0.9 * TTL_MS],
+    ['gets no response', never, 0.9 * TTL_MS],
+  ])('aborts the signal and stops if it %s', async (_what, response, ms) => {
+    const { signal, extend } = reserved({ renew: true });
+    extend.mockImplementation(response);
+    await pass(ms);
+    expect([signal.aborted, jest.getTimerCount()]).toEqual([true, 0]);
+  });
+});
