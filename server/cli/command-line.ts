@@ -7,6 +7,7 @@ import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
 import { countCommand } from './commands/count.ts';
 import { dataCommands } from './commands/data.ts';
+import { reservationCommands } from './commands/reservations.ts';
 import { statusCommand } from './commands/status.ts';
 import { testCommand } from './commands/test.ts';
 import { EXIT, EXIT_CODES_HELP, describeFailure, usageText } from './exit-code.ts';
@@ -48,6 +49,7 @@ function programOf(terminal: Terminal): Command {
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
   for (const command of dataCommands(terminal)) program.addCommand(command);
+  for (const command of reservationCommands(terminal)) program.addCommand(command);
   program.addCommand(countCommand(terminal));
   program.addCommand(benchCommand(terminal));
   program.addCommand(statusCommand(terminal));

@@ -24,9 +24,10 @@ Exit codes:
   3    failed and had no effect
   4    failed and may have taken effect
   5    a condition failed and nothing changed: the counter has another value (cas, delete,
-       test), exists (exchange --if-absent) or does not exist (expire, ttl)
+       test), exists (exchange --if-absent) or does not exist (expire, ttl), or the
+       reservation does not exist (settle, extend)
   6    the history is not shown to be linearizable (bench --verify)
-  7    the result would be outside --min or --max, and nothing changed (add)
+  7    a bound or a rate would be exceeded, and nothing changed (add, reserve, throttle)
   110  timed out (test)
   130  interrupted (list), or interrupted twice
   255  failed or invalid arguments (admin, test); unexpected counter value (count)

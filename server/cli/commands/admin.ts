@@ -28,6 +28,7 @@ import { inspectCommand } from './inspect.ts';
 import { replicaText } from './replica-text.ts';
 import { listBackupsCommand } from './list-backups.ts';
 import { moveAsideCommand } from './move-aside.ts';
+import { listReservationsCommand } from './reservations.ts';
 import { restoreCommand } from './restore.ts';
 
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
@@ -238,6 +239,7 @@ export function adminCommand(terminal: Terminal): Command {
   for (const [name, command] of Object.entries(COMMANDS)) {
     admin.addCommand(commandOf(name, command, terminal));
   }
+  admin.addCommand(listReservationsCommand(terminal));
   admin.addCommand(backupCommand(terminal));
   admin.addCommand(listBackupsCommand(terminal));
   admin.addCommand(restoreCommand(terminal));

@@ -1,22 +1,14 @@
 import { Command } from 'commander';
 import type { Key } from '../../../proto/counters/operation.ts';
 import { isRead } from '../../../proto/counters/operations/table.ts';
-import type { WriteOptions } from '../../../client/api/call-types.ts';
-import { connect, DEFAULT_TIMEOUT_MS, type AtomicClient } from '../../../client/atomic-client.ts';
-import { AtomicError } from '../../../client/errors/atomic-error.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { connect, DEFAULT_TIMEOUT_MS } from '../../../client/atomic-client.ts';
+import { EXIT } from '../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../terminal.ts';
-import {
-  connectOptionsOf,
-  withCounterFlags,
-  withExactlyOnceFlags,
-  type CounterFlags,
-} from './counter-flags.ts';
-import { reportOf, ttlReportOf, ttlText, type Report } from './operation-report.ts';
-import { keyCommand, operationSyntaxes, requestId } from './operation-syntax.ts';
+import { withAction, withRequestIdFlag } from './client-action.ts';
+import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
+import { reportOf, ttlReportOf, ttlText } from './operation-report.ts';
+import { keyCommand, operationSyntaxes } from './operation-syntax.ts';
 import { parseTransaction, transactionReportOf } from './transaction.ts';
-
-type DataFlags = CounterFlags & { readonly requestId?: string };
 
 const LIST_PAGE_SIZE = 1_000;
 
@@ -76,41 +68,4 @@ function listCommand(terminal: Terminal): Command {
       terminal.setExitCode(EXIT.interrupted);
     }
   });
-}
-
-function withRequestIdFlag(command: Command): Command {
-  return command.option(
-    '--request-id <id>',
-    'repeating the command with this ID returns the first result (for 2 minutes by default)',
-    requestId,
-  );
-}
-
-/** Adds the connection flags, and an action that connects and prints the report of `run`. */
-function withAction(
-  command: Command,
-  terminal: Terminal,
-  run: (client: AtomicClient, options: WriteOptions) => Promise<Report>,
-): Command {
-  withExactlyOnceFlags(withCounterFlags(command, DEFAULT_TIMEOUT_MS), true);
-  return command.action(async () => {
-    const flags = command.opts<DataFlags>();
-    const { requestId } = flags;
-    const options = requestId === undefined ? {} : { requestId };
-    await using client = connect(connectOptionsOf(flags));
-    const { json, text, failure } = await run(client, options).catch((error: unknown) => {
-      throw requestId === undefined ? error : withRetryAdvice(error);
-    });
-    const output = flags.json === true ? jsonOf(json) : text;
-    if (output !== undefined) terminal.print(output);
-    if (failure !== undefined) throw failure;
-  });
-}
-
-function withRetryAdvice(error: unknown): unknown {
-  if (!(error instanceof AtomicError) || error.outcome !== 'unknown') return error;
-  const advice =
-    'it may have taken effect: repeat the command with the same --request-id within the ' +
-    'request window (2 minutes by default)';
-  return new CommandError(`${error.message}; ${advice}`, EXIT.unknownOutcome);
 }

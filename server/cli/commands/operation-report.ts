@@ -46,8 +46,9 @@ export function jsonResultOf(operation: Operation, result: OperationResult): obj
   return { ...json, newValue: isApplied(result) ? stored : result.oldValue };
 }
 
-/** Returns the value that the operation reports, which is the one after it or the one before. */
+/** Returns the value that the operation reports, such as the one after it or the one before. */
 export function valueOf(result: OperationResult): bigint {
+  if ('remaining' in result) return result.remaining;
   return 'value' in result ? result.value : result.oldValue;
 }
 
@@ -57,7 +58,15 @@ export function failureOf(operation: Operation, result: OperationResult): Comman
   const value = valueOf(result);
   const cause = command.explain?.(operation, value) ?? `holds ${value}`;
   const exitCode = command.failsAtBound === true ? EXIT.outOfBounds : EXIT.mismatch;
-  return new CommandError(`${keyText(operation.key)} ${cause}; nothing was changed`, exitCode);
+  const message = `${keyText(operation.key)} ${cause}; nothing was changed${retryText(result)}`;
+  return new CommandError(message, exitCode);
+}
+
+function retryText(result: OperationResult): string {
+  if (!('retryAfterMs' in result)) return '';
+  if (result.retryAfterMs === undefined) return '; no retry can succeed, so raise --burst';
+  // prettyMs would round down to a tenth of a second, and the retry would be early.
+  return `; retry in ${prettyMs(result.retryAfterMs, { hideYear: true, separateMilliseconds: true })}`;
 }
 
 function isApplied(result: OperationResult): boolean {
@@ -70,6 +79,6 @@ function keyFieldOf(key: Key): object {
   return typeof key === 'bigint' ? { id: key } : { name: key };
 }
 
-function keyText(key: Key): string {
+export function keyText(key: Key): string {
   return printableName(key.toString());
 }

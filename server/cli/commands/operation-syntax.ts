@@ -7,7 +7,7 @@ import {
   type Key,
   type Operation,
 } from '../../../proto/counters/operation.ts';
-import type { Field } from '../../../proto/counters/operations/layout.ts';
+import { findField, type Field } from '../../../proto/counters/operations/layout.ts';
 import {
   CLIENT_OPERATIONS,
   OPERATION_TYPES,
@@ -37,11 +37,6 @@ const DURATION_PART = /(\d{1,15})(ms|s|m|h|d) ?/g;
 /** The word for "no TTL", in arguments and in output. */
 export const NO_TTL = 'none';
 
-const DIALECT: Dialect = {
-  nameOf: (field) => `--${flagOf(field)}`,
-  error: (message) => new CommandError(message, EXIT.badInput),
-};
-
 /** Creates the syntax of every operation. Each can parse one command line. */
 export function operationSyntaxes(): OperationSyntax[] {
   return OPERATION_TYPES.map(syntaxOf);
@@ -56,9 +51,16 @@ function syntaxOf(type: OperationType): OperationSyntax {
     const declare = field.isPositional ? declareArgument : declareFlag;
     return { name: field.name, get: declare(command, field, help[field.name]) };
   });
+  const dialect: Dialect = {
+    nameOf: (field) =>
+      findField(layout.clientFields, field)?.isPositional === true
+        ? `<${flagOf(field)}>`
+        : `--${flagOf(field)}`,
+    error: (message) => new CommandError(message, EXIT.badInput),
+  };
   const operation = (): Operation => {
     const values = Object.fromEntries(getters.map(({ name, get }) => [name, get()]));
-    return operationOf({ ...values, type, key: command.processedArgs[0] as Key }, DIALECT);
+    return operationOf({ ...values, type, key: command.processedArgs[0] as Key }, dialect);
   };
   return { type, command, operation };
 }
@@ -90,18 +92,23 @@ export function keyCommand(name: string): Command {
   return new Command(name).argument('<key>', 'name or numeric ID of the counter', parseKey);
 }
 
-function parseKey(text: string): Key {
+export function parseKey(text: string): Key {
+  return canonicalKey(parseName(text));
+}
+
+/** Parses the name of a counter or the ID of a reservation. */
+export function parseName(text: string): string {
   const problem = checkKey(text);
   if (problem !== undefined) throw new InvalidArgumentError(`it ${problem}.`);
   // Node.js decodes invalid bytes in arguments as U+FFFD, which would merge different names.
   if (text.includes('\uFFFD')) {
     throw new InvalidArgumentError('it is not valid UTF-8 or contains U+FFFD; use another name.');
   }
-  return canonicalKey(text);
+  return text;
 }
 
 /** Parses a duration such as `500ms` or `1h30m` to milliseconds. */
-function duration(text: string): number {
+export function duration(text: string): number {
   if (text === '' || text.replace(DURATION_PART, '') !== '') {
     throw new InvalidArgumentError(
       'expected whole numbers with the units ms, s, m, h or d, such as 30s or 1h30m.',
