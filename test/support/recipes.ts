@@ -13,6 +13,10 @@ export const FIRST_OUTPUTS = {
   quota:
     'ada: allowed\nada: allowed\nada: over the user quota\n' +
     'bob: allowed\nbob: over the tenant quota\n',
+  'token-budget':
+    'ada: used 2500 tokens\nada: used 2500 tokens\nada: over the user budget\n' +
+    'bob: used 2500 tokens\nbob: over the tenant budget\n',
+  'concurrency-limit': 'ran 2 of 5, running 0\n',
 };
 
 /** The result of `statusesOfTwoInstances` if the instances share their limit of five requests. */

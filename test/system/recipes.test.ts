@@ -42,6 +42,17 @@ describe('the recipes', () => {
     expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual([60n, 30n, 90n]);
   });
 
+  it('charge the real cost to both token budgets', async () => {
+    expect(await run('token-budget')).toBe(FIRST_OUTPUTS['token-budget']);
+    const tenants = await Array.fromAsync(client.list({ prefix: 'tokens:tenant:' }));
+    expect(tenants).toMatchObject([{ value: 7_500n, ttlMs: expect.any(Number) }]);
+  });
+
+  it('run two jobs at once, and return their slots', async () => {
+    expect(await run('concurrency-limit')).toBe(FIRST_OUTPUTS['concurrency-limit']);
+    expect(await client.lookup('running:exports')).toMatchObject({ exists: false });
+  });
+
   it('share one rate limit between two web servers', async () => {
     const statuses = await statusesOfTwoInstances(commandOf('rate-limit'), cluster.conf);
     expect(statuses).toEqual(SHARED_LIMIT);

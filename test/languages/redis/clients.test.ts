@@ -2,7 +2,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { RESP_TYPES, createClient } from 'redis';
-import { SHARED_LIMIT, runRecipe, statusesOfTwoInstances } from '../../support/recipes.ts';
+import {
+  FIRST_OUTPUTS,
+  SHARED_LIMIT,
+  runRecipe,
+  statusesOfTwoInstances,
+} from '../../support/recipes.ts';
 import { requires } from '../../support/requires.ts';
 import { referenceFolder } from '../../support/resp/reference-programs.ts';
 import { djangoInterpreter, run } from '../programs.ts';
@@ -112,6 +117,15 @@ describe('the examples', () => {
     const program = [await djangoInterpreter(), 'examples/django/main.py'];
     const statuses = await statusesOfTwoInstances(['env', environment, ...program], '');
     expect(statuses).toEqual(SHARED_LIMIT);
+  });
+
+  requires('python3')('redis-py reserves and settles a token budget', async () => {
+    const environment = `REDIS_URL=${await followerUrl()}`;
+    const program = [await djangoInterpreter(), 'examples/python-redis/main.py'];
+    const output = await runRecipe(['env', environment, ...program], '');
+    expect(output).toBe(FIRST_OUTPUTS['token-budget']);
+    const tenants = await Array.fromAsync(group.counters.list({ prefix: 'tokens:tenant:' }));
+    expect(tenants).toMatchObject([{ value: 7_500n, ttlMs: expect.any(Number) }]);
   });
 
   it('ioredis counts and applies a rate limit', async () => {
