@@ -7,7 +7,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { status } from '@grpc/grpc-js';
 import { connect } from '../../client/index.ts';
-import { MaintenanceServiceService as Maintenance } from '../../proto/gen/atomic/v1/atomic.ts';
+import {
+  AtomicServiceService as Counters,
+  MaintenanceServiceService as Maintenance,
+} from '../../proto/gen/atomic/v1/atomic.ts';
 import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService as Cli } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService as Raft } from '../../proto/gen/raft/v1/raft.ts';
@@ -112,7 +115,8 @@ describe('an error that quotes its input', () => {
 describe('a caller without the secret', () => {
   const restricted = [Cli, Maintenance, MonitoringServiceService, Raft]
     .flatMap((service) => Object.values<{ path: string }>(service).map(({ path }) => path))
-    .filter((path) => path !== Cli.getLeader.path && path !== Cli.listPeers.path);
+    .filter((path) => path !== Cli.getLeader.path && path !== Cli.listPeers.path)
+    .concat(Counters.listReservations.path);
 
   it('is denied every method of administrators and peers before it sends a message', async () => {
     using caller = new Caller();
@@ -153,6 +157,18 @@ describe('a caller without the secret', () => {
     const closed = once(caller.session, 'close');
     for (let count = 0; count < 5; count++) await guess(`guess ${count}`);
     await closed;
+  });
+});
+
+describe('the list of reservations', () => {
+  it.each([
+    ['ada.test', status.OK],
+    ['app.test', status.PERMISSION_DENIED],
+  ])('ends for %s, who has the secret, with the status %d', async (name, code) => {
+    await cluster.leader();
+    using caller = new Caller({ port: PORT, tls: await certify(name) });
+    const { path } = Counters.listReservations;
+    expect(await caller.call(path, new Uint8Array(), WITH_SECRET)).toMatchObject({ code });
   });
 });
 
