@@ -1,4 +1,4 @@
-import { RESERVATION_MEMORY_FULL_TEXT } from '../../proto/counters/failure.ts';
+import { MEMORY_FULL_TEXT } from '../../proto/counters/failure.ts';
 import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
 import { mismatchOf } from '../../proto/counters/reservations.ts';
 import {
@@ -35,7 +35,7 @@ export function errorOfResults(
       return DIALECT.error(text ?? 'the arguments do not match the reservation');
     }
     if (operation?.type === 'reserve') {
-      return new AtomicError('memoryFull', `holds: ${RESERVATION_MEMORY_FULL_TEXT}`);
+      return new AtomicError('memoryFull', `holds: ${MEMORY_FULL_TEXT}`);
     }
     const where = transaction === true ? `operations[${index}]: ` : '';
     return operationError(status, JSON.stringify(String(operation?.key)), where);

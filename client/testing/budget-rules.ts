@@ -191,8 +191,9 @@ function firstOf<T>(
   items: readonly T[],
   check: (item: T) => Breach | undefined,
 ): Breach | undefined {
-  return items
-    .values()
-    .map(check)
-    .find((breach) => breach !== undefined);
+  for (const item of items) {
+    const breach = check(item);
+    if (breach !== undefined) return breach;
+  }
+  return undefined;
 }

@@ -63,9 +63,5 @@ export const STOPPING: Failure = notProposed({
 
 /** The cause and the remedy of the status MEMORY_FULL. */
 export const MEMORY_FULL_TEXT =
-  "the key is new and the group's memory budget is used up; delete keys, give them a TTL, or " +
-  'raise the memory budget';
-
-export const RESERVATION_MEMORY_FULL_TEXT =
-  "the reservation does not fit in the group's memory budget; settle reservations, delete keys, " +
-  'or raise the memory budget';
+  "the new key or reservation does not fit in the group's memory budget; delete keys, give them " +
+  'a TTL, or raise the memory budget';

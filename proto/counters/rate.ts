@@ -15,7 +15,6 @@ export type RateArguments = {
 /**
  * Computes in ticks, of which both a millisecond and a token take a whole number. While a tick is at
  * least a nanosecond, rounding the debt down to ticks recovers it exactly, so the rate never drifts.
- * With shorter ticks, each call is charged less than a nanosecond too much.
  */
 export class Rate {
   readonly #ticksPerMs: bigint;
@@ -24,10 +23,7 @@ export class Rate {
   readonly #capacityTicks: bigint;
 
   constructor({ count, periodMs, burst = count }: RateArguments) {
-    const period = BigInt(periodMs);
-    const divisor = greatestCommonDivisor(count, period);
-    this.#ticksPerMs = count / divisor;
-    this.#ticksPerToken = period / divisor;
+    [this.#ticksPerMs, this.#ticksPerToken] = ticksOf(count, BigInt(periodMs));
     this.#capacityTicks = burst * this.#ticksPerToken;
   }
 
@@ -64,6 +60,20 @@ export class Rate {
   #ticksOf(debtNs: bigint): bigint {
     return (debtNs * this.#ticksPerMs) / NANOS_PER_MS;
   }
+}
+
+/**
+ * Returns the ticks of a millisecond and of a token. If the exact ticks would be shorter than a
+ * nanosecond, it slows the rate by less than 0.0002 %, so that a burst still has all its tokens. Above
+ * a token in each nanosecond that is impossible, and each call is charged up to 1 ns too much instead.
+ */
+function ticksOf(count: bigint, periodMs: bigint): readonly [bigint, bigint] {
+  const divisor = greatestCommonDivisor(count, periodMs);
+  const nanosPerToken = (periodMs * NANOS_PER_MS) / count;
+  if (count / divisor <= NANOS_PER_MS || nanosPerToken === 0n) {
+    return [count / divisor, periodMs / divisor];
+  }
+  return [(count * nanosPerToken) / periodMs, nanosPerToken];
 }
 
 function divideUp(dividend: bigint, divisor: bigint): bigint {

@@ -69,6 +69,8 @@ export class Draft implements DraftTime {
     // The stamp of the round's entry will end the same reservations.
     const { records, isComplete } = dueReservations(reservationTable, timeMs);
     if (isComplete) this.#counters.expireReservations(records);
+    counters.forgetLookups();
+    reservations.forgetLookups();
     this.#hasReleasesPending = !isComplete;
     this.#start = this.#writeOf({ bytes: new Uint8Array(0), count: 0 }, 0);
   }
@@ -81,8 +83,11 @@ export class Draft implements DraftTime {
   /** Whether something was read as expired that the applied state still has; see ADR 11. */
   get needsStamp(): boolean {
     const { table, reservationTable } = this.#counters;
-    const lastExpiryMs = Math.max(table.lastExpiryMs, reservationTable.lastExpiryMs);
-    return lastExpiryMs > this.#appliedTimeMs || this.#start.reservationMark > 0;
+    const hasEndedReservations = this.#start.reservationMark > 0;
+    return [table, reservationTable].some(
+      ({ lastExpiryMs, hasReadChange }) =>
+        lastExpiryMs > this.#appliedTimeMs || (hasEndedReservations && hasReadChange),
+    );
   }
 
   /**

@@ -53,7 +53,7 @@ export class Expiry {
     groupClock.now();
     const term = this.#sweepingTerm();
     if (term === undefined) return Infinity;
-    if (this.#deps.stateMachine.state.hasReleasesPending) this.endReservations();
+    this.endPendingReservations();
     const isDue = clock.now() - this.#sweptAt >= this.#intervalMs;
     if (isDue && this.#sweepsInFlight === 0) void this.#sweep(term);
     return Math.max(INTERVAL_MS_MIN, this.#sweptAt + this.#intervalMs - clock.now());
@@ -71,7 +71,12 @@ export class Expiry {
     }
   }
 
-  /** Commits one stamp after another while more reservations have expired than one entry ends. */
+  /** Calls `endReservations` if the last stamp has left expired reservations. */
+  endPendingReservations(): void {
+    if (this.#deps.stateMachine.state.hasReleasesPending) this.endReservations();
+  }
+
+  /** Commits a stamp, and one after another while more reservations have expired than one ends. */
   endReservations(): void {
     if (this.#isEndingReservations) return;
     this.#isEndingReservations = true;

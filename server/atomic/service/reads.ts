@@ -138,6 +138,7 @@ export class ReadBatcher {
       const failure = failureOfRead(error, leader());
       if (!CANNOT_STAMP.has(failure.reason)) for (const read of reads) read.fail(failure);
     }
+    expiry.endPendingReservations();
     // By the applied time, only reservations can be due: more of them than one entry ends.
     for (const read of reads) {
       if (!read.isFinished && this.#serve(read, stateMachine.state.timeMs) === 'due') {

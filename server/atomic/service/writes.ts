@@ -185,6 +185,7 @@ export class WriteBatcher {
   #distribute(writes: readonly PendingBatch[], results: Results): void {
     const { counts, expiry, node } = this.#deps;
     const position = node.commitPosition();
+    expiry.endPendingReservations();
     let at = 0;
     for (const write of writes) {
       const columns = results.columns(at, write.load.operations);

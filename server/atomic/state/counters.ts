@@ -144,9 +144,13 @@ export class Counters<Table extends RecordTable = KeyTable> {
     for (const record of records) this.#reservations.expire(record);
   }
 
-  /** Whether the result of a row could depend on an amount that a reservation holds. */
+  /**
+   * Whether rows must wait while expired reservations remain: their result could depend on a held
+   * amount, or they add a reservation, which could make the wait of the others endless.
+   */
   touchesHolds({ bytes }: Rows): boolean {
     for (const row = new RowReader(bytes); row.next();) {
+      if (row.layout.type === 'reserve') return true;
       if (WITHOUT_COUNTER.has(row.layout.type)) continue;
       this.#current.find(row);
       if (this.#current.holds > 0) return true;

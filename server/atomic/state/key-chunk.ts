@@ -16,6 +16,8 @@ const ARENA_RATIO_MAX = 1.5;
 const ARENA_SPARE_WORDS = 32;
 /** `sortedSlots` packs a hash and a slot into the 53 bits of a double. */
 const SLOT_RANGE = 2 ** 21;
+/** `expiredSlots` skips blocks of 2^4 slots in which nothing has expired. */
+const BLOCK_SHIFT = 4;
 
 /**
  * Returns the logical size in bytes of `records` records of `words` words in total: the most that
@@ -57,6 +59,8 @@ export class KeyChunk {
   /** Pairs of a key's hash and its record's offset in `words`. */
   readonly #slots: Int32Array;
   #end = NO_RECORD + 1;
+  /** Like `earliestExpiry`, for each block of slots. It exists once `expiredSlots` has needed it. */
+  #blockExpiries: Float64Array | undefined;
 
   private constructor({ depth, version, slots, words }: Shape) {
     this.depth = depth;
@@ -119,22 +123,24 @@ export class KeyChunk {
     let slot = hash & mask;
     while (this.recordAt(slot) !== NO_RECORD) slot = (slot + 1) & mask;
     this.#setSlot(slot, hash, this.#end);
-    const length = this.write(this.#end, words, at);
+    const length = this.write(slot, words, at);
     this.#end += length;
     this.liveWords += length;
     this.count++;
   }
 
-  /** Copies a record to the offset `to` and returns its length in words. */
-  write(to: number, words: Int32Array, at: number): number {
+  /** Copies a record over that of a slot, and returns its length in words. */
+  write(slot: number, words: Int32Array, at: number): number {
     const length = recordEnd(words, at) - at;
     const arena = this.words;
+    const to = this.recordAt(slot);
     if (at + length > words.length || to === NO_RECORD || to + length > arena.length) {
       fail(`cannot copy ${length} words from ${at} of ${words.length} to ${to} of ${arena.length}`);
     }
     for (let offset = 0; offset < length; offset++) arena[to + offset] = words[at + offset] ?? 0;
     const expiresAt = expiryOf(words, at);
     if (expiresAt !== NEVER && expiresAt < this.earliestExpiry) this.earliestExpiry = expiresAt;
+    this.#coverInBlock(slot);
     return length;
   }
 
@@ -155,9 +161,41 @@ export class KeyChunk {
       const hash = this.hashAt(next);
       if (((next - hash) & mask) < ((next - hole) & mask)) continue;
       this.#setSlot(hole, hash, this.recordAt(next));
+      this.#coverInBlock(hole);
       hole = next;
     }
     this.#setSlot(hole, 0, NO_RECORD);
+  }
+
+  /**
+   * Generates the slots whose records are expired at `timeMs`, in the order of the layout. If it runs
+   * to the end, it also makes `earliestExpiry` as late as it can. The chunk must not change meanwhile.
+   */
+  *expiredSlots(timeMs: number): Generator<number> {
+    const blocks = (this.#blockExpiries ??= new Float64Array(
+      Math.max(1, this.slotCount >> BLOCK_SHIFT),
+    ));
+    let earliest = Infinity;
+    for (let block = 0; block < blocks.length; block++) {
+      if ((blocks[block] ?? 0) <= timeMs) {
+        const end = Math.min(this.slotCount, (block + 1) << BLOCK_SHIFT);
+        let earliestInBlock = Infinity;
+        for (let slot = block << BLOCK_SHIFT; slot < end; slot++) {
+          const expiresAt = this.#expiryAt(slot);
+          if (expiresAt <= timeMs) yield slot;
+          earliestInBlock = Math.min(earliestInBlock, expiresAt);
+        }
+        blocks[block] = earliestInBlock;
+      }
+      earliest = Math.min(earliest, blocks[block] ?? 0);
+    }
+    this.earliestExpiry = earliest;
+  }
+
+  /** Returns false if `expiredSlots` or a sweep would overlook that a slot's record has expired. */
+  tracksExpiryOf(slot: number): boolean {
+    const earliestInBlock = this.#blockExpiries?.[slot >> BLOCK_SHIFT] ?? 0;
+    return this.#expiryAt(slot) >= Math.max(this.earliestExpiry, earliestInBlock);
   }
 
   /** Returns a copy with the same slots and offsets that shares no memory with this chunk. */
@@ -226,6 +264,20 @@ export class KeyChunk {
       while (end < slots.length && this.hashAt(slots[end] ?? 0) === hash) end++;
       if (end - start > 1) slots.subarray(start, end).sort(byKey);
     }
+  }
+
+  /** Returns Infinity for a free slot, and for a record that never expires. */
+  #expiryAt(slot: number): number {
+    const at = this.recordAt(slot);
+    const expiresAt = at === NO_RECORD ? NEVER : expiryOf(this.words, at);
+    return expiresAt === NEVER ? Infinity : expiresAt;
+  }
+
+  #coverInBlock(slot: number): void {
+    const blocks = this.#blockExpiries;
+    if (blocks === undefined) return;
+    const block = slot >> BLOCK_SHIFT;
+    blocks[block] = Math.min(blocks[block] ?? 0, this.#expiryAt(slot));
   }
 
   #setSlot(slot: number, hash: number, at: number): void {

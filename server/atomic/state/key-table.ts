@@ -140,7 +140,7 @@ export class KeyTable {
     }
     if (old !== NO_RECORD && recordEnd(this.found, old) - old === length) {
       this.digest.count(this.found, old, -1);
-      this.#writableChunk().write(old, words, at);
+      this.#writableChunk().write(this.#slot, words, at);
     } else {
       this.remove();
       while (!this.#chunk.fits(length)) this.#grow(length);
@@ -181,21 +181,24 @@ export class KeyTable {
    * table must not change meanwhile.
    */
   *expired(timeMs: number): Generator<Int32Array> {
-    if (timeMs < this.#earliestExpiry) return;
-    let earliest = Infinity;
-    for (const chunk of this.chunks()) {
-      if (chunk.earliestExpiry <= timeMs) {
-        for (const at of expiredIn(chunk, timeMs))
-          yield chunk.words.slice(at, recordEnd(chunk.words, at));
+    for (const chunk of this.#chunksExpiringBy(timeMs)) {
+      const { words } = chunk;
+      const order = (first: number, second: number): number =>
+        (chunk.hashAt(first) >>> 0) - (chunk.hashAt(second) >>> 0) ||
+        compareKeys(words, chunk.recordAt(first), words, chunk.recordAt(second));
+      for (const slot of [...chunk.expiredSlots(timeMs)].sort(order)) {
+        const at = chunk.recordAt(slot);
+        yield words.slice(at, recordEnd(words, at));
       }
-      earliest = Math.min(earliest, chunk.earliestExpiry);
     }
-    this.#earliestExpiry = earliest;
   }
 
   /** Whether a record is expired at `timeMs`. */
   hasExpired(timeMs: number): boolean {
-    return timeMs >= this.#earliestExpiry && this.expired(timeMs).next().done !== true;
+    for (const chunk of this.#chunksExpiringBy(timeMs)) {
+      if (chunk.expiredSlots(timeMs).next().done !== true) return true;
+    }
+    return false;
   }
 
   /** Generates the chunks in order, starting with the one that holds the position `from`. */
@@ -219,6 +222,20 @@ export class KeyTable {
         this.#protectedVersion = Math.max(0, ...this.#frozen);
       },
     };
+  }
+
+  /** Generates the chunks that may have an expired record, and then updates `#earliestExpiry`. */
+  *#chunksExpiringBy(timeMs: number): Generator<KeyChunk> {
+    if (timeMs < this.#earliestExpiry) return;
+    let earliest = Infinity;
+    let previous: KeyChunk | undefined;
+    for (const chunk of this.#directory) {
+      if (chunk === previous) continue;
+      previous = chunk;
+      if (chunk.earliestExpiry <= timeMs) yield chunk;
+      earliest = Math.min(earliest, chunk.earliestExpiry);
+    }
+    this.#earliestExpiry = earliest;
   }
 
   #removeSlot(slot: number): void {
@@ -296,25 +313,6 @@ export class KeyTable {
     }
     this.#chunk = this.#chunkOf(this.#hash);
   }
-}
-
-/** Returns the offsets of the expired records in order, and makes `earliestExpiry` exact. */
-function expiredIn(chunk: KeyChunk, timeMs: number): number[] {
-  const { words } = chunk;
-  const slots: number[] = [];
-  let earliest = Infinity;
-  for (let slot = 0; slot < chunk.slotCount; slot++) {
-    const at = chunk.recordAt(slot);
-    const expiresAt = at === NO_RECORD ? NEVER : expiryOf(words, at);
-    if (expiresAt === NEVER) continue;
-    earliest = Math.min(earliest, expiresAt);
-    if (expiresAt <= timeMs) slots.push(slot);
-  }
-  chunk.earliestExpiry = earliest;
-  const order = (first: number, second: number): number =>
-    (chunk.hashAt(first) >>> 0) - (chunk.hashAt(second) >>> 0) ||
-    compareKeys(words, chunk.recordAt(first), words, chunk.recordAt(second));
-  return slots.sort(order).map((slot) => chunk.recordAt(slot));
 }
 
 /** Returns the first position after the chunk that holds `position`. */

@@ -28,6 +28,8 @@ export class TableOverlay implements RecordTable {
   found: Int32Array;
   /** The latest expiry time of the base's records that were looked up, up to `timeMs`. */
   lastExpiryMs = 0;
+  /** Whether a key was looked up that the overlay had changed. */
+  hasReadChange = false;
   readonly #base: KeyTable;
   readonly #timeMs: number;
   readonly #journal: Change[] = [];
@@ -71,6 +73,7 @@ export class TableOverlay implements RecordTable {
     this.#id = this.#idOf(words);
     const change = this.#latest.get(this.#id);
     if (change !== undefined) {
+      this.hasReadChange = true;
       this.found = change.words;
       this.#foundAt = change.isRemoval ? NO_RECORD : RECORD_AT;
       return this.#foundAt;
@@ -89,6 +92,12 @@ export class TableOverlay implements RecordTable {
   remove(): void {
     const at = this.#foundAt;
     if (at !== NO_RECORD) this.#record(this.found, at, true);
+  }
+
+  /** Resets `lastExpiryMs` and `hasReadChange`. */
+  forgetLookups(): void {
+    this.lastExpiryMs = 0;
+    this.hasReadChange = false;
   }
 
   /** Undoes the changes since `mark`. */

@@ -2,7 +2,7 @@ import type { AtomicState } from './atomic-state.ts';
 import { TableDigest, combinedHash, type StateScalars } from './digest.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { POSITIONS } from './key-table.ts';
-import { NEVER, expiryOf, recordEnd } from './record.ts';
+import { recordEnd } from './record.ts';
 import { SessionDigest } from './session.ts';
 
 /** The state in memory has changed without a log entry. */
@@ -92,7 +92,7 @@ export class TableVerifier {
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const at = chunk.recordAt(slot);
       if (at === NO_RECORD) continue;
-      if (!isValidRecord(chunk, at)) throw this.#error('a record does not match its chunk');
+      if (!isValidRecord(chunk, slot)) throw this.#error('a record does not match its chunk');
       digest.count(chunk.words, at, 1);
       // Comparing a sum is several times faster than hashing every key again.
       digest.countIndexed(chunk.hashAt(slot), 1);
@@ -119,8 +119,7 @@ export class TableVerifier {
 }
 
 /** Returns true if a record lies within its chunk, and a sweep would not miss it. */
-function isValidRecord({ words, earliestExpiry }: KeyChunk, at: number): boolean {
-  if (at < 0 || recordEnd(words, at) > words.length) return false;
-  const expiresAt = expiryOf(words, at);
-  return expiresAt === NEVER || expiresAt >= earliestExpiry;
+function isValidRecord(chunk: KeyChunk, slot: number): boolean {
+  const at = chunk.recordAt(slot);
+  return at >= 0 && recordEnd(chunk.words, at) <= chunk.words.length && chunk.tracksExpiryOf(slot);
 }

@@ -32,7 +32,13 @@ const REMEMBERED = 3;
 const RATES = [
   { key: 'rate/slow', count: 3n, periodMs: 2_000, burst: undefined, unit: 1n },
   { key: 'rate/fast', count: 7n, periodMs: 3, burst: 4_000n, unit: 1_000n },
-  { key: 'rate/fine', count: 10_000_019n, periodMs: 5_000, burst: 3_000_001n, unit: 1_000_001n },
+  {
+    key: 'rate/fine',
+    count: 10_000_000_019n,
+    periodMs: 5_000,
+    burst: 3_000_000_001n,
+    unit: 1_000_000_001n,
+  },
 ] as const;
 
 /** Generates the reservations and throttles of one client. */

@@ -18,7 +18,7 @@ import type { CounterService } from '../../../../proto/counters/service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import {
-  RESERVATION_MEMORY_FULL_TEXT,
+  MEMORY_FULL_TEXT,
   exhausted,
   invalid,
   type Failure,
@@ -137,7 +137,7 @@ function onReservation<Request extends { readonly requestId: string }>(
       const first = resultAt(columns, 0);
       const mismatch = operations[0] && mismatchOf(operations[0], first, DIALECT);
       if (mismatch !== undefined) return invalid(mismatch);
-      if (first.status === MEMORY_FULL) return exhausted('ENOSPC', RESERVATION_MEMORY_FULL_TEXT);
+      if (first.status === MEMORY_FULL) return exhausted('ENOSPC', MEMORY_FULL_TEXT);
       return toResponse(operations.map((_, index) => resultAt(columns, index)));
     });
     service.write({ batch, deadline, seen, succeeded, failed });

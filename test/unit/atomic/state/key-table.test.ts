@@ -116,6 +116,32 @@ describe('KeyTable', () => {
     fc.assert(property, { numRuns: 8 });
   });
 
+  it.each([
+    ['spread', KEYED],
+    ['clustered', CLUSTERED],
+  ])('finds exactly the expired records between writes and removals: %s hashes', (_, hashing) => {
+    const table = new KeyTable(hashing);
+    const model = new Map<string, number>();
+    const draws = fc.sample(fc.noBias(fc.tuple(fc.nat(4_000), fc.nat(100))), 20_000);
+    for (const [step, [number, ttlMs]] of draws.entries()) {
+      const timeMs = 1 + Math.floor(step / 100);
+      const name = `key${number}`;
+      table.set(recordOf(name, 0, timeMs + ttlMs));
+      model.set(name, timeMs + ttlMs);
+      if (step % 100 !== 99) continue;
+      const due = [...model].filter(([, at]) => at <= timeMs).map(([key]) => key);
+      expect(table.hasExpired(timeMs)).toBe(due.length > 0);
+      const expired = [...table.expired(timeMs)];
+      expect(expired.map((record) => keyText(record, 0)).sort()).toEqual(due.sort());
+      for (const record of expired) {
+        table.find(record);
+        table.remove();
+        model.delete(keyText(record, 0));
+      }
+      expect(table.hasExpired(timeMs)).toBe(false);
+    }
+  });
+
   it('sorts IDs by hash and then as unsigned numbers', () => {
     const hashing: Hashing = {
       ofKey: (words, at) => (int64At(words, at + KEY_AT) % 2n === 0n ? 7 : KEYED.ofKey(words, at)),

@@ -19,6 +19,7 @@ import { RowError, parseRows } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { LINKED } from '../../../../proto/counters/rows.ts';
 import type { Dialect } from '../../../../proto/counters/validation.ts';
+import { Draft } from '../../../../server/atomic/service/draft.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
 
@@ -179,6 +180,19 @@ describe('a reservation', () => {
   });
 });
 
+it.each<[string, RowOperation[], boolean]>([
+  ['its key', [{ type: 'get', key: 'k' }], true],
+  ['its ID', extendOperations('due', 9, DIALECT), true],
+  ['a key with a live reservation', [{ type: 'get', key: 'j' }], false],
+])('a draft that has ended a reservation and reads %s needs a stamp: %#', (_, rows, needsStamp) => {
+  const group = new Group();
+  group.reserve('due', [on('k')]);
+  group.reserve('live', [on('j')], { ttlMs: 900 });
+  const draft = new Draft(group.state, { timeMs: 100, wallTimeMs: 0 });
+  draft.execute(rows);
+  expect([draft.mark, draft.needsStamp]).toEqual([0, needsStamp]);
+});
+
 describe('more expired reservations than one entry ends', () => {
   const COUNT = 2 * ENTRY_HOLDS_MAX + 5;
 
@@ -198,6 +212,13 @@ describe('more expired reservations than one entry ends', () => {
     expect(group.state.read(encodeRows([{ type: 'get', key: 'k' }]), 0).isDue).toBe(true);
     expect(group.write([increment('other')])[0]?.status).toBe(DONE);
     expect(group.write(all, { writeId, requestId: 'x' })[0]?.status).toBe(DONE);
+  });
+
+  it('delay new reservations, so that the wait ends, but not the end of a live one', () => {
+    const group = crowded();
+    expect(group.reserve('new', [on('other')]).status).toBe(RELEASE_PENDING);
+    expect(group.settle('unknown', 1n)).toBe(NOT_APPLIED);
+    expect(group.reserve('new', [on('other')]).status).toBe(DONE);
   });
 
   it('end in the same order at a member that has loaded a snapshot', async () => {

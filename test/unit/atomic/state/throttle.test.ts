@@ -61,6 +61,20 @@ describe('throttle', () => {
     expect(log.tick()).toBe(1);
   });
 
+  it.each([1_234_567n, 86_399_999_999n, 86_399_999_999_999n])(
+    'admits the whole burst at %d a day, whose interval is no whole number of nanoseconds',
+    (count) => {
+      const results = take(
+        new StateLog().configure(),
+        { count, periodMs: DAY_MS, burst: 5n },
+        1n,
+        6,
+      );
+      expect(results.map(({ remaining }) => remaining)).toEqual([4n, 3n, 2n, 1n, 0n, 0n]);
+      expect(results.filter(({ applied }) => applied)).toHaveLength(5);
+    },
+  );
+
   it('charges a rate and a quota together or not at all', () => {
     const log = new StateLog().configure();
     const rate: Operation = { type: 'throttle', key: 'k', count: 2n, periodMs: 1_000, cost: 1n };

@@ -4,6 +4,7 @@ import {
   historyFromJson,
   HistoryRecorder,
   historyToJson,
+  type CounterCall,
   type History,
   type HistoryCall,
   type HistoryOperation,
@@ -12,15 +13,15 @@ import {
 import { checkHistory } from '../../../../client/testing/verdict.ts';
 import { SimulationRandom } from '../../../simulation/random.ts';
 
-const get: HistoryCall = { kind: 'get' };
-const remove: HistoryCall = { kind: 'delete' };
-const add = (delta: bigint, options = {}): HistoryCall => ({ kind: 'add', delta, ...options });
-const set = (newValue: bigint, options = {}): HistoryCall => ({
+const get: CounterCall = { kind: 'get' };
+const remove: CounterCall = { kind: 'delete' };
+const add = (delta: bigint, options = {}): CounterCall => ({ kind: 'add', delta, ...options });
+const set = (newValue: bigint, options = {}): CounterCall => ({
   kind: 'exchange',
   newValue,
   ...options,
 });
-const expire = (ttlMs?: number): HistoryCall => ({ kind: 'expire', ttlMs });
+const expire = (ttlMs?: number): CounterCall => ({ kind: 'expire', ttlMs });
 
 const saw = (oldValue: bigint) =>
   ({ outcome: 'ok', oldValue, exchanged: true, existed: true }) as const;
