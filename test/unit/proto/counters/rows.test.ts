@@ -20,7 +20,15 @@ const ttlMs = optional(fc.integer({ min: 1, max: TTL_MS_MAX }));
 const bound = optional(int64);
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.record({ type: fc.constant('get'), key }),
-  fc.record({ type: fc.constant('add'), key, delta: int64, min: bound, max: bound, ttlMs }),
+  fc.record({
+    type: fc.constant('add'),
+    key,
+    delta: int64,
+    min: bound,
+    max: bound,
+    ttlMs,
+    saturate: fc.boolean(),
+  }),
   fc.record({ type: fc.constant('exchange'), key, value: int64, ttlMs, ifAbsent: fc.boolean() }),
   fc.record({ type: fc.constant('compareExchange'), key, expectedValue: int64, newValue: int64 }),
   fc.record({ type: fc.constant('delete'), key, expectedValue: bound }),
