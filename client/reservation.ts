@@ -30,7 +30,8 @@ const TRUSTED_SHARE = 0.9;
 /** The leader rounds group time down to this unit. */
 const STAMP_MS = 1;
 const RENEWALS_PER_TTL = 3;
-const RETRIES_PER_TTL = 10;
+/** After a failed extension, renewal waits this share of the time until the signal aborts. */
+const RETRY_SHARE = 0.25;
 /** Largest delay that `setTimeout` supports. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
@@ -100,7 +101,7 @@ export class Reservation implements AsyncDisposable {
    * reservation and its renewal.
    *
    * @param amounts - one for all keys, or one for each. Each is at least 0.
-   * @returns false if the reservation had expired or ended, so that this call changed nothing.
+   * @returns false if the reservation had expired or ended, so that this call charged nothing.
    * @throws AtomicError. `release` then repeats the call, or keeps the reserved amounts if these
    * were invalid.
    */
@@ -123,7 +124,9 @@ export class Reservation implements AsyncDisposable {
   }
 
   /**
-   * Sets a new TTL in milliseconds, which counts from now. Later renewals use it too.
+   * Sets a new TTL in milliseconds, which counts from now. Later renewals use it too. After an
+   * extension with an unknown outcome, which may still be applied, `signal` assumes that
+   * the TTL is at most that one's.
    *
    * @returns false if the reservation had expired or ended.
    * @throws AtomicError
@@ -147,7 +150,8 @@ export class Reservation implements AsyncDisposable {
       return applied;
     } catch (error) {
       if (error instanceof AtomicError && error.outcome !== 'unknown') this.#extensionsInDoubt--;
-      this.#renewAt(performance.now() + this.#shortestTtlMs / RETRIES_PER_TTL);
+      const now = performance.now();
+      this.#renewAt(now + (this.#expiry.at - now) * RETRY_SHARE);
       throw error;
     }
   }

@@ -154,6 +154,14 @@ describe('renewal', () => {
     expect(extend).toHaveBeenCalledTimes(30);
   });
 
+  it('retries within the old TTL after a longer one has failed', async () => {
+    const { hold, signal, extend } = reserved({ renew: true });
+    extend.mockRejectedValueOnce(UNKNOWN).mockRejectedValueOnce(UNKNOWN);
+    await expect(hold.extend(DAY_MS)).rejects.toBe(UNKNOWN);
+    await pass(TTL_MS);
+    expect(signal.aborted).toBe(false);
+  });
+
   it.each([
     ['finds the reservation gone', () => Promise.resolve(false), TTL_MS / 3],
     ['keeps failing', () => Promise.reject(UNKNOWN), 0.9 * TTL_MS],
