@@ -30,7 +30,7 @@ def call_the_model():
 def complete(tenant, user):
     month = datetime.now(timezone.utc).strftime("%Y-%m")
     user_key, tenant_key = f"tokens:user:{user}:{month}", f"tokens:tenant:{tenant}:{month}"
-    # A command that redis-py resends has the same ID, so it is not charged twice.
+    # A resent command has the same ID, so it is not charged twice.
     reservation = str(uuid.uuid4())
     holds = [user_key, ESTIMATE, 8_000, tenant_key, ESTIMATE, 10_000]
     multi = redis.pipeline()

@@ -38,7 +38,7 @@ const valueOf = async (name: string) => {
 };
 const invalid = (field: string) => ({
   code: status.INVALID_ARGUMENT,
-  details: expect.stringMatching(new RegExp(`^${RegExp.escape(field)}[: ]`)),
+  details: expect.stringMatching(new RegExp(`^${field.replaceAll(/[[.]/g, '\\$&')}[: ]`)),
 });
 
 describe('reservations', () => {

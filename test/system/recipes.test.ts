@@ -35,7 +35,8 @@ describe('the recipes', () => {
 
   it('charge the real cost to both token budgets', async () => {
     expect(await run('token-budget')).toBe(FIRST_OUTPUTS['token-budget']);
-    const tenants = await Array.fromAsync(client.list({ prefix: 'tokens:tenant:' }));
+    const tenants = [];
+    for await (const each of client.list({ prefix: 'tokens:tenant:' })) tenants.push(each);
     expect(tenants).toMatchObject([{ value: 7_500n, ttlMs: expect.any(Number) }]);
   });
 

@@ -139,8 +139,9 @@ describe('the client', () => {
       conf: `127.0.0.1:1,${cluster.conf}`,
       authSecretFile: secretFile(),
     });
-    const listed = await Array.fromAsync(admin.listReservations({ prefix: 'mine' }));
-    expect(listed.map(({ ttlMs }) => ttlMs > HOUR_MS / 2)).toEqual([true]);
+    const ttlsMs = [];
+    for await (const { ttlMs } of admin.listReservations({ prefix: 'mine' })) ttlsMs.push(ttlMs);
+    expect(ttlsMs.map((ttlMs) => ttlMs > HOUR_MS / 2)).toEqual([true]);
   });
 
   it('keeps the amounts at expiry if the caller chose that', async () => {
@@ -247,7 +248,7 @@ describe('the commands', () => {
   it('list the reservations only for an administrator', async () => {
     await client.reserve(one('c:held', 3n), { ...LONG, id: 'listed', keepOnExpiry: true });
     const list = 'admin list_reservations --prefix listed';
-    expect(await atomic(list)).toEqual(failed(255, /permission denied/));
+    expect(await atomic(list)).toEqual(failed(255, /authentication failed/));
     const { stdout } = await atomic(list, `--auth-secret-file=${secretFile()}`);
     expect(stdout).toMatch(/^listed\t[^\t]+\tkeep\tc:held=3\n$/);
   });

@@ -131,7 +131,8 @@ describe('the examples', () => {
     const program = [await djangoInterpreter(), 'examples/python-redis/main.py'];
     const output = await runRecipe(['env', environment, ...program], '');
     expect(output).toBe(FIRST_OUTPUTS['token-budget']);
-    const tenants = await Array.fromAsync(group.counters.list({ prefix: 'tokens:tenant:' }));
+    const tenants = [];
+    for await (const each of group.counters.list({ prefix: 'tokens:tenant:' })) tenants.push(each);
     expect(tenants).toMatchObject([{ value: 7_500n, ttlMs: expect.any(Number) }]);
   });
 
