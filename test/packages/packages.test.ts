@@ -14,7 +14,13 @@ const RAFT_BYTES_MAX = 25_000_000;
 const FIRST_PORT = 28_400;
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
 const OLDEST_NODE = oldestNodeVersion('package.json');
-const DOCUMENTS = ['README.md', 'client/README.md', 'docs/guides/counters.md', 'ARCHITECTURE.md'];
+const DOCUMENTS = [
+  'README.md',
+  'client/README.md',
+  'docs/guides/counters.md',
+  'docs/guides/reservations.md',
+  'ARCHITECTURE.md',
+];
 const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
 
 const root = new Project();

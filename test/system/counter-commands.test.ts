@@ -42,7 +42,7 @@ it('the client names an invalid page token', async () => {
 });
 
 describe('the documents', () => {
-  it.each(['README.md', 'docs/guides/counters.md'])(
+  it.each(['README.md', 'docs/guides/counters.md', 'docs/guides/reservations.md'])(
     '%s shows what its commands print',
     async (file) => {
       const examples = readFileSync(file, 'utf8').matchAll(
