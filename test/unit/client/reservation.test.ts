@@ -75,7 +75,8 @@ describe('ending a reservation', () => {
     settle.mockRejectedValue(UNKNOWN);
     const own = new Error('the work failed');
     const block = async () => {
-      await using _hold = hold;
+      await using held = hold;
+      expect(held.applied).toBe(true);
       throw own;
     };
     await expect(block()).rejects.toBe(own);
