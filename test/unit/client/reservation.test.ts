@@ -75,7 +75,8 @@ describe('ending a reservation', () => {
     settle.mockRejectedValue(UNKNOWN);
     const own = new Error('the work failed');
     const block = async () => {
-      await using _hold = hold;
+      await using held = hold;
+      expect(held.applied).toBe(true);
       throw own;
     };
     await expect(block()).rejects.toBe(own);
@@ -152,6 +153,14 @@ describe('renewal', () => {
     await pass(10 * TTL_MS);
     expect(signal.aborted).toBe(false);
     expect(extend).toHaveBeenCalledTimes(30);
+  });
+
+  it('retries within the old TTL after a longer one has failed', async () => {
+    const { hold, signal, extend } = reserved({ renew: true });
+    extend.mockRejectedValueOnce(UNKNOWN).mockRejectedValueOnce(UNKNOWN);
+    await expect(hold.extend(DAY_MS)).rejects.toBe(UNKNOWN);
+    await pass(TTL_MS);
+    expect(signal.aborted).toBe(false);
   });
 
   it.each([
