@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import { budget } from '../support/budget.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
-import { answerTo, answersTo, isUnanswered, numbersOf } from '../support/resp/answered-calls.ts';
+import { replyTo, repliesTo, isRetryable, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
 const RESERVATIONS = budget({ short: 20_000, long: 1_000_000 });
@@ -58,7 +58,7 @@ async function sendBatches(
   const senders = Array.from({ length: CONNECTIONS }, async () => {
     using client = await RawClient.connect(respPort);
     for (const batch of batches) {
-      const replies = await answersTo(client, () => requestsOf(batch));
+      const replies = await repliesTo(client, () => requestsOf(batch));
       expect(replies.filter((reply) => !expected.test(reply))).toEqual([]);
     }
   });
@@ -82,14 +82,14 @@ function expireAt(leader: ServerProcess, deadline: number): Promise<void> {
 async function allAreDue({ respPort }: ServerProcess): Promise<void> {
   using client = await RawClient.connect(respPort);
   const request = ['EXISTS', ...BATCHES.map(markerOf)];
-  while (numbersOf(await answerTo(client, request))[0] !== 0) await pause(POLL_MS);
+  while (numbersOf(await replyTo(client, request))[0] !== 0) await pause(POLL_MS);
 }
 
-/** Reserves and reads `keys` at a member, and expects that no answer includes a due amount. */
+/** Reserves and reads `keys` at a member, and expects that no reply includes a due amount. */
 async function probe({ number, respPort }: ServerProcess, keys: readonly string[]): Promise<void> {
   const ask = async (...request: readonly string[]): Promise<number[]> => {
     using client = await RawClient.connect(respPort);
-    return numbersOf(await answerTo(client, request));
+    return numbersOf(await replyTo(client, request));
   };
   const holds = keys.flatMap((key) => [key, '1', String(AMOUNT)]);
   const [[applied, ...reserved], ...read] = await Promise.all([
@@ -105,16 +105,16 @@ async function probe({ number, respPort }: ServerProcess, keys: readonly string[
 /** Increments an unaffected key until only the probes' reservations are left at the leader. */
 async function countMeanwhile(leader: ServerProcess) {
   using client = await RawClient.connect(leader.respPort);
-  const others = { answered: 0, unanswered: 0, slowestMs: 0 };
+  const others = { succeeded: 0, failed: 0, slowestMs: 0 };
   for (;;) {
     const sentAt = performance.now();
     const reply = await client.call('INCR', 'unaffected');
     others.slowestMs = Math.max(others.slowestMs, Math.round(performance.now() - sentAt));
-    if (!isUnanswered(reply)) expect(reply).toMatch(/^:\d+\r\n$/);
+    if (!isRetryable(reply)) expect(reply).toMatch(/^:\d+\r\n$/);
     if ((await cluster.metric(leader, 'atomic_reservations')) <= cluster.servers.length) {
       return { others, returnedAt: performance.now() };
     }
-    others[isUnanswered(reply) ? 'unanswered' : 'answered']++;
+    others[isRetryable(reply) ? 'failed' : 'succeeded']++;
     await pause(POLL_MS);
   }
 }
@@ -172,7 +172,7 @@ it.each([
       );
     });
     using client = await RawClient.connect(leader.respPort);
-    const values = numbersOf(await answerTo(client, ['MGET', ...keys]));
+    const values = numbersOf(await replyTo(client, ['MGET', ...keys]));
     expect(values).toEqual(keys.map(() => cluster.servers.length));
     expect(await metrics('raft_term')).toEqual(terms);
 
@@ -181,7 +181,7 @@ it.each([
       const returnedMs = Math.round(returnedAt - deadline);
       // The source of the figures in docs/reference/performance.md.
       process.stdout.write(`${JSON.stringify({ form, bytes, allDueMs, returnedMs, others })}\n`);
-      expect(others.answered).toBeGreaterThan(0);
+      expect(others.succeeded).toBeGreaterThan(0);
     }
   },
   HANG_GUARD_MS,

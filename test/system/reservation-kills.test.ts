@@ -7,7 +7,7 @@ import {
 import { SimulationRandom } from '../simulation/random.ts';
 import { budget } from '../support/budget.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
-import { answerTo, numbersOf } from '../support/resp/answered-calls.ts';
+import { replyTo, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
 const KILLS = budget({ short: 2, long: 20 });
@@ -47,7 +47,7 @@ async function finalValues(keys: readonly string[]): Promise<ReadonlyMap<string,
   await cluster.until('no key includes a held amount', async () => {
     values = [];
     for (let at = 0; at < keys.length; at += KEYS_PER_READ) {
-      const reply = await answerTo(client, ['MGET', ...keys.slice(at, at + KEYS_PER_READ)]);
+      const reply = await replyTo(client, ['MGET', ...keys.slice(at, at + KEYS_PER_READ)]);
       values.push(...numbersOf(reply));
     }
     return values.every((value) => value < HOLD_UNIT);

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { SimulationRandom } from '../../simulation/random.ts';
-import { isUnanswered, numbersOf } from '../../support/resp/answered-calls.ts';
+import { isRetryable, numbersOf } from '../../support/resp/retried-calls.ts';
 import { RawClient, encodeRequest } from '../../support/resp/raw-client.ts';
 
 export const BUDGET_KEYS = ['budget:a', 'budget:b', 'budget:c', 'budget:d', 'budget:e'];
@@ -59,7 +59,7 @@ export class ReservingCallers {
     }
   }
 
-  /** Runs jobs until the caller dies or a call is not answered. */
+  /** Runs jobs until the caller dies or a call is not succeeded. */
   async #live(client: RawClient): Promise<void> {
     while (!this.#isStopped) {
       const job = this.#newJob();
@@ -122,7 +122,7 @@ export class ReservingCallers {
 
   /**
    * Sends a command directly, through a script or in a transaction. Returns undefined if it is not
-   * answered, or if the caller dies before the reply.
+   * succeeded, or if the caller dies before the reply.
    */
   async #call(client: RawClient, request: readonly string[]): Promise<number[] | undefined> {
     const requests = inForm(this.#random.pick(FORMS) ?? 'plain', request);
@@ -132,7 +132,7 @@ export class ReservingCallers {
       return undefined;
     }
     const reply = (await client.replies(requests.length).catch(() => undefined))?.at(-1);
-    return reply === undefined || isUnanswered(reply) ? undefined : numbersOf(reply);
+    return reply === undefined || isRetryable(reply) ? undefined : numbersOf(reply);
   }
 
   #ttlMs(): string {

@@ -4,12 +4,12 @@ import { elementsOf, encodeRequest, type RawClient } from './raw-client.ts';
 const RETRY_MS = 20;
 
 /** Whether a reply reports a timeout or a lost majority, which a busy machine can always cause. */
-export function isUnanswered(reply: string): boolean {
+export function isRetryable(reply: string): boolean {
   return /^-ERR (not applied|outcome unknown): /.test(reply);
 }
 
-/** Pipelines idempotent commands, and resends all of them until none is unanswered. */
-export async function answersTo(
+/** Pipelines idempotent commands, and resends all of them until none has such an error. */
+export async function repliesTo(
   client: RawClient,
   requests: () => readonly (readonly string[])[],
 ): Promise<string[]> {
@@ -17,14 +17,14 @@ export async function answersTo(
     const encoded = requests().map(encodeRequest);
     client.write(encoded.join(''));
     const replies = await client.replies(encoded.length);
-    if (!replies.some(isUnanswered)) return replies;
+    if (!replies.some(isRetryable)) return replies;
     await pause(RETRY_MS);
   }
 }
 
-/** Resends an idempotent command until it is answered. */
-export async function answerTo(client: RawClient, request: readonly string[]): Promise<string> {
-  return (await answersTo(client, () => [request])).join('');
+/** Resends an idempotent command until it has no such error. */
+export async function replyTo(client: RawClient, request: readonly string[]): Promise<string> {
+  return (await repliesTo(client, () => [request])).join('');
 }
 
 /** Parses a RESP2 integer or bulk string, or an array of them. A null counts as 0. */
