@@ -327,6 +327,8 @@ export class AtomicClient implements AsyncDisposable {
    * Takes `cost` tokens from a bucket that holds up to `burst` and gains `count` in each `periodMs`.
    * Too few tokens are not an error: nothing changes, and the result has `applied: false` and
    * `retryAfterMs`. The key stores the state of the bucket, so use it for nothing else.
+   *
+   * @throws AtomicError `invalidArgument` if the key holds another counter, which stays unchanged.
    */
   async throttle(
     key: Key,

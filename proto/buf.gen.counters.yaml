@@ -17,5 +17,7 @@ plugins:
       - oneof=unions
       - enumsAsLiterals=true
       - outputJsonMethods=false
+      # TypeScript 7 rejects the declaration of `Exact`; see findings/ts-proto-exact-typescript-7.sh.
+      - useExactTypes=false
       - useJsTypeOverride=true
       - useOptionals=messages

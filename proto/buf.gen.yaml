@@ -17,3 +17,5 @@ plugins:
       - oneof=unions
       - enumsAsLiterals=true
       - outputJsonMethods=false
+      # TypeScript 7 rejects the declaration of `Exact`; see findings/ts-proto-exact-typescript-7.sh.
+      - useExactTypes=false

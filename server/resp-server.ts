@@ -13,6 +13,12 @@ import type { ServerFacts } from './ports/resp/commands/command.ts';
 import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
 import type { RespStats } from './ports/resp/stats.ts';
 
+/** Clients and tools try these commands and work without them. The alert ignores them too. */
+const PROBES: ReadonlySet<string> = new Set(
+  'acl client cluster command commandlog config latency memory module role sentinel slowlog'.split(
+    ' ',
+  ),
+);
 const BUG_LOG_INTERVAL_MS = 10_000;
 const LOGGED_NAME_BYTES = 64;
 
@@ -113,6 +119,7 @@ function reporters({
       traffic.warn('denied', 'denied a RESP login', peer, 'the user name or the password is wrong');
     },
     onUnsupported: (command, peer, clientName = '') => {
+      if (PROBES.has(command)) return;
       const fields = { peer, command, client: clientName.slice(0, LOGGED_NAME_BYTES) };
       const why =
         'a rate limiter that ignores the error allows every request; see docs/guides/redis.md';

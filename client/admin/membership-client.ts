@@ -5,7 +5,7 @@ import type { ReservationInfo } from '../../proto/counters/reservations.ts';
 import {
   AtomicServiceService,
   type BackupResponse,
-  type ListRequest,
+  type ListReservationsRequest,
   type ListReservationsResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import {
@@ -316,7 +316,7 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   /** Every member serves the list, so this tries each peer in `conf` that can be reached. */
-  async #reservationPage(request: ListRequest): Promise<ListReservationsResponse> {
+  async #reservationPage(request: ListReservationsRequest): Promise<ListReservationsResponse> {
     let failure: unknown = invalid('conf: at least one peer is required');
     const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
     for (const address of this.#conf.map(peerAddress)) {

@@ -40,8 +40,9 @@ export function invalidArgument(field: string, text: string): AtomicError {
  * @throws AtomicError `invalidArgument`
  */
 export function checkNames(what: string, given: unknown, known: ReadonlySet<string>): void {
-  if (typeof given !== 'object' || given === null) {
-    throw invalidArgument(what, `expected an object, got ${typeName(given)}`);
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+    const names = [...known].join(', ');
+    throw invalidArgument(what, `expected an object, got ${typeName(given)}; it takes ${names}`);
   }
   for (const name in given) {
     if (!known.has(name)) throw invalidArgument(name, `unknown in ${what}; ${remedy(name, known)}`);

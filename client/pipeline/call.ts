@@ -30,14 +30,14 @@ export function errorOfResults(
     const status = results.statuses[at + index];
     if (status !== OVERFLOW && status !== MEMORY_FULL && status !== MISMATCH) continue;
     const operation = operations[index];
+    const where = transaction === true ? `operations[${index}]: ` : '';
     if (status === MISMATCH) {
       const text = operation && mismatchOf(operation, resultAt(results, at + index), DIALECT);
-      return DIALECT.error(text ?? 'the arguments do not match the reservation');
+      return DIALECT.error(`${operation?.type === 'throttle' ? where : ''}${text ?? 'mismatch'}`);
     }
     if (operation?.type === 'reserve') {
       return new AtomicError('memoryFull', `holds: ${MEMORY_FULL_TEXT}`);
     }
-    const where = transaction === true ? `operations[${index}]: ` : '';
     return operationError(status, JSON.stringify(String(operation?.key)), where);
   }
   return undefined;

@@ -3,6 +3,7 @@
 import type { Key, RowOperation } from './operation.ts';
 import type { Arguments } from './operations/define.ts';
 import { HOLDS_MAX, type hold } from './operations/reservation-rows.ts';
+import { NOT_A_BUCKET_TEXT } from './operations/throttle.ts';
 import { DONE, MISMATCH, NOT_APPLIED, type Result } from './results.ts';
 import { operationOf, typeName, type Dialect } from './validation.ts';
 
@@ -86,8 +87,8 @@ export function reserveResult([head, ...holds]: readonly Result[]): ReserveResul
 }
 
 /**
- * Returns the cause and the remedy if the arguments of a row do not match its reservation. Such a
- * call has changed nothing.
+ * Returns the cause and the remedy if the arguments of a row do not match its reservation or its key.
+ * Such a call has changed nothing.
  */
 export function mismatchOf(
   { type }: Pick<RowOperation, 'type'>,
@@ -95,9 +96,10 @@ export function mismatchOf(
   { nameOf }: Pick<Dialect, 'nameOf'>,
 ): string | undefined {
   if (status !== MISMATCH) return undefined;
+  if (type === 'throttle') return `${nameOf('key')}: ${NOT_A_BUCKET_TEXT}`;
   return type === 'reserve'
     ? `${nameOf('id')}: a live reservation has this ID and other arguments; use a new ID`
-    : `${nameOf('amounts')}: the reservation has ${value} keys; give one amount, or one for each`;
+    : `${nameOf('amounts')}: give one amount, or one for each key; the reservation has ${value}`;
 }
 
 function countOf(name: string, elements: unknown, { nameOf, error }: Dialect): number {

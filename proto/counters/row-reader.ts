@@ -178,11 +178,7 @@ export function parseRows(
     count++;
     hasWrites ||= !row.layout.isRead;
     hasAbsoluteTimes ||= row.has(ABSOLUTE);
-    checkHeader(row, source);
-    if (row.hasName) checkName(row);
-    if ((row.fieldBits & row.layout.durationBits) !== 0) checkDurations(row, source);
-    checkOrder(row);
-    if (row.layout.boundedFields.length > 0) checkMinima(row);
+    checkRow(row, source);
     if (partsLeft > 0 || row.layout.isPart) {
       if (partsLeft-- === 0 || row.layout.type !== partType) throw misplacedPart(row);
     } else if (row.layout.parts !== undefined) {
@@ -193,6 +189,14 @@ export function parseRows(
   }
   if (partsLeft > 0) throw misplacedPart(row);
   return { bytes, count, hasWrites, hasAbsoluteTimes };
+}
+
+function checkRow(row: RowReader, source: RowSource): void {
+  checkHeader(row, source);
+  if (row.hasName) checkName(row);
+  if ((row.fieldBits & row.layout.durationBits) !== 0) checkDurations(row, source);
+  checkOrder(row);
+  if (row.layout.boundedFields.length > 0) checkMinima(row);
 }
 
 /** Returns the highest `since` of the operations in valid rows. */

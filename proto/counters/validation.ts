@@ -55,11 +55,15 @@ export function operationOf<Type extends RowType>(
   }
   if ((alwaysSetBits & ~bits) !== 0) fillInDefaults(draft, dialect);
   if (ordered !== undefined && (bits & ordered.low.bit) !== 0) checkOrder(draft, ordered, dialect);
-  const { type }: Draft<RowType> = draft;
-  const conflict = isOperationType(type) ? CLIENT_OPERATIONS[type].api.check?.(draft) : undefined;
-  if (conflict !== undefined) reject(...conflict, dialect);
+  checkCombination(draft, dialect);
   // The draft now has the fields from which this type is derived.
   return draft as unknown as Extract<RowOperation, { type: Type }>;
+}
+
+function checkCombination(draft: Draft<RowType>, dialect: Dialect): void {
+  const { type } = draft;
+  const conflict = isOperationType(type) ? CLIENT_OPERATIONS[type].api.check?.(draft) : undefined;
+  if (conflict !== undefined) reject(...conflict, dialect);
 }
 
 /** Returns the cause and the remedy if a key is invalid. Also checks its type, for JavaScript. */
@@ -133,7 +137,7 @@ function checkInt64(value: unknown, min?: bigint): string | undefined {
 function checkDuration(ms: unknown): string | undefined {
   if (typeof ms !== 'number') return `expected a number of milliseconds, got ${typeName(ms)}`;
   if (Number.isInteger(ms) && ms >= 1 && ms <= TTL_MS_MAX) return undefined;
-  return `${ms} ms is not valid; use whole milliseconds from 1 ms to 100 years, or omit it`;
+  return `${ms} ms is not valid; use whole milliseconds from 1 ms to 100 years`;
 }
 
 function checkOrder(

@@ -1,3 +1,4 @@
+import { CANCELLED } from '../../proto/counters/results.ts';
 import type { RaftError } from '../raft/index.ts';
 import {
   fail,
@@ -344,6 +345,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   ): void {
     const results = proposal?.results ?? new Results(batches.length);
     this.#state.applyStamp(stampMs);
+    if (this.#state.timeMs !== stampMs) {
+      // The writes follow from the keys at their stamp, and some of those may have expired since.
+      results.reject(0, batches.length, CANCELLED);
+      return;
+    }
     for (const [at, batch] of batches.entries()) {
       const written = executeEvaluated(this.#state, { batch, index, results, at });
       if (written === undefined) return;

@@ -30,8 +30,8 @@ const throttle = (fields: Partial<api.ThrottleRequest> = {}) => {
   const request = api.ThrottleRequest.create({ name: 't', count: 2n, period: HOUR, ...fields });
   return called<api.ThrottleResponse>((done) => rig.atomic.throttle(request, done));
 };
-const reservations = (fields: Partial<api.ListRequest> = {}) =>
-  called((done) => rig.atomic.listReservations(api.ListRequest.create(fields), done));
+const reservations = (fields: Partial<api.ListReservationsRequest> = {}) =>
+  called((done) => rig.atomic.listReservations(api.ListReservationsRequest.create(fields), done));
 const valueOf = async (name: string) => {
   const request = api.GetRequest.create({ name });
   return (await called<api.GetResponse>((done) => rig.atomic.get(request, done))).value;

@@ -18,7 +18,14 @@ export type ThrottleResult = {
   readonly resetAfterMs: number;
 };
 
-/** The result's value is the time until the bucket is full, in nanoseconds. */
+/** The cause and the remedy for the status MISMATCH. */
+export const NOT_A_BUCKET_TEXT =
+  'holds a counter, or a rate whose value or TTL was changed; use another key, or delete this one';
+
+/**
+ * The result's value is the time until the bucket is full, in nanoseconds. The status is MISMATCH if
+ * the key exists and does not expire at the time that it holds, so that no counter is overwritten.
+ */
 export const throttle = defineOperation({
   type: 'throttle',
   code: 8,

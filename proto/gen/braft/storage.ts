@@ -170,10 +170,10 @@ export const ConfigurationPBMeta: MessageFns<ConfigurationPBMeta> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ConfigurationPBMeta>, I>>(base?: I): ConfigurationPBMeta {
-    return ConfigurationPBMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ConfigurationPBMeta>): ConfigurationPBMeta {
+    return ConfigurationPBMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ConfigurationPBMeta>, I>>(object: I): ConfigurationPBMeta {
+  fromPartial(object: DeepPartial<ConfigurationPBMeta>): ConfigurationPBMeta {
     const message = createBaseConfigurationPBMeta();
     message.peers = object.peers?.map((e) => e) || [];
     message.oldPeers = object.oldPeers?.map((e) => e) || [];
@@ -284,10 +284,10 @@ export const ConfigurationExtension: MessageFns<ConfigurationExtension> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ConfigurationExtension>, I>>(base?: I): ConfigurationExtension {
-    return ConfigurationExtension.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ConfigurationExtension>): ConfigurationExtension {
+    return ConfigurationExtension.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ConfigurationExtension>, I>>(object: I): ConfigurationExtension {
+  fromPartial(object: DeepPartial<ConfigurationExtension>): ConfigurationExtension {
     const message = createBaseConfigurationExtension();
     message.learners = object.learners?.map((e) => e) || [];
     message.incarnations = object.incarnations?.map((e) => BoundMember.fromPartial(e)) || [];
@@ -366,10 +366,10 @@ export const Election: MessageFns<Election> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Election>, I>>(base?: I): Election {
-    return Election.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Election>): Election {
+    return Election.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Election>, I>>(object: I): Election {
+  fromPartial(object: DeepPartial<Election>): Election {
     const message = createBaseElection();
     message.term = object.term ?? 0;
     message.index = object.index ?? 0;
@@ -434,10 +434,10 @@ export const BoundMember: MessageFns<BoundMember> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<BoundMember>, I>>(base?: I): BoundMember {
-    return BoundMember.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BoundMember>): BoundMember {
+    return BoundMember.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BoundMember>, I>>(object: I): BoundMember {
+  fromPartial(object: DeepPartial<BoundMember>): BoundMember {
     const message = createBaseBoundMember();
     message.peer = object.peer ?? "";
     message.incarnation = object.incarnation ?? "";
@@ -512,10 +512,10 @@ export const MembershipOperation: MessageFns<MembershipOperation> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<MembershipOperation>, I>>(base?: I): MembershipOperation {
-    return MembershipOperation.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MembershipOperation>): MembershipOperation {
+    return MembershipOperation.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MembershipOperation>, I>>(object: I): MembershipOperation {
+  fromPartial(object: DeepPartial<MembershipOperation>): MembershipOperation {
     const message = createBaseMembershipOperation();
     message.id = object.id ?? "";
     message.oldPeers = object.oldPeers?.map((e) => e) || [];
@@ -569,10 +569,10 @@ export const LogPBMeta: MessageFns<LogPBMeta> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<LogPBMeta>, I>>(base?: I): LogPBMeta {
-    return LogPBMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogPBMeta>): LogPBMeta {
+    return LogPBMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogPBMeta>, I>>(object: I): LogPBMeta {
+  fromPartial(object: DeepPartial<LogPBMeta>): LogPBMeta {
     const message = createBaseLogPBMeta();
     message.firstLogIndex = object.firstLogIndex ?? undefined;
     return message;
@@ -646,10 +646,10 @@ export const StablePBMeta: MessageFns<StablePBMeta> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<StablePBMeta>, I>>(base?: I): StablePBMeta {
-    return StablePBMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<StablePBMeta>): StablePBMeta {
+    return StablePBMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<StablePBMeta>, I>>(object: I): StablePBMeta {
+  fromPartial(object: DeepPartial<StablePBMeta>): StablePBMeta {
     const message = createBaseStablePBMeta();
     message.term = object.term ?? undefined;
     message.votedfor = object.votedfor ?? undefined;
@@ -765,10 +765,10 @@ export const SnapshotMeta: MessageFns<SnapshotMeta> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SnapshotMeta>, I>>(base?: I): SnapshotMeta {
-    return SnapshotMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotMeta>): SnapshotMeta {
+    return SnapshotMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotMeta>, I>>(object: I): SnapshotMeta {
+  fromPartial(object: DeepPartial<SnapshotMeta>): SnapshotMeta {
     const message = createBaseSnapshotMeta();
     message.lastIncludedIndex = object.lastIncludedIndex ?? undefined;
     message.lastIncludedTerm = object.lastIncludedTerm ?? undefined;
@@ -860,10 +860,10 @@ export const LocalFileMeta: MessageFns<LocalFileMeta> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<LocalFileMeta>, I>>(base?: I): LocalFileMeta {
-    return LocalFileMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LocalFileMeta>): LocalFileMeta {
+    return LocalFileMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LocalFileMeta>, I>>(object: I): LocalFileMeta {
+  fromPartial(object: DeepPartial<LocalFileMeta>): LocalFileMeta {
     const message = createBaseLocalFileMeta();
     message.userMeta = object.userMeta ?? undefined;
     message.source = object.source ?? undefined;
@@ -929,10 +929,10 @@ export const LocalSnapshotPbMeta: MessageFns<LocalSnapshotPbMeta> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<LocalSnapshotPbMeta>, I>>(base?: I): LocalSnapshotPbMeta {
-    return LocalSnapshotPbMeta.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LocalSnapshotPbMeta>): LocalSnapshotPbMeta {
+    return LocalSnapshotPbMeta.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LocalSnapshotPbMeta>, I>>(object: I): LocalSnapshotPbMeta {
+  fromPartial(object: DeepPartial<LocalSnapshotPbMeta>): LocalSnapshotPbMeta {
     const message = createBaseLocalSnapshotPbMeta();
     message.meta = (object.meta !== undefined && object.meta !== null)
       ? SnapshotMeta.fromPartial(object.meta)
@@ -998,10 +998,10 @@ export const LocalSnapshotPbMeta_File: MessageFns<LocalSnapshotPbMeta_File> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<LocalSnapshotPbMeta_File>, I>>(base?: I): LocalSnapshotPbMeta_File {
-    return LocalSnapshotPbMeta_File.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LocalSnapshotPbMeta_File>): LocalSnapshotPbMeta_File {
+    return LocalSnapshotPbMeta_File.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LocalSnapshotPbMeta_File>, I>>(object: I): LocalSnapshotPbMeta_File {
+  fromPartial(object: DeepPartial<LocalSnapshotPbMeta_File>): LocalSnapshotPbMeta_File {
     const message = createBaseLocalSnapshotPbMeta_File();
     message.name = object.name ?? undefined;
     message.meta = (object.meta !== undefined && object.meta !== null)
@@ -1020,10 +1020,6 @@ export type DeepPartial<T> = T extends Builtin ? T
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 function longToNumber(int64: { toString(): string }): number {
   const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
@@ -1038,6 +1034,6 @@ function longToNumber(int64: { toString(): string }): number {
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
+  create(base?: DeepPartial<T>): T;
+  fromPartial(object: DeepPartial<T>): T;
 }

@@ -105,10 +105,10 @@ export const GetRequest: MessageFns<GetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetRequest>, I>>(base?: I): GetRequest {
-    return GetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetRequest>): GetRequest {
+    return GetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetRequest>, I>>(object: I): GetRequest {
+  fromPartial(object: DeepPartial<GetRequest>): GetRequest {
     const message = createBaseGetRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     return message;
@@ -177,10 +177,10 @@ export const ExchangeRequest: MessageFns<ExchangeRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExchangeRequest>, I>>(base?: I): ExchangeRequest {
-    return ExchangeRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExchangeRequest>): ExchangeRequest {
+    return ExchangeRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExchangeRequest>, I>>(object: I): ExchangeRequest {
+  fromPartial(object: DeepPartial<ExchangeRequest>): ExchangeRequest {
     const message = createBaseExchangeRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
@@ -264,10 +264,10 @@ export const CompareExchangeRequest: MessageFns<CompareExchangeRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CompareExchangeRequest>, I>>(base?: I): CompareExchangeRequest {
-    return CompareExchangeRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CompareExchangeRequest>): CompareExchangeRequest {
+    return CompareExchangeRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CompareExchangeRequest>, I>>(object: I): CompareExchangeRequest {
+  fromPartial(object: DeepPartial<CompareExchangeRequest>): CompareExchangeRequest {
     const message = createBaseCompareExchangeRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.expectedValue = (object.expectedValue !== undefined && object.expectedValue !== null)
@@ -378,10 +378,10 @@ export const AtomicResponse: MessageFns<AtomicResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AtomicResponse>, I>>(base?: I): AtomicResponse {
-    return AtomicResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AtomicResponse>): AtomicResponse {
+    return AtomicResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AtomicResponse>, I>>(object: I): AtomicResponse {
+  fromPartial(object: DeepPartial<AtomicResponse>): AtomicResponse {
     const message = createBaseAtomicResponse();
     message.success = object.success ?? undefined;
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
@@ -497,13 +497,9 @@ export type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
+  create(base?: DeepPartial<T>): T;
+  fromPartial(object: DeepPartial<T>): T;
 }

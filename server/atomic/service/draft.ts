@@ -80,13 +80,17 @@ export class Draft implements DraftTime {
     return this.#writes.at(-1)?.mark ?? 0;
   }
 
+  /** Whether reservations have ended in the draft that the applied state still has. */
+  get hasEndedReservations(): boolean {
+    return this.#start.reservationMark > 0;
+  }
+
   /** Whether something was read as expired that the applied state still has; see ADR 11. */
   get needsStamp(): boolean {
     const { table, reservationTable } = this.#counters;
-    const hasEndedReservations = this.#start.reservationMark > 0;
     return [table, reservationTable].some(
       ({ lastExpiryMs, hasReadChange }) =>
-        lastExpiryMs > this.#appliedTimeMs || (hasEndedReservations && hasReadChange),
+        lastExpiryMs > this.#appliedTimeMs || (this.hasEndedReservations && hasReadChange),
     );
   }
 

@@ -103,13 +103,17 @@ export class Evaluations {
     const durationMs = clock.now() - startedAt;
     if (durationMs >= SLOW_ROUND_MS) this.#rest(durationMs);
     else if (draft.wasBlocked) this.#rest(BLOCKED_REST_MS);
-    if (draft.wasBlocked) this.#deps.expiry.endReservations();
     if (draft.wasFull) this.#deps.expiry.hurry();
     const isWriting = batches.some(({ rows }) => rows !== undefined);
     const load = loadOf(batches.map(({ pending }) => pending));
     const done = isWriting
       ? this.#commit(batches, draft, term)
       : this.#confirm(batches, draft, term);
+    // The stamp is later than the draft, so it must follow the round's entry. Without it, each round
+    // would be blocked by the same reservations, or end them again.
+    if (draft.wasBlocked || (draft.hasEndedReservations && !isWriting)) {
+      this.#deps.expiry.endReservations();
+    }
     return { load, isWriting, done };
   }
 

@@ -77,8 +77,11 @@ export class ReadBatcher {
     if (term !== undefined && due.length > 0) await this.#serveAfterStamp(due, term, nowMs);
   }
 
-  /** Responds to a confirmed read, unless one of its keys should have expired by `nowMs`. */
-  #serve(read: PendingRead, nowMs: number): 'served' | 'due' {
+  /**
+   * Responds to a confirmed read, unless one of its keys should have expired by `nowMs`. That is
+   * undefined if time stands still.
+   */
+  #serve(read: PendingRead, nowMs: number | undefined): 'served' | 'due' {
     const { request } = read;
     const lost = this.#deps.positions.checkConfirmed(request.seen);
     if (lost !== undefined) {
@@ -96,16 +99,16 @@ export class ReadBatcher {
     return 'served';
   }
 
-  #serveRows(read: PendingRead, request: ReadCall, nowMs: number): 'served' | 'due' {
+  #serveRows(read: PendingRead, request: ReadCall, nowMs: number | undefined): 'served' | 'due' {
     const { node, stateMachine, counts, leader } = this.#deps;
     const { state, leaderTerm } = stateMachine;
-    const { results, hasTtl, isDue } = state.read(request.rows, nowMs);
+    const { results, hasTtl, isDue } = state.read(request.rows, nowMs ?? state.timeMs);
     if (hasTtl && leaderTerm === undefined) {
       // Only the leader knows the current group time.
       read.fail(notLeader(leader()));
       return 'served';
     }
-    if (isDue) return 'due';
+    if (isDue && nowMs !== undefined) return 'due';
     read.finish();
     counts.record(request.rows, results.statuses);
     request.succeeded(results, node.commitPosition());
@@ -136,7 +139,11 @@ export class ReadBatcher {
       await expiry.commitStamp(term, nowMs);
     } catch (error) {
       const failure = failureOfRead(error, leader());
-      if (!CANNOT_STAMP.has(failure.reason)) for (const read of reads) read.fail(failure);
+      for (const read of reads) {
+        if (!CANNOT_STAMP.has(failure.reason)) read.fail(failure);
+        else if (!read.isFinished) this.#serve(read, undefined);
+      }
+      return;
     }
     expiry.endPendingReservations();
     // By the applied time, only reservations can be due: more of them than one entry ends.

@@ -43,8 +43,8 @@ type Usage = {
 };
 
 /**
- * The replicated state: counters, reservations, request IDs, sessions, settings and the group time. The effect of
- * an entry depends only on this state and the entry, so all members reach the same state.
+ * The replicated state: counters, reservations, request IDs, sessions, settings and the group time.
+ * The effect of an entry depends only on this state and the entry, so all members reach the same state.
  */
 export class AtomicState {
   /** Undefined until the first `configure` entry, which a leader commits before any write. */
@@ -59,6 +59,8 @@ export class AtomicState {
   readonly sessions = new Sessions();
   /** Whether more reservations had expired at the last stamp than one entry may end. */
   hasReleasesPending = false;
+  /** Reservations that have expired since this member created or loaded the state. Not replicated. */
+  expiredReservations = 0;
   readonly #capacity: number;
   // The digests do not cover these fields, so a second copy reveals their corruption.
   #timeCopyMs = 0;
@@ -147,6 +149,7 @@ export class AtomicState {
     if (this.counters.reservationTable.size === 0) return;
     const { records, isComplete } = dueReservations(this.counters.reservationTable, this.timeMs);
     this.counters.expireReservations(records);
+    this.expiredReservations += records.length;
     this.hasReleasesPending = !isComplete;
   }
 

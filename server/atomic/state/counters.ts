@@ -7,6 +7,7 @@ import {
   CANCELLED,
   DONE,
   MEMORY_FULL,
+  MISMATCH,
   NOT_APPLIED,
   OVERFLOW,
   resultAt,
@@ -212,7 +213,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
       case 'get':
         return DONE;
       case 'add':
-        return row.hasField(ADD.saturate) ? this.#addSaturating(row) : this.#add(row);
+        return this.#add(row);
       case 'exchange':
         if (row.hasField(EXCHANGE.ifAbsent) && this.#current.exists) return NOT_APPLIED;
         return this.#exchange(row, EXCHANGE.value);
@@ -231,6 +232,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   #add(row: RowReader): number {
+    if (row.hasField(ADD.saturate)) return this.#addSaturating(row);
     const current = this.#current;
     const deltaAt = row.offsetOf(ADD.delta);
     const deltaHigh = readWord(row.bytes, deltaAt + 4);
@@ -310,13 +312,14 @@ export class Counters<Table extends RecordTable = KeyTable> {
       periodMs: row.duration(THROTTLE.periodMs) ?? 1,
       burst: row.int64(THROTTLE.burst),
     });
+    const isBucket = this.#isBucket();
     const debtNs = this.#reportDebt();
+    if (current.exists && !isBucket) return MISMATCH;
     if (!rate.fillsInTime) return OVERFLOW;
     if (cost === 0n) return DONE;
     const nextDebtNs = rate.take(debtNs, cost);
     if (nextDebtNs === undefined) return NOT_APPLIED;
     const expiresAt = timeMs + Rate.millisecondsOf(nextDebtNs);
-    current.holds = 0;
     current.value = BigInt(timeMs) * NANOS_PER_MS + nextDebtNs;
     const isStored = current.store(current.low, current.high, expiresAt);
     current.value = isStored ? nextDebtNs : debtNs;
@@ -324,6 +327,12 @@ export class Counters<Table extends RecordTable = KeyTable> {
     current.exists = true;
     current.expiresAt = expiresAt;
     return DONE;
+  }
+
+  /** Whether the current key expires at the time that it holds, as `throttle` leaves it. */
+  #isBucket(): boolean {
+    const { holds, expiresAt, value } = this.#current;
+    return holds === 0 && expiresAt !== NEVER && expiresAt === Rate.millisecondsOf(value);
   }
 
   /** Reports the time until the bucket is full in place of the current key's value, and returns it. */

@@ -177,16 +177,8 @@ export class KeyChunk {
     ));
     let earliest = Infinity;
     for (let block = 0; block < blocks.length; block++) {
-      if ((blocks[block] ?? 0) <= timeMs) {
-        const end = Math.min(this.slotCount, (block + 1) << BLOCK_SHIFT);
-        let earliestInBlock = Infinity;
-        for (let slot = block << BLOCK_SHIFT; slot < end; slot++) {
-          const expiresAt = this.#expiryAt(slot);
-          if (expiresAt <= timeMs) yield slot;
-          earliestInBlock = Math.min(earliestInBlock, expiresAt);
-        }
-        blocks[block] = earliestInBlock;
-      }
+      if ((blocks[block] ?? 0) <= timeMs)
+        blocks[block] = yield* this.#expiredInBlock(block, timeMs);
       earliest = Math.min(earliest, blocks[block] ?? 0);
     }
     this.earliestExpiry = earliest;
@@ -264,6 +256,18 @@ export class KeyChunk {
       while (end < slots.length && this.hashAt(slots[end] ?? 0) === hash) end++;
       if (end - start > 1) slots.subarray(start, end).sort(byKey);
     }
+  }
+
+  /** Generates the expired slots of a block, and returns its earliest expiry. */
+  *#expiredInBlock(block: number, timeMs: number): Generator<number, number> {
+    const end = Math.min(this.slotCount, (block + 1) << BLOCK_SHIFT);
+    let earliest = Infinity;
+    for (let slot = block << BLOCK_SHIFT; slot < end; slot++) {
+      const expiresAt = this.#expiryAt(slot);
+      if (expiresAt <= timeMs) yield slot;
+      earliest = Math.min(earliest, expiresAt);
+    }
+    return earliest;
   }
 
   /** Returns Infinity for a free slot, and for a record that never expires. */

@@ -1,4 +1,5 @@
-import { INT64_MAX, INT64_MIN, NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { saturatedSum } from '../../../proto/counters/operations/add.ts';
 import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
 import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import {
@@ -80,6 +81,9 @@ export function dueReservations(table: KeyTable, timeMs: number): DueReservation
   return { records, isComplete: true };
 }
 
+/** Why `reserve` has failed, and the position of the row that is the cause. */
+type Rejection = { readonly status: number; readonly index?: number };
+
 type Dependencies = {
   readonly table: RecordTable;
   readonly counter: CounterCursor;
@@ -114,16 +118,7 @@ export class Reservations {
     const fingerprint = fingerprintOfArguments(rows);
     const head = new RowReader(rows.bytes);
     head.next();
-    const existing = this.#find(head);
-    let failure: { readonly status: number; readonly index?: number } | undefined;
-    if (existing === undefined || this.#hasExpired(existing)) {
-      const start = this.#undo.begin();
-      if (existing !== undefined) this.expire(existing);
-      failure = this.#create(head, fingerprint);
-      this.#undo.end(start, failure === undefined ? 'keep' : 'undo');
-    } else if (numberAt(existing, valueAt(existing, 0) + FINGERPRINT_AT) !== fingerprint) {
-      failure = { status: MISMATCH };
-    }
+    const failure = this.#reserveOnce(head, fingerprint);
     const status = failure?.status ?? DONE;
     for (let part = new RowReader(rows.bytes), index = 0; part.next(); index++) {
       const hasStatus = failure === undefined || index === 0 || index === failure.index;
@@ -168,8 +163,22 @@ export class Reservations {
     this.#end(record, keepsAmounts(record) ? undefined : [0n]);
   }
 
+  /** Makes the reservation, unless its ID is live. */
+  #reserveOnce(head: RowReader, fingerprint: number): Rejection | undefined {
+    const existing = this.#find(head);
+    if (existing !== undefined && !this.#hasExpired(existing)) {
+      const isRepeated = numberAt(existing, valueAt(existing, 0) + FINGERPRINT_AT) === fingerprint;
+      return isRepeated ? undefined : { status: MISMATCH };
+    }
+    const start = this.#undo.begin();
+    if (existing !== undefined) this.expire(existing);
+    const failure = this.#create(head, fingerprint);
+    this.#undo.end(start, failure === undefined ? 'keep' : 'undo');
+    return failure;
+  }
+
   /** Adds the amounts and the record. The caller undoes that if this returns a failure. */
-  #create(row: RowReader, fingerprint: number): { status: number; index?: number } | undefined {
+  #create(row: RowReader, fingerprint: number): Rejection | undefined {
     const record = this.#record;
     const value = valueAt(record, 0);
     setExpiry(record, 0, this.#deadlineOf(row));
@@ -227,7 +236,8 @@ export class Reservations {
       if (counter.holds === 0 || counter.generation !== numberAt(record, hold + GENERATION_AT))
         continue;
       const held = int64At(record, hold + AMOUNT_AT);
-      const value = saturated(counter.value - held + (amounts?.[index] ?? amounts?.[0] ?? held));
+      const actual = amounts?.[index] ?? amounts?.[0] ?? held;
+      const value = saturatedSum(counter.value, { delta: actual - held });
       counter.value = value;
       if (--counter.holds === 0 && counter.isCreatedByReserve && value === 0n) counter.remove();
       else counter.store(counter.low, counter.high, counter.expiresAt);
@@ -307,9 +317,4 @@ function fingerprintOfArguments({ bytes, count }: Rows): number {
     writeUint16(copy, row.startAt + FLAGS_AT, row.flags & NAME);
   }
   return fingerprintOf({ rows: { bytes: copy, count } });
-}
-
-function saturated(value: bigint): bigint {
-  if (value > INT64_MAX) return INT64_MAX;
-  return value < INT64_MIN ? INT64_MIN : value;
 }

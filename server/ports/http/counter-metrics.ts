@@ -7,7 +7,7 @@ import type { ScrapedMetric } from './scraped-metrics.ts';
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {
   readonly group: string;
-  readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage'>;
+  readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage' | 'expiredReservations'>;
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
   readonly appliedOperations: number;
@@ -45,6 +45,11 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
     'atomic_reservation_used_bytes',
     'Logical size of the reservations. It is part of atomic_memory_used_bytes.',
     (state) => state.usage().reservationBytes,
+  ],
+  [
+    'atomic_expired_reservations_total',
+    'Reservations that have expired instead of being settled.',
+    (state) => state.expiredReservations,
   ],
   ['atomic_request_ids', 'Remembered request IDs.', (state) => state.usage().requestIds],
   [

@@ -58,7 +58,7 @@ export class Transaction {
     const compact: [string, ...string[]] = [...request];
     // A long key that every command repeats must not exceed the limit.
     for (const at of positions) compact[at] = compactKey(compact[at] ?? '');
-    this.#operations += Math.max(1, positions.length);
+    this.#operations += command.countOperations?.(request) ?? Math.max(1, positions.length);
     for (const { length } of compact) this.#bytes += length + ARGUMENT_OVERHEAD_BYTES;
     if (this.#operations > OPERATIONS_MAX || this.#bytes > BYTES_MAX) {
       throw new LimitError(

@@ -59,7 +59,7 @@ export class ReservingCallers {
     }
   }
 
-  /** Runs jobs until the caller dies or a call is not succeeded. */
+  /** Runs jobs until the caller dies or a call fails. */
   async #live(client: RawClient): Promise<void> {
     while (!this.#isStopped) {
       const job = this.#newJob();

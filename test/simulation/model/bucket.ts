@@ -11,6 +11,13 @@ type Bucket = { readonly value: bigint; readonly fullAt?: FullAt | undefined };
 
 const NANOS_PER_MS = 1_000_000n;
 
+/** A bucket's key expires in the millisecond in which the bucket becomes full. */
+export function isBucket({ value, expiresAt }: Bucket & { readonly expiresAt: number }): boolean {
+  if (expiresAt === Infinity) return false;
+  const earlyNs = BigInt(expiresAt) * NANOS_PER_MS - value;
+  return earlyNs >= 0n && earlyNs < NANOS_PER_MS;
+}
+
 /** Returns the nanoseconds until a bucket is full. */
 export function debtOf(bucket: Bucket | undefined, timeMs: number): bigint {
   return larger(0n, (bucket?.value ?? 0n) - BigInt(timeMs) * NANOS_PER_MS);

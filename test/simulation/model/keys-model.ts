@@ -13,7 +13,7 @@ import {
 } from '../../../proto/counters/results.ts';
 import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
-import { debtOf, taken } from './bucket.ts';
+import { debtOf, isBucket, taken } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
 import { GENERATION_BYTES, keyBytes, reservationBytes } from './logical-size.ts';
 import { hasModifier, rowTransition } from './row-transition.ts';
@@ -136,34 +136,23 @@ export class KeysModel {
   }
 
   #apply([row, ...parts]: Rows): Result[] {
-    switch (row.type) {
-      case 'count':
-        return [this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity })];
-      case 'throttle':
-        return [this.#report(this.#throttle(row), row)];
-      case 'reserve':
-        return this.#reserve(
-          row,
-          parts.filter((part) => part.type === 'hold'),
-        );
-      case 'settle':
-        return this.#settle(
-          `${row.key}`,
-          parts.filter((part) => part.type === 'settlement'),
-        );
-      case 'extend':
-        return [this.#report(this.#extend(`${row.key}`, row.ttlMs), row)];
-      case 'hold':
-      case 'settlement':
-        throw new Error(`a ${row.type} row is not part of an operation`);
-      case 'get':
-      case 'add':
-      case 'exchange':
-      case 'compareExchange':
-      case 'delete':
-      case 'expire':
-        return [this.#applyPlain(row)];
+    if (row.type === 'hold' || row.type === 'settlement') {
+      throw new Error(`a ${row.type} row is not part of an operation`);
     }
+    if (row.type === 'count') {
+      return [this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity })];
+    }
+    if (row.type === 'throttle') return [this.#report(this.#throttle(row), row)];
+    if (row.type === 'extend') return [this.#report(this.#extend(`${row.key}`, row.ttlMs), row)];
+    if (row.type === 'reserve') {
+      const holds = parts.filter((part) => part.type === 'hold');
+      return this.#reserve(row, holds);
+    }
+    if (row.type === 'settle') {
+      const settlements = parts.filter((part) => part.type === 'settlement');
+      return this.#settle(`${row.key}`, settlements);
+    }
+    return [this.#applyPlain(row)];
   }
 
   #applyPlain(operation: Row<PlainOperation['type']>): Result {
@@ -182,13 +171,14 @@ export class KeysModel {
       this.#stored.set(key, written(after, changesInPlace ? before : undefined));
     }
     const result = this.#resultOf(DONE, changesInPlace ? after : before);
-    const saturates = type === 'add' && operation.saturate === true;
-    return saturates ? { ...result, value: valueOf(before) } : result;
+    return isSaturating(operation) ? { ...result, value: valueOf(before) } : result;
   }
 
   #throttle(row: Row<'throttle'>): number {
+    const before = this.#live(row.key);
+    if (before !== undefined && (before.holds.length > 0 || !isBucket(before))) return MISMATCH;
     if (row.cost === 0n) return DONE;
-    const after = taken(this.#live(row.key), row, this.#timeMs);
+    const after = taken(before, row, this.#timeMs);
     if (after === undefined) return NOT_APPLIED;
     if (!this.#fits(row.key)) return MEMORY_FULL;
     this.#stored.set(row.key, { ...written(after, undefined), fullAt: after.fullAt });
@@ -294,6 +284,10 @@ export class KeysModel {
     const ttlMs = remainingMs === Infinity ? undefined : Math.max(1, remainingMs);
     return { status, value: valueOf(state), exists: state !== undefined, ttlMs };
   }
+}
+
+function isSaturating(operation: RowOperation): boolean {
+  return operation.type === 'add' && operation.saturate === true;
 }
 
 /** Groups rows into operations. */

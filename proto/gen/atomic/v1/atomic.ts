@@ -363,6 +363,15 @@ export interface ExtendResponse {
   applied?: boolean | undefined;
 }
 
+export interface ListReservationsRequest {
+  /** Selects the reservations whose ID starts with this text. */
+  prefix: string;
+  /** As in `ListRequest`. */
+  pageToken: string;
+  /** As in `ListRequest`. */
+  pageSize: number;
+}
+
 export interface ListReservationsResponse {
   /** May be empty even if more pages follow. */
   reservations: Reservation[];
@@ -747,10 +756,10 @@ export const WriteId: MessageFns<WriteId> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<WriteId>, I>>(base?: I): WriteId {
-    return WriteId.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<WriteId>): WriteId {
+    return WriteId.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<WriteId>, I>>(object: I): WriteId {
+  fromPartial(object: DeepPartial<WriteId>): WriteId {
     const message = createBaseWriteId();
     message.sessionId = object.sessionId ?? 0;
     message.sequence = object.sequence ?? 0;
@@ -902,10 +911,10 @@ export const AddRequest: MessageFns<AddRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AddRequest>, I>>(base?: I): AddRequest {
-    return AddRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AddRequest>): AddRequest {
+    return AddRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AddRequest>, I>>(object: I): AddRequest {
+  fromPartial(object: DeepPartial<AddRequest>): AddRequest {
     const message = createBaseAddRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.name = object.name ?? "";
@@ -1014,10 +1023,10 @@ export const AddResponse: MessageFns<AddResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AddResponse>, I>>(base?: I): AddResponse {
-    return AddResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AddResponse>): AddResponse {
+    return AddResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AddResponse>, I>>(object: I): AddResponse {
+  fromPartial(object: DeepPartial<AddResponse>): AddResponse {
     const message = createBaseAddResponse();
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
     message.applied = object.applied ?? undefined;
@@ -1098,10 +1107,10 @@ export const GetRequest: MessageFns<GetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetRequest>, I>>(base?: I): GetRequest {
-    return GetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetRequest>): GetRequest {
+    return GetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetRequest>, I>>(object: I): GetRequest {
+  fromPartial(object: DeepPartial<GetRequest>): GetRequest {
     const message = createBaseGetRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.consistency = object.consistency ?? 0;
@@ -1180,10 +1189,10 @@ export const GetResponse: MessageFns<GetResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetResponse>, I>>(base?: I): GetResponse {
-    return GetResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetResponse>): GetResponse {
+    return GetResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetResponse>, I>>(object: I): GetResponse {
+  fromPartial(object: DeepPartial<GetResponse>): GetResponse {
     const message = createBaseGetResponse();
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
     message.exists = object.exists ?? undefined;
@@ -1317,10 +1326,10 @@ export const ExchangeRequest: MessageFns<ExchangeRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExchangeRequest>, I>>(base?: I): ExchangeRequest {
-    return ExchangeRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExchangeRequest>): ExchangeRequest {
+    return ExchangeRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExchangeRequest>, I>>(object: I): ExchangeRequest {
+  fromPartial(object: DeepPartial<ExchangeRequest>): ExchangeRequest {
     const message = createBaseExchangeRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
@@ -1405,10 +1414,10 @@ export const ExchangeResponse: MessageFns<ExchangeResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExchangeResponse>, I>>(base?: I): ExchangeResponse {
-    return ExchangeResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExchangeResponse>): ExchangeResponse {
+    return ExchangeResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExchangeResponse>, I>>(object: I): ExchangeResponse {
+  fromPartial(object: DeepPartial<ExchangeResponse>): ExchangeResponse {
     const message = createBaseExchangeResponse();
     message.oldValue = (object.oldValue !== undefined && object.oldValue !== null)
       ? BigInt(object.oldValue)
@@ -1528,10 +1537,10 @@ export const CompareExchangeRequest: MessageFns<CompareExchangeRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CompareExchangeRequest>, I>>(base?: I): CompareExchangeRequest {
-    return CompareExchangeRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CompareExchangeRequest>): CompareExchangeRequest {
+    return CompareExchangeRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CompareExchangeRequest>, I>>(object: I): CompareExchangeRequest {
+  fromPartial(object: DeepPartial<CompareExchangeRequest>): CompareExchangeRequest {
     const message = createBaseCompareExchangeRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.expectedValue = (object.expectedValue !== undefined && object.expectedValue !== null)
@@ -1619,10 +1628,10 @@ export const CompareExchangeResponse: MessageFns<CompareExchangeResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CompareExchangeResponse>, I>>(base?: I): CompareExchangeResponse {
-    return CompareExchangeResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CompareExchangeResponse>): CompareExchangeResponse {
+    return CompareExchangeResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CompareExchangeResponse>, I>>(object: I): CompareExchangeResponse {
+  fromPartial(object: DeepPartial<CompareExchangeResponse>): CompareExchangeResponse {
     const message = createBaseCompareExchangeResponse();
     message.exchanged = object.exchanged ?? undefined;
     message.oldValue = (object.oldValue !== undefined && object.oldValue !== null)
@@ -1717,10 +1726,10 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<DeleteRequest>, I>>(base?: I): DeleteRequest {
-    return DeleteRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeleteRequest>): DeleteRequest {
+    return DeleteRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeleteRequest>, I>>(object: I): DeleteRequest {
+  fromPartial(object: DeepPartial<DeleteRequest>): DeleteRequest {
     const message = createBaseDeleteRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.name = object.name ?? "";
@@ -1802,10 +1811,10 @@ export const DeleteResponse: MessageFns<DeleteResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<DeleteResponse>, I>>(base?: I): DeleteResponse {
-    return DeleteResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DeleteResponse>): DeleteResponse {
+    return DeleteResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DeleteResponse>, I>>(object: I): DeleteResponse {
+  fromPartial(object: DeepPartial<DeleteResponse>): DeleteResponse {
     const message = createBaseDeleteResponse();
     message.oldValue = (object.oldValue !== undefined && object.oldValue !== null)
       ? BigInt(object.oldValue)
@@ -1897,10 +1906,10 @@ export const ExpireRequest: MessageFns<ExpireRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExpireRequest>, I>>(base?: I): ExpireRequest {
-    return ExpireRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExpireRequest>): ExpireRequest {
+    return ExpireRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExpireRequest>, I>>(object: I): ExpireRequest {
+  fromPartial(object: DeepPartial<ExpireRequest>): ExpireRequest {
     const message = createBaseExpireRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.name = object.name ?? "";
@@ -1980,10 +1989,10 @@ export const ExpireResponse: MessageFns<ExpireResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExpireResponse>, I>>(base?: I): ExpireResponse {
-    return ExpireResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExpireResponse>): ExpireResponse {
+    return ExpireResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExpireResponse>, I>>(object: I): ExpireResponse {
+  fromPartial(object: DeepPartial<ExpireResponse>): ExpireResponse {
     const message = createBaseExpireResponse();
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
     message.exists = object.exists ?? undefined;
@@ -2123,10 +2132,10 @@ export const ThrottleRequest: MessageFns<ThrottleRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ThrottleRequest>, I>>(base?: I): ThrottleRequest {
-    return ThrottleRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ThrottleRequest>): ThrottleRequest {
+    return ThrottleRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ThrottleRequest>, I>>(object: I): ThrottleRequest {
+  fromPartial(object: DeepPartial<ThrottleRequest>): ThrottleRequest {
     const message = createBaseThrottleRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.name = object.name ?? "";
@@ -2222,10 +2231,10 @@ export const ThrottleResponse: MessageFns<ThrottleResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ThrottleResponse>, I>>(base?: I): ThrottleResponse {
-    return ThrottleResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ThrottleResponse>): ThrottleResponse {
+    return ThrottleResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ThrottleResponse>, I>>(object: I): ThrottleResponse {
+  fromPartial(object: DeepPartial<ThrottleResponse>): ThrottleResponse {
     const message = createBaseThrottleResponse();
     message.applied = object.applied ?? undefined;
     message.remaining = (object.remaining !== undefined && object.remaining !== null)
@@ -2330,10 +2339,10 @@ export const ReserveRequest: MessageFns<ReserveRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReserveRequest>, I>>(base?: I): ReserveRequest {
-    return ReserveRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReserveRequest>): ReserveRequest {
+    return ReserveRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReserveRequest>, I>>(object: I): ReserveRequest {
+  fromPartial(object: DeepPartial<ReserveRequest>): ReserveRequest {
     const message = createBaseReserveRequest();
     message.reservationId = object.reservationId ?? "";
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
@@ -2442,10 +2451,10 @@ export const Hold: MessageFns<Hold> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Hold>, I>>(base?: I): Hold {
-    return Hold.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Hold>): Hold {
+    return Hold.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Hold>, I>>(object: I): Hold {
+  fromPartial(object: DeepPartial<Hold>): Hold {
     const message = createBaseHold();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.name = object.name ?? "";
@@ -2540,10 +2549,10 @@ export const ReserveResponse: MessageFns<ReserveResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReserveResponse>, I>>(base?: I): ReserveResponse {
-    return ReserveResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReserveResponse>): ReserveResponse {
+    return ReserveResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReserveResponse>, I>>(object: I): ReserveResponse {
+  fromPartial(object: DeepPartial<ReserveResponse>): ReserveResponse {
     const message = createBaseReserveResponse();
     message.applied = object.applied ?? undefined;
     message.failedIndex = object.failedIndex ?? undefined;
@@ -2636,10 +2645,10 @@ export const SettleRequest: MessageFns<SettleRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SettleRequest>, I>>(base?: I): SettleRequest {
-    return SettleRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SettleRequest>): SettleRequest {
+    return SettleRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SettleRequest>, I>>(object: I): SettleRequest {
+  fromPartial(object: DeepPartial<SettleRequest>): SettleRequest {
     const message = createBaseSettleRequest();
     message.reservationId = object.reservationId ?? "";
     message.amounts = object.amounts?.map((e) => BigInt(e)) || [];
@@ -2693,10 +2702,10 @@ export const SettleResponse: MessageFns<SettleResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SettleResponse>, I>>(base?: I): SettleResponse {
-    return SettleResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SettleResponse>): SettleResponse {
+    return SettleResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SettleResponse>, I>>(object: I): SettleResponse {
+  fromPartial(object: DeepPartial<SettleResponse>): SettleResponse {
     const message = createBaseSettleResponse();
     message.applied = object.applied ?? undefined;
     return message;
@@ -2770,10 +2779,10 @@ export const ExtendRequest: MessageFns<ExtendRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExtendRequest>, I>>(base?: I): ExtendRequest {
-    return ExtendRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExtendRequest>): ExtendRequest {
+    return ExtendRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExtendRequest>, I>>(object: I): ExtendRequest {
+  fromPartial(object: DeepPartial<ExtendRequest>): ExtendRequest {
     const message = createBaseExtendRequest();
     message.reservationId = object.reservationId ?? "";
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
@@ -2827,12 +2836,91 @@ export const ExtendResponse: MessageFns<ExtendResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ExtendResponse>, I>>(base?: I): ExtendResponse {
-    return ExtendResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ExtendResponse>): ExtendResponse {
+    return ExtendResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ExtendResponse>, I>>(object: I): ExtendResponse {
+  fromPartial(object: DeepPartial<ExtendResponse>): ExtendResponse {
     const message = createBaseExtendResponse();
     message.applied = object.applied ?? undefined;
+    return message;
+  },
+};
+
+function createBaseListReservationsRequest(): ListReservationsRequest {
+  return { prefix: "", pageToken: "", pageSize: 0 };
+}
+
+export const ListReservationsRequest: MessageFns<ListReservationsRequest> = {
+  encode(message: ListReservationsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.prefix !== "") {
+      writer.uint32(10).string(message.prefix);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(18).string(message.pageToken);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(24).uint32(message.pageSize);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListReservationsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListReservationsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListReservationsRequest>): ListReservationsRequest {
+    return ListReservationsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListReservationsRequest>): ListReservationsRequest {
+    const message = createBaseListReservationsRequest();
+    message.prefix = object.prefix ?? "";
+    message.pageToken = object.pageToken ?? "";
+    message.pageSize = object.pageSize ?? 0;
     return message;
   },
 };
@@ -2893,10 +2981,10 @@ export const ListReservationsResponse: MessageFns<ListReservationsResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ListReservationsResponse>, I>>(base?: I): ListReservationsResponse {
-    return ListReservationsResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListReservationsResponse>): ListReservationsResponse {
+    return ListReservationsResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListReservationsResponse>, I>>(object: I): ListReservationsResponse {
+  fromPartial(object: DeepPartial<ListReservationsResponse>): ListReservationsResponse {
     const message = createBaseListReservationsResponse();
     message.reservations = object.reservations?.map((e) => Reservation.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
@@ -2982,10 +3070,10 @@ export const Reservation: MessageFns<Reservation> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Reservation>, I>>(base?: I): Reservation {
-    return Reservation.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Reservation>): Reservation {
+    return Reservation.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Reservation>, I>>(object: I): Reservation {
+  fromPartial(object: DeepPartial<Reservation>): Reservation {
     const message = createBaseReservation();
     message.reservationId = object.reservationId ?? "";
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
@@ -3054,10 +3142,10 @@ export const Reservation_HeldAmount: MessageFns<Reservation_HeldAmount> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Reservation_HeldAmount>, I>>(base?: I): Reservation_HeldAmount {
-    return Reservation_HeldAmount.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Reservation_HeldAmount>): Reservation_HeldAmount {
+    return Reservation_HeldAmount.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Reservation_HeldAmount>, I>>(object: I): Reservation_HeldAmount {
+  fromPartial(object: DeepPartial<Reservation_HeldAmount>): Reservation_HeldAmount {
     const message = createBaseReservation_HeldAmount();
     message.name = object.name ?? "";
     message.amount = (object.amount !== undefined && object.amount !== null) ? BigInt(object.amount) : undefined;
@@ -3121,10 +3209,10 @@ export const TransactionRequest: MessageFns<TransactionRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<TransactionRequest>, I>>(base?: I): TransactionRequest {
-    return TransactionRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransactionRequest>): TransactionRequest {
+    return TransactionRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransactionRequest>, I>>(object: I): TransactionRequest {
+  fromPartial(object: DeepPartial<TransactionRequest>): TransactionRequest {
     const message = createBaseTransactionRequest();
     message.operations = object.operations?.map((e) => Operation.fromPartial(e)) || [];
     message.requestId = object.requestId ?? "";
@@ -3248,10 +3336,10 @@ export const Operation: MessageFns<Operation> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Operation>, I>>(base?: I): Operation {
-    return Operation.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Operation>): Operation {
+    return Operation.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Operation>, I>>(object: I): Operation {
+  fromPartial(object: DeepPartial<Operation>): Operation {
     const message = createBaseOperation();
     switch (object.request?.$case) {
       case "add": {
@@ -3371,10 +3459,10 @@ export const TransactionResponse: MessageFns<TransactionResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<TransactionResponse>, I>>(base?: I): TransactionResponse {
-    return TransactionResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransactionResponse>): TransactionResponse {
+    return TransactionResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransactionResponse>, I>>(object: I): TransactionResponse {
+  fromPartial(object: DeepPartial<TransactionResponse>): TransactionResponse {
     const message = createBaseTransactionResponse();
     message.applied = object.applied ?? undefined;
     message.failedIndex = object.failedIndex ?? undefined;
@@ -3499,10 +3587,10 @@ export const OperationResult: MessageFns<OperationResult> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<OperationResult>, I>>(base?: I): OperationResult {
-    return OperationResult.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OperationResult>): OperationResult {
+    return OperationResult.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OperationResult>, I>>(object: I): OperationResult {
+  fromPartial(object: DeepPartial<OperationResult>): OperationResult {
     const message = createBaseOperationResult();
     switch (object.response?.$case) {
       case "add": {
@@ -3622,10 +3710,10 @@ export const ListRequest: MessageFns<ListRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ListRequest>, I>>(base?: I): ListRequest {
-    return ListRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListRequest>): ListRequest {
+    return ListRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListRequest>, I>>(object: I): ListRequest {
+  fromPartial(object: DeepPartial<ListRequest>): ListRequest {
     const message = createBaseListRequest();
     message.prefix = object.prefix ?? "";
     message.pageToken = object.pageToken ?? "";
@@ -3690,10 +3778,10 @@ export const ListResponse: MessageFns<ListResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ListResponse>, I>>(base?: I): ListResponse {
-    return ListResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListResponse>): ListResponse {
+    return ListResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListResponse>, I>>(object: I): ListResponse {
+  fromPartial(object: DeepPartial<ListResponse>): ListResponse {
     const message = createBaseListResponse();
     message.counters = object.counters?.map((e) => Counter.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
@@ -3771,10 +3859,10 @@ export const Counter: MessageFns<Counter> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Counter>, I>>(base?: I): Counter {
-    return Counter.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Counter>): Counter {
+    return Counter.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Counter>, I>>(object: I): Counter {
+  fromPartial(object: DeepPartial<Counter>): Counter {
     const message = createBaseCounter();
     message.name = object.name ?? "";
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
@@ -3817,10 +3905,10 @@ export const RegisterSessionRequest: MessageFns<RegisterSessionRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<RegisterSessionRequest>, I>>(base?: I): RegisterSessionRequest {
-    return RegisterSessionRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RegisterSessionRequest>): RegisterSessionRequest {
+    return RegisterSessionRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RegisterSessionRequest>, I>>(_: I): RegisterSessionRequest {
+  fromPartial(_: DeepPartial<RegisterSessionRequest>): RegisterSessionRequest {
     const message = createBaseRegisterSessionRequest();
     return message;
   },
@@ -3874,10 +3962,10 @@ export const RegisterSessionResponse: MessageFns<RegisterSessionResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<RegisterSessionResponse>, I>>(base?: I): RegisterSessionResponse {
-    return RegisterSessionResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RegisterSessionResponse>): RegisterSessionResponse {
+    return RegisterSessionResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RegisterSessionResponse>, I>>(object: I): RegisterSessionResponse {
+  fromPartial(object: DeepPartial<RegisterSessionResponse>): RegisterSessionResponse {
     const message = createBaseRegisterSessionResponse();
     message.sessionId = object.sessionId ?? 0;
     return message;
@@ -3932,10 +4020,10 @@ export const CloseSessionRequest: MessageFns<CloseSessionRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CloseSessionRequest>, I>>(base?: I): CloseSessionRequest {
-    return CloseSessionRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CloseSessionRequest>): CloseSessionRequest {
+    return CloseSessionRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CloseSessionRequest>, I>>(object: I): CloseSessionRequest {
+  fromPartial(object: DeepPartial<CloseSessionRequest>): CloseSessionRequest {
     const message = createBaseCloseSessionRequest();
     message.sessionId = object.sessionId ?? 0;
     return message;
@@ -3976,10 +4064,10 @@ export const CloseSessionResponse: MessageFns<CloseSessionResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CloseSessionResponse>, I>>(base?: I): CloseSessionResponse {
-    return CloseSessionResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CloseSessionResponse>): CloseSessionResponse {
+    return CloseSessionResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CloseSessionResponse>, I>>(_: I): CloseSessionResponse {
+  fromPartial(_: DeepPartial<CloseSessionResponse>): CloseSessionResponse {
     const message = createBaseCloseSessionResponse();
     return message;
   },
@@ -4041,10 +4129,10 @@ export const SessionRequest: MessageFns<SessionRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SessionRequest>, I>>(base?: I): SessionRequest {
-    return SessionRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SessionRequest>): SessionRequest {
+    return SessionRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SessionRequest>, I>>(object: I): SessionRequest {
+  fromPartial(object: DeepPartial<SessionRequest>): SessionRequest {
     const message = createBaseSessionRequest();
     message.batches = object.batches?.map((e) => OperationBatch.fromPartial(e)) || [];
     message.position = object.position ?? undefined;
@@ -4210,10 +4298,10 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<OperationBatch>, I>>(base?: I): OperationBatch {
-    return OperationBatch.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OperationBatch>): OperationBatch {
+    return OperationBatch.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OperationBatch>, I>>(object: I): OperationBatch {
+  fromPartial(object: DeepPartial<OperationBatch>): OperationBatch {
     const message = createBaseOperationBatch();
     message.number = object.number ?? 0;
     message.consistency = object.consistency ?? 0;
@@ -4289,10 +4377,10 @@ export const SessionResponse: MessageFns<SessionResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SessionResponse>, I>>(base?: I): SessionResponse {
-    return SessionResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SessionResponse>): SessionResponse {
+    return SessionResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SessionResponse>, I>>(object: I): SessionResponse {
+  fromPartial(object: DeepPartial<SessionResponse>): SessionResponse {
     const message = createBaseSessionResponse();
     message.results = object.results?.map((e) => BatchResult.fromPartial(e)) || [];
     message.position = object.position ?? undefined;
@@ -4434,10 +4522,10 @@ export const BatchResult: MessageFns<BatchResult> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<BatchResult>, I>>(base?: I): BatchResult {
-    return BatchResult.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BatchResult>): BatchResult {
+    return BatchResult.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BatchResult>, I>>(object: I): BatchResult {
+  fromPartial(object: DeepPartial<BatchResult>): BatchResult {
     const message = createBaseBatchResult();
     message.number = object.number ?? 0;
     message.statuses = object.statuses ?? new Uint8Array(0);
@@ -4544,10 +4632,10 @@ export const OutcomeDetail: MessageFns<OutcomeDetail> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<OutcomeDetail>, I>>(base?: I): OutcomeDetail {
-    return OutcomeDetail.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<OutcomeDetail>): OutcomeDetail {
+    return OutcomeDetail.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<OutcomeDetail>, I>>(object: I): OutcomeDetail {
+  fromPartial(object: DeepPartial<OutcomeDetail>): OutcomeDetail {
     const message = createBaseOutcomeDetail();
     message.outcome = object.outcome ?? 0;
     message.status = object.status ?? 0;
@@ -4617,10 +4705,10 @@ export const GetStateHashRequest: MessageFns<GetStateHashRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetStateHashRequest>, I>>(base?: I): GetStateHashRequest {
-    return GetStateHashRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetStateHashRequest>): GetStateHashRequest {
+    return GetStateHashRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetStateHashRequest>, I>>(object: I): GetStateHashRequest {
+  fromPartial(object: DeepPartial<GetStateHashRequest>): GetStateHashRequest {
     const message = createBaseGetStateHashRequest();
     message.group = object.group ?? "";
     message.index = object.index ?? 0;
@@ -4701,10 +4789,10 @@ export const GetStateHashResponse: MessageFns<GetStateHashResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetStateHashResponse>, I>>(base?: I): GetStateHashResponse {
-    return GetStateHashResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetStateHashResponse>): GetStateHashResponse {
+    return GetStateHashResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetStateHashResponse>, I>>(object: I): GetStateHashResponse {
+  fromPartial(object: DeepPartial<GetStateHashResponse>): GetStateHashResponse {
     const message = createBaseGetStateHashResponse();
     message.found = object.found ?? false;
     message.hash = (object.hash !== undefined && object.hash !== null) ? BigInt(object.hash) : 0n;
@@ -4758,10 +4846,10 @@ export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = 
     }
   },
 
-  create<I extends Exact<DeepPartial<GetDesiredSettingsRequest>, I>>(base?: I): GetDesiredSettingsRequest {
-    return GetDesiredSettingsRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetDesiredSettingsRequest>): GetDesiredSettingsRequest {
+    return GetDesiredSettingsRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetDesiredSettingsRequest>, I>>(object: I): GetDesiredSettingsRequest {
+  fromPartial(object: DeepPartial<GetDesiredSettingsRequest>): GetDesiredSettingsRequest {
     const message = createBaseGetDesiredSettingsRequest();
     message.group = object.group ?? "";
     return message;
@@ -4857,10 +4945,10 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
     }
   },
 
-  create<I extends Exact<DeepPartial<GetDesiredSettingsResponse>, I>>(base?: I): GetDesiredSettingsResponse {
-    return GetDesiredSettingsResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetDesiredSettingsResponse>): GetDesiredSettingsResponse {
+    return GetDesiredSettingsResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetDesiredSettingsResponse>, I>>(object: I): GetDesiredSettingsResponse {
+  fromPartial(object: DeepPartial<GetDesiredSettingsResponse>): GetDesiredSettingsResponse {
     const message = createBaseGetDesiredSettingsResponse();
     message.memoryBudgetBytes = object.memoryBudgetBytes ?? 0;
     message.requestWindowMs = object.requestWindowMs ?? 0;
@@ -4926,10 +5014,10 @@ export const BackupRequest: MessageFns<BackupRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<BackupRequest>, I>>(base?: I): BackupRequest {
-    return BackupRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupRequest>): BackupRequest {
+    return BackupRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupRequest>, I>>(object: I): BackupRequest {
+  fromPartial(object: DeepPartial<BackupRequest>): BackupRequest {
     const message = createBaseBackupRequest();
     message.group = object.group ?? "";
     message.allowStale = object.allowStale ?? false;
@@ -5106,10 +5194,10 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<BackupResponse>, I>>(base?: I): BackupResponse {
-    return BackupResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BackupResponse>): BackupResponse {
+    return BackupResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BackupResponse>, I>>(object: I): BackupResponse {
+  fromPartial(object: DeepPartial<BackupResponse>): BackupResponse {
     const message = createBaseBackupResponse();
     message.file = object.file ?? "";
     message.offset = object.offset ?? 0;
@@ -5192,7 +5280,10 @@ export const AtomicServiceService = {
     responseSerialize: (value: ExpireResponse): Buffer => Buffer.from(ExpireResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ExpireResponse => ExpireResponse.decode(value),
   },
-  /** Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm). */
+  /**
+   * Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm).
+   * Fails with INVALID_ARGUMENT if the key holds another counter.
+   */
   throttle: {
     path: "/atomic.v1.AtomicService/Throttle" as const,
     requestStream: false as const,
@@ -5240,8 +5331,9 @@ export const AtomicServiceService = {
     path: "/atomic.v1.AtomicService/ListReservations" as const,
     requestStream: false as const,
     responseStream: false as const,
-    requestSerialize: (value: ListRequest): Buffer => Buffer.from(ListRequest.encode(value).finish()),
-    requestDeserialize: (value: Buffer): ListRequest => ListRequest.decode(value),
+    requestSerialize: (value: ListReservationsRequest): Buffer =>
+      Buffer.from(ListReservationsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListReservationsRequest => ListReservationsRequest.decode(value),
     responseSerialize: (value: ListReservationsResponse): Buffer =>
       Buffer.from(ListReservationsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListReservationsResponse => ListReservationsResponse.decode(value),
@@ -5326,7 +5418,10 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
   delete: handleUnaryCall<DeleteRequest, DeleteResponse>;
   /** Sets or clears the TTL of a counter. */
   expire: handleUnaryCall<ExpireRequest, ExpireResponse>;
-  /** Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm). */
+  /**
+   * Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm).
+   * Fails with INVALID_ARGUMENT if the key holds another counter.
+   */
   throttle: handleUnaryCall<ThrottleRequest, ThrottleResponse>;
   /** Adds amounts to up to 16 counters, or to none, until the reservation is settled or expires. */
   reserve: handleUnaryCall<ReserveRequest, ReserveResponse>;
@@ -5338,7 +5433,7 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
   /** Sets a new TTL for a reservation. */
   extend: handleUnaryCall<ExtendRequest, ExtendResponse>;
   /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
-  listReservations: handleUnaryCall<ListRequest, ListReservationsResponse>;
+  listReservations: handleUnaryCall<ListReservationsRequest, ListReservationsResponse>;
   /** Runs up to 128 operations in order, all or nothing. */
   transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
   /**
@@ -5454,7 +5549,10 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ExpireResponse) => void,
   ): ClientUnaryCall;
-  /** Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm). */
+  /**
+   * Takes tokens from a bucket that refills at a steady rate (the generic cell rate algorithm).
+   * Fails with INVALID_ARGUMENT if the key holds another counter.
+   */
   throttle(
     request: ThrottleRequest,
     callback: (error: ServiceError | null, response: ThrottleResponse) => void,
@@ -5523,16 +5621,16 @@ export interface AtomicServiceClient extends Client {
   ): ClientUnaryCall;
   /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
   listReservations(
-    request: ListRequest,
+    request: ListReservationsRequest,
     callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
   ): ClientUnaryCall;
   listReservations(
-    request: ListRequest,
+    request: ListReservationsRequest,
     metadata: Metadata,
     callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
   ): ClientUnaryCall;
   listReservations(
-    request: ListRequest,
+    request: ListReservationsRequest,
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListReservationsResponse) => void,
@@ -5747,10 +5845,6 @@ export type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 function longToNumber(int64: { toString(): string }): number {
   const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
@@ -5765,6 +5859,6 @@ function longToNumber(int64: { toString(): string }): number {
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
+  create(base?: DeepPartial<T>): T;
+  fromPartial(object: DeepPartial<T>): T;
 }

@@ -130,10 +130,10 @@ export const GetActivityRequest: MessageFns<GetActivityRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetActivityRequest>, I>>(base?: I): GetActivityRequest {
-    return GetActivityRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetActivityRequest>): GetActivityRequest {
+    return GetActivityRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetActivityRequest>, I>>(object: I): GetActivityRequest {
+  fromPartial(object: DeepPartial<GetActivityRequest>): GetActivityRequest {
     const message = createBaseGetActivityRequest();
     message.group = object.group ?? "";
     message.samplesMax = object.samplesMax ?? 0;
@@ -306,10 +306,10 @@ export const GetActivityResponse: MessageFns<GetActivityResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetActivityResponse>, I>>(base?: I): GetActivityResponse {
-    return GetActivityResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetActivityResponse>): GetActivityResponse {
+    return GetActivityResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetActivityResponse>, I>>(object: I): GetActivityResponse {
+  fromPartial(object: DeepPartial<GetActivityResponse>): GetActivityResponse {
     const message = createBaseGetActivityResponse();
     message.version = object.version ?? "";
     message.uptimeMs = object.uptimeMs ?? 0;
@@ -429,10 +429,10 @@ export const ActivitySample: MessageFns<ActivitySample> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ActivitySample>, I>>(base?: I): ActivitySample {
-    return ActivitySample.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ActivitySample>): ActivitySample {
+    return ActivitySample.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ActivitySample>, I>>(object: I): ActivitySample {
+  fromPartial(object: DeepPartial<ActivitySample>): ActivitySample {
     const message = createBaseActivitySample();
     message.ageMs = object.ageMs ?? 0;
     message.intervalMs = object.intervalMs ?? 0;
@@ -518,10 +518,10 @@ export const LatencySummary: MessageFns<LatencySummary> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<LatencySummary>, I>>(base?: I): LatencySummary {
-    return LatencySummary.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LatencySummary>): LatencySummary {
+    return LatencySummary.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LatencySummary>, I>>(object: I): LatencySummary {
+  fromPartial(object: DeepPartial<LatencySummary>): LatencySummary {
     const message = createBaseLatencySummary();
     message.count = object.count ?? 0;
     message.p50Ms = object.p50Ms ?? 0;
@@ -583,10 +583,6 @@ export type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 function longToNumber(int64: { toString(): string }): number {
   const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
@@ -601,6 +597,6 @@ function longToNumber(int64: { toString(): string }): number {
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
+  create(base?: DeepPartial<T>): T;
+  fromPartial(object: DeepPartial<T>): T;
 }

@@ -505,10 +505,10 @@ export const ChangeGuard: MessageFns<ChangeGuard> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ChangeGuard>, I>>(base?: I): ChangeGuard {
-    return ChangeGuard.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ChangeGuard>): ChangeGuard {
+    return ChangeGuard.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ChangeGuard>, I>>(object: I): ChangeGuard {
+  fromPartial(object: DeepPartial<ChangeGuard>): ChangeGuard {
     const message = createBaseChangeGuard();
     message.expectedConfigurationIndex = object.expectedConfigurationIndex ?? undefined;
     message.fence = object.fence ?? undefined;
@@ -595,10 +595,10 @@ export const AddPeerRequest: MessageFns<AddPeerRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AddPeerRequest>, I>>(base?: I): AddPeerRequest {
-    return AddPeerRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AddPeerRequest>): AddPeerRequest {
+    return AddPeerRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AddPeerRequest>, I>>(object: I): AddPeerRequest {
+  fromPartial(object: DeepPartial<AddPeerRequest>): AddPeerRequest {
     const message = createBaseAddPeerRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -666,10 +666,10 @@ export const AddPeerResponse: MessageFns<AddPeerResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AddPeerResponse>, I>>(base?: I): AddPeerResponse {
-    return AddPeerResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AddPeerResponse>): AddPeerResponse {
+    return AddPeerResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AddPeerResponse>, I>>(object: I): AddPeerResponse {
+  fromPartial(object: DeepPartial<AddPeerResponse>): AddPeerResponse {
     const message = createBaseAddPeerResponse();
     message.oldPeers = object.oldPeers?.map((e) => e) || [];
     message.newPeers = object.newPeers?.map((e) => e) || [];
@@ -755,10 +755,10 @@ export const RemovePeerRequest: MessageFns<RemovePeerRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<RemovePeerRequest>, I>>(base?: I): RemovePeerRequest {
-    return RemovePeerRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RemovePeerRequest>): RemovePeerRequest {
+    return RemovePeerRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RemovePeerRequest>, I>>(object: I): RemovePeerRequest {
+  fromPartial(object: DeepPartial<RemovePeerRequest>): RemovePeerRequest {
     const message = createBaseRemovePeerRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -826,10 +826,10 @@ export const RemovePeerResponse: MessageFns<RemovePeerResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<RemovePeerResponse>, I>>(base?: I): RemovePeerResponse {
-    return RemovePeerResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RemovePeerResponse>): RemovePeerResponse {
+    return RemovePeerResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RemovePeerResponse>, I>>(object: I): RemovePeerResponse {
+  fromPartial(object: DeepPartial<RemovePeerResponse>): RemovePeerResponse {
     const message = createBaseRemovePeerResponse();
     message.oldPeers = object.oldPeers?.map((e) => e) || [];
     message.newPeers = object.newPeers?.map((e) => e) || [];
@@ -915,10 +915,10 @@ export const ChangePeersRequest: MessageFns<ChangePeersRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ChangePeersRequest>, I>>(base?: I): ChangePeersRequest {
-    return ChangePeersRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ChangePeersRequest>): ChangePeersRequest {
+    return ChangePeersRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ChangePeersRequest>, I>>(object: I): ChangePeersRequest {
+  fromPartial(object: DeepPartial<ChangePeersRequest>): ChangePeersRequest {
     const message = createBaseChangePeersRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -986,10 +986,10 @@ export const ChangePeersResponse: MessageFns<ChangePeersResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ChangePeersResponse>, I>>(base?: I): ChangePeersResponse {
-    return ChangePeersResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ChangePeersResponse>): ChangePeersResponse {
+    return ChangePeersResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ChangePeersResponse>, I>>(object: I): ChangePeersResponse {
+  fromPartial(object: DeepPartial<ChangePeersResponse>): ChangePeersResponse {
     const message = createBaseChangePeersResponse();
     message.oldPeers = object.oldPeers?.map((e) => e) || [];
     message.newPeers = object.newPeers?.map((e) => e) || [];
@@ -1086,10 +1086,10 @@ export const ResetPeerRequest: MessageFns<ResetPeerRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ResetPeerRequest>, I>>(base?: I): ResetPeerRequest {
-    return ResetPeerRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ResetPeerRequest>): ResetPeerRequest {
+    return ResetPeerRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ResetPeerRequest>, I>>(object: I): ResetPeerRequest {
+  fromPartial(object: DeepPartial<ResetPeerRequest>): ResetPeerRequest {
     const message = createBaseResetPeerRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -1134,10 +1134,10 @@ export const ResetPeerResponse: MessageFns<ResetPeerResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ResetPeerResponse>, I>>(base?: I): ResetPeerResponse {
-    return ResetPeerResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ResetPeerResponse>): ResetPeerResponse {
+    return ResetPeerResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ResetPeerResponse>, I>>(_: I): ResetPeerResponse {
+  fromPartial(_: DeepPartial<ResetPeerResponse>): ResetPeerResponse {
     const message = createBaseResetPeerResponse();
     return message;
   },
@@ -1199,10 +1199,10 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SnapshotRequest>, I>>(base?: I): SnapshotRequest {
-    return SnapshotRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotRequest>): SnapshotRequest {
+    return SnapshotRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotRequest>, I>>(object: I): SnapshotRequest {
+  fromPartial(object: DeepPartial<SnapshotRequest>): SnapshotRequest {
     const message = createBaseSnapshotRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -1244,10 +1244,10 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SnapshotResponse>, I>>(base?: I): SnapshotResponse {
-    return SnapshotResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotResponse>): SnapshotResponse {
+    return SnapshotResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotResponse>, I>>(_: I): SnapshotResponse {
+  fromPartial(_: DeepPartial<SnapshotResponse>): SnapshotResponse {
     const message = createBaseSnapshotResponse();
     return message;
   },
@@ -1309,10 +1309,10 @@ export const GetLeaderRequest: MessageFns<GetLeaderRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetLeaderRequest>, I>>(base?: I): GetLeaderRequest {
-    return GetLeaderRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetLeaderRequest>): GetLeaderRequest {
+    return GetLeaderRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetLeaderRequest>, I>>(object: I): GetLeaderRequest {
+  fromPartial(object: DeepPartial<GetLeaderRequest>): GetLeaderRequest {
     const message = createBaseGetLeaderRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -1387,10 +1387,10 @@ export const GetLeaderResponse: MessageFns<GetLeaderResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetLeaderResponse>, I>>(base?: I): GetLeaderResponse {
-    return GetLeaderResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetLeaderResponse>): GetLeaderResponse {
+    return GetLeaderResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetLeaderResponse>, I>>(object: I): GetLeaderResponse {
+  fromPartial(object: DeepPartial<GetLeaderResponse>): GetLeaderResponse {
     const message = createBaseGetLeaderResponse();
     message.leaderId = object.leaderId ?? "";
     message.members = object.members?.map((e) => e) || [];
@@ -1466,10 +1466,10 @@ export const TransferLeaderRequest: MessageFns<TransferLeaderRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<TransferLeaderRequest>, I>>(base?: I): TransferLeaderRequest {
-    return TransferLeaderRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferLeaderRequest>): TransferLeaderRequest {
+    return TransferLeaderRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferLeaderRequest>, I>>(object: I): TransferLeaderRequest {
+  fromPartial(object: DeepPartial<TransferLeaderRequest>): TransferLeaderRequest {
     const message = createBaseTransferLeaderRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -1512,10 +1512,10 @@ export const TransferLeaderResponse: MessageFns<TransferLeaderResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<TransferLeaderResponse>, I>>(base?: I): TransferLeaderResponse {
-    return TransferLeaderResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TransferLeaderResponse>): TransferLeaderResponse {
+    return TransferLeaderResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TransferLeaderResponse>, I>>(_: I): TransferLeaderResponse {
+  fromPartial(_: DeepPartial<TransferLeaderResponse>): TransferLeaderResponse {
     const message = createBaseTransferLeaderResponse();
     return message;
   },
@@ -1577,10 +1577,10 @@ export const ListPeersRequest: MessageFns<ListPeersRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ListPeersRequest>, I>>(base?: I): ListPeersRequest {
-    return ListPeersRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListPeersRequest>): ListPeersRequest {
+    return ListPeersRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListPeersRequest>, I>>(object: I): ListPeersRequest {
+  fromPartial(object: DeepPartial<ListPeersRequest>): ListPeersRequest {
     const message = createBaseListPeersRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -1677,10 +1677,10 @@ export const ListPeersResponse: MessageFns<ListPeersResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ListPeersResponse>, I>>(base?: I): ListPeersResponse {
-    return ListPeersResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListPeersResponse>): ListPeersResponse {
+    return ListPeersResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListPeersResponse>, I>>(object: I): ListPeersResponse {
+  fromPartial(object: DeepPartial<ListPeersResponse>): ListPeersResponse {
     const message = createBaseListPeersResponse();
     message.peers = object.peers?.map((e) => e) || [];
     message.outgoingPeers = object.outgoingPeers?.map((e) => e) || [];
@@ -1769,10 +1769,10 @@ export const AddLearnerRequest: MessageFns<AddLearnerRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AddLearnerRequest>, I>>(base?: I): AddLearnerRequest {
-    return AddLearnerRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AddLearnerRequest>): AddLearnerRequest {
+    return AddLearnerRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AddLearnerRequest>, I>>(object: I): AddLearnerRequest {
+  fromPartial(object: DeepPartial<AddLearnerRequest>): AddLearnerRequest {
     const message = createBaseAddLearnerRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -1818,10 +1818,10 @@ export const AddLearnerResponse: MessageFns<AddLearnerResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AddLearnerResponse>, I>>(base?: I): AddLearnerResponse {
-    return AddLearnerResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AddLearnerResponse>): AddLearnerResponse {
+    return AddLearnerResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AddLearnerResponse>, I>>(_: I): AddLearnerResponse {
+  fromPartial(_: DeepPartial<AddLearnerResponse>): AddLearnerResponse {
     const message = createBaseAddLearnerResponse();
     return message;
   },
@@ -1905,10 +1905,10 @@ export const RemoveLearnerRequest: MessageFns<RemoveLearnerRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<RemoveLearnerRequest>, I>>(base?: I): RemoveLearnerRequest {
-    return RemoveLearnerRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RemoveLearnerRequest>): RemoveLearnerRequest {
+    return RemoveLearnerRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RemoveLearnerRequest>, I>>(object: I): RemoveLearnerRequest {
+  fromPartial(object: DeepPartial<RemoveLearnerRequest>): RemoveLearnerRequest {
     const message = createBaseRemoveLearnerRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -1954,10 +1954,10 @@ export const RemoveLearnerResponse: MessageFns<RemoveLearnerResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<RemoveLearnerResponse>, I>>(base?: I): RemoveLearnerResponse {
-    return RemoveLearnerResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<RemoveLearnerResponse>): RemoveLearnerResponse {
+    return RemoveLearnerResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<RemoveLearnerResponse>, I>>(_: I): RemoveLearnerResponse {
+  fromPartial(_: DeepPartial<RemoveLearnerResponse>): RemoveLearnerResponse {
     const message = createBaseRemoveLearnerResponse();
     return message;
   },
@@ -2041,10 +2041,10 @@ export const PromoteLearnerRequest: MessageFns<PromoteLearnerRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PromoteLearnerRequest>, I>>(base?: I): PromoteLearnerRequest {
-    return PromoteLearnerRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PromoteLearnerRequest>): PromoteLearnerRequest {
+    return PromoteLearnerRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PromoteLearnerRequest>, I>>(object: I): PromoteLearnerRequest {
+  fromPartial(object: DeepPartial<PromoteLearnerRequest>): PromoteLearnerRequest {
     const message = createBasePromoteLearnerRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -2090,10 +2090,10 @@ export const PromoteLearnerResponse: MessageFns<PromoteLearnerResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PromoteLearnerResponse>, I>>(base?: I): PromoteLearnerResponse {
-    return PromoteLearnerResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PromoteLearnerResponse>): PromoteLearnerResponse {
+    return PromoteLearnerResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PromoteLearnerResponse>, I>>(_: I): PromoteLearnerResponse {
+  fromPartial(_: DeepPartial<PromoteLearnerResponse>): PromoteLearnerResponse {
     const message = createBasePromoteLearnerResponse();
     return message;
   },
@@ -2166,10 +2166,10 @@ export const ClaimOperatorRequest: MessageFns<ClaimOperatorRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ClaimOperatorRequest>, I>>(base?: I): ClaimOperatorRequest {
-    return ClaimOperatorRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ClaimOperatorRequest>): ClaimOperatorRequest {
+    return ClaimOperatorRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ClaimOperatorRequest>, I>>(object: I): ClaimOperatorRequest {
+  fromPartial(object: DeepPartial<ClaimOperatorRequest>): ClaimOperatorRequest {
     const message = createBaseClaimOperatorRequest();
     message.groupId = object.groupId ?? "";
     message.leaderId = object.leaderId ?? "";
@@ -2214,10 +2214,10 @@ export const ClaimOperatorResponse: MessageFns<ClaimOperatorResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ClaimOperatorResponse>, I>>(base?: I): ClaimOperatorResponse {
-    return ClaimOperatorResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ClaimOperatorResponse>): ClaimOperatorResponse {
+    return ClaimOperatorResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ClaimOperatorResponse>, I>>(_: I): ClaimOperatorResponse {
+  fromPartial(_: DeepPartial<ClaimOperatorResponse>): ClaimOperatorResponse {
     const message = createBaseClaimOperatorResponse();
     return message;
   },
@@ -2290,10 +2290,10 @@ export const BootstrapRequest: MessageFns<BootstrapRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<BootstrapRequest>, I>>(base?: I): BootstrapRequest {
-    return BootstrapRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BootstrapRequest>): BootstrapRequest {
+    return BootstrapRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BootstrapRequest>, I>>(object: I): BootstrapRequest {
+  fromPartial(object: DeepPartial<BootstrapRequest>): BootstrapRequest {
     const message = createBaseBootstrapRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -2347,10 +2347,10 @@ export const BootstrapResponse: MessageFns<BootstrapResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<BootstrapResponse>, I>>(base?: I): BootstrapResponse {
-    return BootstrapResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<BootstrapResponse>): BootstrapResponse {
+    return BootstrapResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<BootstrapResponse>, I>>(object: I): BootstrapResponse {
+  fromPartial(object: DeepPartial<BootstrapResponse>): BootstrapResponse {
     const message = createBaseBootstrapResponse();
     message.incarnation = object.incarnation ?? "";
     return message;
@@ -2435,10 +2435,10 @@ export const JoinFreshRequest: MessageFns<JoinFreshRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<JoinFreshRequest>, I>>(base?: I): JoinFreshRequest {
-    return JoinFreshRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JoinFreshRequest>): JoinFreshRequest {
+    return JoinFreshRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JoinFreshRequest>, I>>(object: I): JoinFreshRequest {
+  fromPartial(object: DeepPartial<JoinFreshRequest>): JoinFreshRequest {
     const message = createBaseJoinFreshRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -2482,10 +2482,10 @@ export const JoinFreshResponse: MessageFns<JoinFreshResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<JoinFreshResponse>, I>>(base?: I): JoinFreshResponse {
-    return JoinFreshResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<JoinFreshResponse>): JoinFreshResponse {
+    return JoinFreshResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<JoinFreshResponse>, I>>(_: I): JoinFreshResponse {
+  fromPartial(_: DeepPartial<JoinFreshResponse>): JoinFreshResponse {
     const message = createBaseJoinFreshResponse();
     return message;
   },
@@ -2558,10 +2558,10 @@ export const CampaignRequest: MessageFns<CampaignRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CampaignRequest>, I>>(base?: I): CampaignRequest {
-    return CampaignRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CampaignRequest>): CampaignRequest {
+    return CampaignRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CampaignRequest>, I>>(object: I): CampaignRequest {
+  fromPartial(object: DeepPartial<CampaignRequest>): CampaignRequest {
     const message = createBaseCampaignRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -2604,10 +2604,10 @@ export const CampaignResponse: MessageFns<CampaignResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CampaignResponse>, I>>(base?: I): CampaignResponse {
-    return CampaignResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CampaignResponse>): CampaignResponse {
+    return CampaignResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CampaignResponse>, I>>(_: I): CampaignResponse {
+  fromPartial(_: DeepPartial<CampaignResponse>): CampaignResponse {
     const message = createBaseCampaignResponse();
     return message;
   },
@@ -2680,10 +2680,10 @@ export const SetReadonlyRequest: MessageFns<SetReadonlyRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SetReadonlyRequest>, I>>(base?: I): SetReadonlyRequest {
-    return SetReadonlyRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SetReadonlyRequest>): SetReadonlyRequest {
+    return SetReadonlyRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SetReadonlyRequest>, I>>(object: I): SetReadonlyRequest {
+  fromPartial(object: DeepPartial<SetReadonlyRequest>): SetReadonlyRequest {
     const message = createBaseSetReadonlyRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -2726,10 +2726,10 @@ export const SetReadonlyResponse: MessageFns<SetReadonlyResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SetReadonlyResponse>, I>>(base?: I): SetReadonlyResponse {
-    return SetReadonlyResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SetReadonlyResponse>): SetReadonlyResponse {
+    return SetReadonlyResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SetReadonlyResponse>, I>>(_: I): SetReadonlyResponse {
+  fromPartial(_: DeepPartial<SetReadonlyResponse>): SetReadonlyResponse {
     const message = createBaseSetReadonlyResponse();
     return message;
   },
@@ -2813,10 +2813,10 @@ export const GetStatusRequest: MessageFns<GetStatusRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetStatusRequest>, I>>(base?: I): GetStatusRequest {
-    return GetStatusRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetStatusRequest>): GetStatusRequest {
+    return GetStatusRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetStatusRequest>, I>>(object: I): GetStatusRequest {
+  fromPartial(object: DeepPartial<GetStatusRequest>): GetStatusRequest {
     const message = createBaseGetStatusRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -3209,10 +3209,10 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetStatusResponse>, I>>(base?: I): GetStatusResponse {
-    return GetStatusResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetStatusResponse>): GetStatusResponse {
+    return GetStatusResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetStatusResponse>, I>>(object: I): GetStatusResponse {
+  fromPartial(object: DeepPartial<GetStatusResponse>): GetStatusResponse {
     const message = createBaseGetStatusResponse();
     message.peerId = object.peerId ?? "";
     message.state = object.state ?? "";
@@ -3325,10 +3325,10 @@ export const MemberProblem: MessageFns<MemberProblem> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<MemberProblem>, I>>(base?: I): MemberProblem {
-    return MemberProblem.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<MemberProblem>): MemberProblem {
+    return MemberProblem.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<MemberProblem>, I>>(object: I): MemberProblem {
+  fromPartial(object: DeepPartial<MemberProblem>): MemberProblem {
     const message = createBaseMemberProblem();
     message.kind = object.kind ?? "";
     message.peer = object.peer ?? "";
@@ -3469,10 +3469,10 @@ export const FollowerStatus: MessageFns<FollowerStatus> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<FollowerStatus>, I>>(base?: I): FollowerStatus {
-    return FollowerStatus.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<FollowerStatus>): FollowerStatus {
+    return FollowerStatus.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<FollowerStatus>, I>>(object: I): FollowerStatus {
+  fromPartial(object: DeepPartial<FollowerStatus>): FollowerStatus {
     const message = createBaseFollowerStatus();
     message.peerId = object.peerId ?? "";
     message.incarnation = object.incarnation ?? "";
@@ -3553,10 +3553,10 @@ export const GetReplicaRequest: MessageFns<GetReplicaRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetReplicaRequest>, I>>(base?: I): GetReplicaRequest {
-    return GetReplicaRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetReplicaRequest>): GetReplicaRequest {
+    return GetReplicaRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetReplicaRequest>, I>>(object: I): GetReplicaRequest {
+  fromPartial(object: DeepPartial<GetReplicaRequest>): GetReplicaRequest {
     const message = createBaseGetReplicaRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? undefined;
@@ -3888,10 +3888,10 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<GetReplicaResponse>, I>>(base?: I): GetReplicaResponse {
-    return GetReplicaResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<GetReplicaResponse>): GetReplicaResponse {
+    return GetReplicaResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<GetReplicaResponse>, I>>(object: I): GetReplicaResponse {
+  fromPartial(object: DeepPartial<GetReplicaResponse>): GetReplicaResponse {
     const message = createBaseGetReplicaResponse();
     message.peerId = object.peerId ?? "";
     message.state = object.state ?? "";
@@ -3983,10 +3983,10 @@ export const ReplicaLogId: MessageFns<ReplicaLogId> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReplicaLogId>, I>>(base?: I): ReplicaLogId {
-    return ReplicaLogId.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReplicaLogId>): ReplicaLogId {
+    return ReplicaLogId.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReplicaLogId>, I>>(object: I): ReplicaLogId {
+  fromPartial(object: DeepPartial<ReplicaLogId>): ReplicaLogId {
     const message = createBaseReplicaLogId();
     message.term = object.term ?? 0;
     message.index = object.index ?? 0;
@@ -4050,10 +4050,10 @@ export const ReplicaReset: MessageFns<ReplicaReset> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReplicaReset>, I>>(base?: I): ReplicaReset {
-    return ReplicaReset.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReplicaReset>): ReplicaReset {
+    return ReplicaReset.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReplicaReset>, I>>(object: I): ReplicaReset {
+  fromPartial(object: DeepPartial<ReplicaReset>): ReplicaReset {
     const message = createBaseReplicaReset();
     message.planHash = object.planHash ?? "";
     message.phase = object.phase ?? "";
@@ -4216,10 +4216,10 @@ export const PrepareResetRequest: MessageFns<PrepareResetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PrepareResetRequest>, I>>(base?: I): PrepareResetRequest {
-    return PrepareResetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PrepareResetRequest>): PrepareResetRequest {
+    return PrepareResetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PrepareResetRequest>, I>>(object: I): PrepareResetRequest {
+  fromPartial(object: DeepPartial<PrepareResetRequest>): PrepareResetRequest {
     const message = createBasePrepareResetRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -4273,10 +4273,10 @@ export const PrepareResetResponse: MessageFns<PrepareResetResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PrepareResetResponse>, I>>(base?: I): PrepareResetResponse {
-    return PrepareResetResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PrepareResetResponse>): PrepareResetResponse {
+    return PrepareResetResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PrepareResetResponse>, I>>(_: I): PrepareResetResponse {
+  fromPartial(_: DeepPartial<PrepareResetResponse>): PrepareResetResponse {
     const message = createBasePrepareResetResponse();
     return message;
   },
@@ -4349,10 +4349,10 @@ export const CommitResetRequest: MessageFns<CommitResetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CommitResetRequest>, I>>(base?: I): CommitResetRequest {
-    return CommitResetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CommitResetRequest>): CommitResetRequest {
+    return CommitResetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CommitResetRequest>, I>>(object: I): CommitResetRequest {
+  fromPartial(object: DeepPartial<CommitResetRequest>): CommitResetRequest {
     const message = createBaseCommitResetRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -4395,10 +4395,10 @@ export const CommitResetResponse: MessageFns<CommitResetResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CommitResetResponse>, I>>(base?: I): CommitResetResponse {
-    return CommitResetResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CommitResetResponse>): CommitResetResponse {
+    return CommitResetResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CommitResetResponse>, I>>(_: I): CommitResetResponse {
+  fromPartial(_: DeepPartial<CommitResetResponse>): CommitResetResponse {
     const message = createBaseCommitResetResponse();
     return message;
   },
@@ -4471,10 +4471,10 @@ export const ReopenResetRequest: MessageFns<ReopenResetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReopenResetRequest>, I>>(base?: I): ReopenResetRequest {
-    return ReopenResetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReopenResetRequest>): ReopenResetRequest {
+    return ReopenResetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReopenResetRequest>, I>>(object: I): ReopenResetRequest {
+  fromPartial(object: DeepPartial<ReopenResetRequest>): ReopenResetRequest {
     const message = createBaseReopenResetRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -4517,10 +4517,10 @@ export const ReopenResetResponse: MessageFns<ReopenResetResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReopenResetResponse>, I>>(base?: I): ReopenResetResponse {
-    return ReopenResetResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReopenResetResponse>): ReopenResetResponse {
+    return ReopenResetResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReopenResetResponse>, I>>(_: I): ReopenResetResponse {
+  fromPartial(_: DeepPartial<ReopenResetResponse>): ReopenResetResponse {
     const message = createBaseReopenResetResponse();
     return message;
   },
@@ -4593,10 +4593,10 @@ export const CloseResetRequest: MessageFns<CloseResetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CloseResetRequest>, I>>(base?: I): CloseResetRequest {
-    return CloseResetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CloseResetRequest>): CloseResetRequest {
+    return CloseResetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CloseResetRequest>, I>>(object: I): CloseResetRequest {
+  fromPartial(object: DeepPartial<CloseResetRequest>): CloseResetRequest {
     const message = createBaseCloseResetRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -4639,10 +4639,10 @@ export const CloseResetResponse: MessageFns<CloseResetResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<CloseResetResponse>, I>>(base?: I): CloseResetResponse {
-    return CloseResetResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<CloseResetResponse>): CloseResetResponse {
+    return CloseResetResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<CloseResetResponse>, I>>(_: I): CloseResetResponse {
+  fromPartial(_: DeepPartial<CloseResetResponse>): CloseResetResponse {
     const message = createBaseCloseResetResponse();
     return message;
   },
@@ -4715,10 +4715,10 @@ export const UndoResetRequest: MessageFns<UndoResetRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<UndoResetRequest>, I>>(base?: I): UndoResetRequest {
-    return UndoResetRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UndoResetRequest>): UndoResetRequest {
+    return UndoResetRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UndoResetRequest>, I>>(object: I): UndoResetRequest {
+  fromPartial(object: DeepPartial<UndoResetRequest>): UndoResetRequest {
     const message = createBaseUndoResetRequest();
     message.groupId = object.groupId ?? "";
     message.peerId = object.peerId ?? "";
@@ -4761,10 +4761,10 @@ export const UndoResetResponse: MessageFns<UndoResetResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<UndoResetResponse>, I>>(base?: I): UndoResetResponse {
-    return UndoResetResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<UndoResetResponse>): UndoResetResponse {
+    return UndoResetResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<UndoResetResponse>, I>>(_: I): UndoResetResponse {
+  fromPartial(_: DeepPartial<UndoResetResponse>): UndoResetResponse {
     const message = createBaseUndoResetResponse();
     return message;
   },
@@ -5461,10 +5461,6 @@ export type DeepPartial<T> = T extends Builtin ? T
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 function longToNumber(int64: { toString(): string }): number {
   const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
@@ -5479,6 +5475,6 @@ function longToNumber(int64: { toString(): string }): number {
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
+  create(base?: DeepPartial<T>): T;
+  fromPartial(object: DeepPartial<T>): T;
 }

@@ -308,10 +308,10 @@ export const PeerFrame: MessageFns<PeerFrame> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PeerFrame>, I>>(base?: I): PeerFrame {
-    return PeerFrame.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PeerFrame>): PeerFrame {
+    return PeerFrame.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PeerFrame>, I>>(object: I): PeerFrame {
+  fromPartial(object: DeepPartial<PeerFrame>): PeerFrame {
     const message = createBasePeerFrame();
     message.hello = (object.hello !== undefined && object.hello !== null) ? Hello.fromPartial(object.hello) : undefined;
     message.batches = object.batches?.map((e) => PeerBatch.fromPartial(e)) || [];
@@ -387,10 +387,10 @@ export const Hello: MessageFns<Hello> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Hello>, I>>(base?: I): Hello {
-    return Hello.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Hello>): Hello {
+    return Hello.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Hello>, I>>(object: I): Hello {
+  fromPartial(object: DeepPartial<Hello>): Hello {
     const message = createBaseHello();
     message.formatVersionMin = object.formatVersionMin ?? 0;
     message.formatVersionMax = object.formatVersionMax ?? 0;
@@ -466,10 +466,10 @@ export const HelloNode: MessageFns<HelloNode> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<HelloNode>, I>>(base?: I): HelloNode {
-    return HelloNode.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HelloNode>): HelloNode {
+    return HelloNode.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HelloNode>, I>>(object: I): HelloNode {
+  fromPartial(object: DeepPartial<HelloNode>): HelloNode {
     const message = createBaseHelloNode();
     message.group = object.group ?? "";
     message.peer = object.peer ?? "";
@@ -556,10 +556,10 @@ export const Rejection: MessageFns<Rejection> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Rejection>, I>>(base?: I): Rejection {
-    return Rejection.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<Rejection>): Rejection {
+    return Rejection.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<Rejection>, I>>(object: I): Rejection {
+  fromPartial(object: DeepPartial<Rejection>): Rejection {
     const message = createBaseRejection();
     message.group = object.group ?? "";
     message.peer = object.peer ?? "";
@@ -700,10 +700,10 @@ export const PeerBatch: MessageFns<PeerBatch> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PeerBatch>, I>>(base?: I): PeerBatch {
-    return PeerBatch.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PeerBatch>): PeerBatch {
+    return PeerBatch.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PeerBatch>, I>>(object: I): PeerBatch {
+  fromPartial(object: DeepPartial<PeerBatch>): PeerBatch {
     const message = createBasePeerBatch();
     message.group = object.group ?? "";
     message.clusterId = object.clusterId ?? "";
@@ -903,10 +903,10 @@ export const PeerMessage: MessageFns<PeerMessage> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<PeerMessage>, I>>(base?: I): PeerMessage {
-    return PeerMessage.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<PeerMessage>): PeerMessage {
+    return PeerMessage.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<PeerMessage>, I>>(object: I): PeerMessage {
+  fromPartial(object: DeepPartial<PeerMessage>): PeerMessage {
     const message = createBasePeerMessage();
     message.term = object.term ?? 0;
     switch (object.body?.$case) {
@@ -1061,10 +1061,10 @@ export const LogId: MessageFns<LogId> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<LogId>, I>>(base?: I): LogId {
-    return LogId.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<LogId>): LogId {
+    return LogId.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<LogId>, I>>(object: I): LogId {
+  fromPartial(object: DeepPartial<LogId>): LogId {
     const message = createBaseLogId();
     message.term = object.term ?? 0;
     message.index = object.index ?? 0;
@@ -1128,10 +1128,10 @@ export const DisruptedLeader: MessageFns<DisruptedLeader> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<DisruptedLeader>, I>>(base?: I): DisruptedLeader {
-    return DisruptedLeader.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<DisruptedLeader>): DisruptedLeader {
+    return DisruptedLeader.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<DisruptedLeader>, I>>(object: I): DisruptedLeader {
+  fromPartial(object: DeepPartial<DisruptedLeader>): DisruptedLeader {
     const message = createBaseDisruptedLeader();
     message.leader = object.leader ?? "";
     message.term = object.term ?? 0;
@@ -1217,10 +1217,10 @@ export const VoteRequest: MessageFns<VoteRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<VoteRequest>, I>>(base?: I): VoteRequest {
-    return VoteRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VoteRequest>): VoteRequest {
+    return VoteRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VoteRequest>, I>>(object: I): VoteRequest {
+  fromPartial(object: DeepPartial<VoteRequest>): VoteRequest {
     const message = createBaseVoteRequest();
     message.preVote = object.preVote ?? false;
     message.lastLog = (object.lastLog !== undefined && object.lastLog !== null)
@@ -1323,10 +1323,10 @@ export const VoteResponse: MessageFns<VoteResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<VoteResponse>, I>>(base?: I): VoteResponse {
-    return VoteResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<VoteResponse>): VoteResponse {
+    return VoteResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<VoteResponse>, I>>(object: I): VoteResponse {
+  fromPartial(object: DeepPartial<VoteResponse>): VoteResponse {
     const message = createBaseVoteResponse();
     message.preVote = object.preVote ?? false;
     message.requestTerm = object.requestTerm ?? 0;
@@ -1417,10 +1417,10 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AppendRequest>, I>>(base?: I): AppendRequest {
-    return AppendRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AppendRequest>): AppendRequest {
+    return AppendRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AppendRequest>, I>>(object: I): AppendRequest {
+  fromPartial(object: DeepPartial<AppendRequest>): AppendRequest {
     const message = createBaseAppendRequest();
     message.previous = (object.previous !== undefined && object.previous !== null)
       ? LogId.fromPartial(object.previous)
@@ -1510,10 +1510,10 @@ export const AppendResponse: MessageFns<AppendResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<AppendResponse>, I>>(base?: I): AppendResponse {
-    return AppendResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<AppendResponse>): AppendResponse {
+    return AppendResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<AppendResponse>, I>>(object: I): AppendResponse {
+  fromPartial(object: DeepPartial<AppendResponse>): AppendResponse {
     const message = createBaseAppendResponse();
     message.readonly = object.readonly ?? false;
     message.matchIndex = object.matchIndex ?? undefined;
@@ -1612,10 +1612,10 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<HeartbeatRequest>, I>>(base?: I): HeartbeatRequest {
-    return HeartbeatRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HeartbeatRequest>): HeartbeatRequest {
+    return HeartbeatRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HeartbeatRequest>, I>>(object: I): HeartbeatRequest {
+  fromPartial(object: DeepPartial<HeartbeatRequest>): HeartbeatRequest {
     const message = createBaseHeartbeatRequest();
     message.commitIndex = object.commitIndex ?? 0;
     message.round = object.round ?? 0;
@@ -1819,10 +1819,10 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<HeartbeatResponse>, I>>(base?: I): HeartbeatResponse {
-    return HeartbeatResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<HeartbeatResponse>): HeartbeatResponse {
+    return HeartbeatResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<HeartbeatResponse>, I>>(object: I): HeartbeatResponse {
+  fromPartial(object: DeepPartial<HeartbeatResponse>): HeartbeatResponse {
     const message = createBaseHeartbeatResponse();
     message.round = object.round ?? 0;
     message.transferId = object.transferId ?? 0;
@@ -1901,10 +1901,10 @@ export const InstallSnapshotRequest: MessageFns<InstallSnapshotRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<InstallSnapshotRequest>, I>>(base?: I): InstallSnapshotRequest {
-    return InstallSnapshotRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<InstallSnapshotRequest>): InstallSnapshotRequest {
+    return InstallSnapshotRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<InstallSnapshotRequest>, I>>(object: I): InstallSnapshotRequest {
+  fromPartial(object: DeepPartial<InstallSnapshotRequest>): InstallSnapshotRequest {
     const message = createBaseInstallSnapshotRequest();
     message.meta = (object.meta !== undefined && object.meta !== null)
       ? SnapshotMeta.fromPartial(object.meta)
@@ -1970,10 +1970,10 @@ export const InstallSnapshotResponse: MessageFns<InstallSnapshotResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<InstallSnapshotResponse>, I>>(base?: I): InstallSnapshotResponse {
-    return InstallSnapshotResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<InstallSnapshotResponse>): InstallSnapshotResponse {
+    return InstallSnapshotResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<InstallSnapshotResponse>, I>>(object: I): InstallSnapshotResponse {
+  fromPartial(object: DeepPartial<InstallSnapshotResponse>): InstallSnapshotResponse {
     const message = createBaseInstallSnapshotResponse();
     message.accepted = object.accepted ?? false;
     message.matchIndex = object.matchIndex ?? 0;
@@ -2026,10 +2026,10 @@ export const TimeoutNow: MessageFns<TimeoutNow> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<TimeoutNow>, I>>(base?: I): TimeoutNow {
-    return TimeoutNow.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<TimeoutNow>): TimeoutNow {
+    return TimeoutNow.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<TimeoutNow>, I>>(object: I): TimeoutNow {
+  fromPartial(object: DeepPartial<TimeoutNow>): TimeoutNow {
     const message = createBaseTimeoutNow();
     message.transferId = object.transferId ?? 0;
     return message;
@@ -2092,10 +2092,10 @@ export const ReadIndexRequest: MessageFns<ReadIndexRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReadIndexRequest>, I>>(base?: I): ReadIndexRequest {
-    return ReadIndexRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadIndexRequest>): ReadIndexRequest {
+    return ReadIndexRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadIndexRequest>, I>>(object: I): ReadIndexRequest {
+  fromPartial(object: DeepPartial<ReadIndexRequest>): ReadIndexRequest {
     const message = createBaseReadIndexRequest();
     message.requestId = object.requestId ?? 0;
     message.epoch = object.epoch ?? 0;
@@ -2170,10 +2170,10 @@ export const ReadIndexResponse: MessageFns<ReadIndexResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReadIndexResponse>, I>>(base?: I): ReadIndexResponse {
-    return ReadIndexResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadIndexResponse>): ReadIndexResponse {
+    return ReadIndexResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadIndexResponse>, I>>(object: I): ReadIndexResponse {
+  fromPartial(object: DeepPartial<ReadIndexResponse>): ReadIndexResponse {
     const message = createBaseReadIndexResponse();
     message.requestId = object.requestId ?? 0;
     message.epoch = object.epoch ?? 0;
@@ -2249,10 +2249,10 @@ export const SnapshotFile: MessageFns<SnapshotFile> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<SnapshotFile>, I>>(base?: I): SnapshotFile {
-    return SnapshotFile.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<SnapshotFile>): SnapshotFile {
+    return SnapshotFile.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<SnapshotFile>, I>>(object: I): SnapshotFile {
+  fromPartial(object: DeepPartial<SnapshotFile>): SnapshotFile {
     const message = createBaseSnapshotFile();
     message.name = object.name ?? "";
     message.size = object.size ?? 0;
@@ -2328,10 +2328,10 @@ export const ListSnapshotFilesRequest: MessageFns<ListSnapshotFilesRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ListSnapshotFilesRequest>, I>>(base?: I): ListSnapshotFilesRequest {
-    return ListSnapshotFilesRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListSnapshotFilesRequest>): ListSnapshotFilesRequest {
+    return ListSnapshotFilesRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListSnapshotFilesRequest>, I>>(object: I): ListSnapshotFilesRequest {
+  fromPartial(object: DeepPartial<ListSnapshotFilesRequest>): ListSnapshotFilesRequest {
     const message = createBaseListSnapshotFilesRequest();
     message.group = object.group ?? "";
     message.peer = object.peer ?? "";
@@ -2385,10 +2385,10 @@ export const ListSnapshotFilesResponse: MessageFns<ListSnapshotFilesResponse> = 
     }
   },
 
-  create<I extends Exact<DeepPartial<ListSnapshotFilesResponse>, I>>(base?: I): ListSnapshotFilesResponse {
-    return ListSnapshotFilesResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ListSnapshotFilesResponse>): ListSnapshotFilesResponse {
+    return ListSnapshotFilesResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ListSnapshotFilesResponse>, I>>(object: I): ListSnapshotFilesResponse {
+  fromPartial(object: DeepPartial<ListSnapshotFilesResponse>): ListSnapshotFilesResponse {
     const message = createBaseListSnapshotFilesResponse();
     message.files = object.files?.map((e) => SnapshotFile.fromPartial(e)) || [];
     return message;
@@ -2495,10 +2495,10 @@ export const ReadSnapshotFileRequest: MessageFns<ReadSnapshotFileRequest> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReadSnapshotFileRequest>, I>>(base?: I): ReadSnapshotFileRequest {
-    return ReadSnapshotFileRequest.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadSnapshotFileRequest>): ReadSnapshotFileRequest {
+    return ReadSnapshotFileRequest.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadSnapshotFileRequest>, I>>(object: I): ReadSnapshotFileRequest {
+  fromPartial(object: DeepPartial<ReadSnapshotFileRequest>): ReadSnapshotFileRequest {
     const message = createBaseReadSnapshotFileRequest();
     message.group = object.group ?? "";
     message.peer = object.peer ?? "";
@@ -2588,10 +2588,10 @@ export const ReadSnapshotFileResponse: MessageFns<ReadSnapshotFileResponse> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<ReadSnapshotFileResponse>, I>>(base?: I): ReadSnapshotFileResponse {
-    return ReadSnapshotFileResponse.fromPartial(base ?? ({} as any));
+  create(base?: DeepPartial<ReadSnapshotFileResponse>): ReadSnapshotFileResponse {
+    return ReadSnapshotFileResponse.fromPartial(base ?? {});
   },
-  fromPartial<I extends Exact<DeepPartial<ReadSnapshotFileResponse>, I>>(object: I): ReadSnapshotFileResponse {
+  fromPartial(object: DeepPartial<ReadSnapshotFileResponse>): ReadSnapshotFileResponse {
     const message = createBaseReadSnapshotFileResponse();
     message.data = object.data ?? new Uint8Array(0);
     message.checksum = object.checksum ?? 0;
@@ -2717,10 +2717,6 @@ export type DeepPartial<T> = T extends Builtin ? T
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 function longToNumber(int64: { toString(): string }): number {
   const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
@@ -2735,6 +2731,6 @@ function longToNumber(int64: { toString(): string }): number {
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
+  create(base?: DeepPartial<T>): T;
+  fromPartial(object: DeepPartial<T>): T;
 }

@@ -1,8 +1,15 @@
 // Operation statuses that unary calls report as gRPC errors.
-import { MEMORY_FULL, OVERFLOW, type Result } from '../../../../proto/counters/results.ts';
+import { NOT_A_BUCKET_TEXT } from '../../../../proto/counters/operations/throttle.ts';
+import {
+  MEMORY_FULL,
+  MISMATCH,
+  OVERFLOW,
+  type Result,
+} from '../../../../proto/counters/results.ts';
 import {
   MEMORY_FULL_TEXT,
   exhausted,
+  invalid,
   notProposed,
   type Failure,
 } from '../../../../proto/counters/failure.ts';
@@ -15,6 +22,7 @@ import {
 export function failureOfResult(result: Result, path = ''): Failure | undefined {
   if (result.status === MEMORY_FULL)
     return exhausted('ENOSPC', `${path}name or id: ${MEMORY_FULL_TEXT}`);
+  if (result.status === MISMATCH) return invalid(`${path}name or id: ${NOT_A_BUCKET_TEXT}`);
   if (result.status !== OVERFLOW) return undefined;
   const message =
     `${path}delta: adding it to ${result.value} overflows int64; use a smaller delta, or reset ` +

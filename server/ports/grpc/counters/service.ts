@@ -149,7 +149,7 @@ function appliedOf([first]: readonly Result[]): api.SettleResponse & api.ExtendR
 }
 
 function listReservations(
-  request: api.ListRequest,
+  request: api.ListReservationsRequest,
   _service: CounterService,
   call: Call<api.ListReservationsResponse>,
 ): void {

@@ -119,6 +119,8 @@ export type Command<Context = Client> = {
   readonly access?: 'read' | 'write';
   /** `first` is 1 by default. */
   readonly keys?: KeyRange;
+  /** Counts a request towards the limit of a transaction, if its keys do not. */
+  readonly countOperations?: (request: Request) => number;
   readonly isDeniedInScripts?: true;
   /** @throws CommandError if the request is invalid. */
   readonly plan: (request: Request, context: Context) => Plan;

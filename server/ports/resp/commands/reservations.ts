@@ -26,7 +26,8 @@ const DIALECT: Dialect = {
 
 export const RESERVATION_COMMANDS: DataCommands = {
   'atomic.reserve': {
-    arity: -(FIRST_HOLD_AT + HOLD_ARGUMENTS),
+    // One less than the minimum, so that a missing RELEASE or KEEP gets its own error.
+    arity: -(FIRST_HOLD_AT + HOLD_ARGUMENTS - 1),
     access: 'write',
     keys: { first: FIRST_HOLD_AT, last: -1, step: HOLD_ARGUMENTS },
     plan: planReserve,
@@ -34,6 +35,7 @@ export const RESERVATION_COMMANDS: DataCommands = {
   'atomic.settle': {
     arity: -3,
     access: 'write',
+    countOperations: ({ length }) => length - 2,
     plan: (request) => {
       const amounts = request.slice(2).map((text) => integerOf(text, 'amount'));
       return planCall(settleOperations(idOf(request), amounts, DIALECT), appliedReply);
@@ -48,10 +50,12 @@ export const RESERVATION_COMMANDS: DataCommands = {
 };
 
 function planReserve(request: Request): Plan {
-  if ((request.length - FIRST_HOLD_AT) % HOLD_ARGUMENTS !== 0) throw arityError('atomic.reserve');
   const mode = argument(request, 3).toLowerCase();
   if (mode !== 'release' && mode !== 'keep') {
     throw new CommandError('ERR syntax error; give RELEASE or KEEP after ttl-ms');
+  }
+  if ((request.length - FIRST_HOLD_AT) % HOLD_ARGUMENTS !== 0) {
+    throw arityError('atomic.reserve');
   }
   const holds: Hold[] = [];
   for (let at = FIRST_HOLD_AT; at < request.length; at += HOLD_ARGUMENTS) {

@@ -1,8 +1,9 @@
 // CL.THROTTLE key max_burst count period [quantity], as in redis-cell and Dragonfly.
 import { INT64_MAX, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
-import { throttle } from '../../../../proto/counters/operations/throttle.ts';
+import { NOT_A_BUCKET_TEXT, throttle } from '../../../../proto/counters/operations/throttle.ts';
+import { MISMATCH } from '../../../../proto/counters/results.ts';
 import { operationOf, type Dialect } from '../../../../proto/counters/validation.ts';
-import { array, integer } from '../protocol/reply.ts';
+import { array, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, arityError, firstKey, integerOf } from './arguments.ts';
 import { CommandError, WRITES_KEY, planOne, type DataCommands, type Plan } from './command.ts';
@@ -26,17 +27,19 @@ function planThrottle(request: Request): Plan {
   if (request.length > ARGUMENTS_MAX) throw arityError('cl.throttle');
   const burst = integerOf(argument(request, 2), 'max_burst') + 1n;
   const count = integerOf(argument(request, 3), 'count');
-  const periodMs = Number(integerOf(argument(request, 4), 'period')) * MS_PER_SECOND;
+  const period = integerOf(argument(request, 4), 'period');
+  const periodMs = Number(period) * MS_PER_SECOND;
   const cost = integerOf(request[5] ?? '1', 'quantity');
   if (burst < 1n || burst > INT64_MAX) {
     throw DIALECT.error(`max_burst: ${burst - 1n} is not valid; use 0 to ${INT64_MAX - 1n}`);
   }
   if (periodMs < 1 || periodMs > TTL_MS_MAX) {
-    throw DIALECT.error('period: is not valid; use 1 second to 100 years');
+    throw DIALECT.error(`period: ${period} is not valid; use 1 second to 100 years`);
   }
   const draft = { type: 'throttle', key: firstKey(request), count, periodMs, cost, burst } as const;
   const operation = operationOf(draft, DIALECT);
   return planOne(operation, (result) => {
+    if (result.status === MISMATCH) return error(`WRONGTYPE the key ${NOT_A_BUCKET_TEXT}`);
     const { applied, remaining, retryAfterMs, resetAfterMs } = throttle.api.result(
       result,
       operation,

@@ -1,9 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import type { Failure } from '../../../../proto/counters/failure.ts';
+import { reserveOperations } from '../../../../proto/counters/reservations.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { EvaluateCall } from '../../../../proto/counters/service.ts';
+import { ReleasePending } from '../../../../server/atomic/service/draft.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
+import { decodeCommand, encodeEvaluated } from '../../../../server/atomic/state/command.ts';
+import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
+import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
 import { OTHER, applyData } from '../../../support/atomic-node.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
@@ -154,4 +160,68 @@ describe('procedures at the leader', () => {
     const both = [rig.evaluate([9, 9], { sequence: 1 }), rig.evaluate([9], { sequence: 3 })];
     expect(await rig.settle(Promise.all(both))).toEqual([['1', ''], ['2']]);
   });
+});
+
+describe('expired reservations', () => {
+  /** Creates reservations on the key `held` that have expired, but not ended, when this returns. */
+  async function withExpired(rig: Rig, count: number): Promise<void> {
+    const { service } = rig;
+    // After the first sweep, the next one is a second away.
+    await rig.settle(service.write([{ type: 'exchange', key: 'j', value: 5n, ttlMs: 9_000 }]));
+    await service.clock.advance(300);
+    const holds = [{ key: 'held', amount: 1n, max: BigInt(count) }];
+    const rows = Array.from({ length: count }, (_, n) =>
+      reserveOperations({ id: `r${n}`, ttlMs: 70, holds }, DIALECT),
+    );
+    await rig.settle(service.write(rows.flat()));
+    await rig.settle(Promise.resolve());
+    expect(service.machine.state.usage().reservations).toBe(count);
+  }
+
+  it('that block a step get a stamp only after the entry of its round', async () => {
+    const rig = await Rig.create((procedures, draft) => {
+      expect(() => draft.execute([{ type: 'get', key: 'held' }])).toThrow(ReleasePending);
+      return countUpTo(procedures, draft);
+    });
+    await withExpired(rig, ENTRY_HOLDS_MAX + 1);
+    const before = rig.entries;
+    expect(await rig.settle(rig.evaluate([9], { sequence: 1 }))).toEqual(['1']);
+    const entries = rig.service.node.proposed.slice(before);
+    expect(entries.map(({ data }) => decodeCommand(data).type)).toEqual(['evaluated', 'tick']);
+    expect(rig.service.machine.state.usage().reservations).toBe(0);
+  });
+
+  it('end after a round that only reads other keys, so that no later draft ends them again', async () => {
+    const rig = await Rig.create();
+    await withExpired(rig, 2);
+    expect(await rig.settle(rig.evaluate([0], { sequence: 1 }))).toEqual(['0']);
+    expect(rig.service.machine.state.expiredReservations).toBe(2);
+  });
+
+  it('do not fail reads while the group cannot end them', async () => {
+    const rig = await Rig.create();
+    const { service } = rig;
+    await withExpired(rig, ENTRY_HOLDS_MAX + 1);
+    service.machine.state.applyStamp(service.machine.state.timeMs + 70);
+    service.node.applyError = new RaftError('EREADONLY', 'the group is read-only');
+    expect(await rig.settle(service.get('held'))).toMatchObject([{ value: 1n }]);
+  });
+});
+
+it('a member skips evaluated writes if a later stamp has overtaken them', async () => {
+  const rig = await Rig.create();
+  const { node, machine } = rig.service;
+  await rig.settle(rig.service.write([{ type: 'exchange', key: 'k', value: 5n }]));
+  const rows = encodeRows([{ type: 'add', key: 'k', delta: 1n }]);
+  const writeId = { sessionId: rig.sessionId, sequence: 1, lowestPending: 1 };
+  const applyAt = (stampMs: number): Promise<unknown> =>
+    rig.settle(
+      node.apply({
+        data: encodeEvaluated(stampMs, [{ writeId, rows, outputs: new Uint8Array(0) }]),
+      }),
+    );
+  await applyAt(machine.state.timeMs - 1);
+  expect(rig.value).toBe(5n);
+  await applyAt(machine.state.timeMs);
+  expect(rig.value).toBe(6n);
 });

@@ -71,13 +71,20 @@ export class MapModel {
         if (differs(old, operation.expectedValue)) return NOT_APPLIED;
         return { value: operation.newValue, expiresAt: old?.expiresAt };
       case 'delete':
-        if (differs(old, operation.expectedValue)) return NOT_APPLIED;
-        return old === undefined ? DONE : undefined;
+        return this.#delete(operation, old);
       case 'expire':
         return old === undefined ? DONE : { ...old, expiresAt: this.#after(operation.ttlMs) };
       case 'throttle':
         throw new Error('only the model in test/simulation has rates');
     }
+  }
+
+  #delete(
+    { expectedValue }: Extract<Operation, { type: 'delete' }>,
+    old: Counter | undefined,
+  ): number | undefined {
+    if (differs(old, expectedValue)) return NOT_APPLIED;
+    return old === undefined ? DONE : undefined;
   }
 
   #add(add: Extract<Operation, { type: 'add' }>, old: Counter | undefined): Counter | number {

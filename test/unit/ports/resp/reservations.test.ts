@@ -61,6 +61,20 @@ it('replies to CL.THROTTLE as redis-cell does', () => {
 });
 
 it.each([
+  'SET k 0',
+  'SET k 2500',
+  'SET k 2500 EX 60',
+  'SET k 1798352261000000000 EX 60',
+  'ATOMIC.RESERVE a 9 KEEP k 1 9',
+])('CL.THROTTLE leaves the counter of %s unchanged', (command) => {
+  run(command);
+  const before = run('GET k', 'PTTL k');
+  expect(run('CL.THROTTLE k 5 5 1')).toMatch(/^-WRONGTYPE .* use another key/);
+  expect(run('GET k', 'PTTL k')).toBe(before);
+});
+
+it.each([
+  ['ATOMIC.RESERVE b 9 k 1 9', 'RELEASE or KEEP'],
   ['ATOMIC.RESERVE b 0 KEEP k 1 9', 'ttl-ms'],
   ['ATOMIC.RESERVE  9 KEEP k 1 9', 'id: is empty'],
   ['ATOMIC.RESERVE b 9 DROP k 1 9', 'RELEASE or KEEP'],
@@ -70,7 +84,7 @@ it.each([
   [`ATOMIC.RESERVE b 9 KEEP${' k 1 99'.repeat(17)}`, 'use 1 to 16'],
   ['ATOMIC.RESERVE a 9 KEEP k 2 9', 'id: a live reservation'],
   ['ATOMIC.SETTLE a -1', 'amounts[0]'],
-  ['ATOMIC.SETTLE a 1 1', 'amounts: the reservation has 1'],
+  ['ATOMIC.SETTLE a 1 1', 'amounts: give one amount'],
   ['ATOMIC.EXTEND a -1', 'ttl-ms'],
   ['CL.THROTTLE k -1 1 1', 'max_burst'],
   ['CL.THROTTLE k 1 0 1', 'count'],
