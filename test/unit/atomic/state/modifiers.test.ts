@@ -119,7 +119,7 @@ const budgetRows: fc.Arbitrary<RowOperation[]> = fc.oneof(
     fc.record({
       type: fc.constant('throttle'),
       key,
-      count: fc.constantFrom(3n, 6n, 10_000_019n),
+      count: fc.constantFrom(3n, 6n, 10_000_000_019n),
       periodMs: fc.constantFrom(4, 3_000),
       cost: fc.constantFrom(0n, 1n, 2n, INT64_MAX),
       burst: optional(fc.constant(2n)),
