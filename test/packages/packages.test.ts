@@ -97,6 +97,18 @@ describe('the installed packages', () => {
     await client.compile('types.mts', 'types.cts');
   });
 
+  test('have client types that TypeScript 7 accepts', async () => {
+    const compiler = new Project();
+    try {
+      await compiler.install('typescript@7.1.2');
+      client.write('newest.mts', "export { connect } from 'atomicraft-client';");
+      const options = ['--strict', '--module', 'nodenext', '--types', 'node', '--noEmit'];
+      await client.run(compiler.bin('tsc'), ...options, 'newest.mts');
+    } finally {
+      compiler.remove();
+    }
+  });
+
   it('have Raft types for both import and require', async () => {
     const code = `
       import { startNode } from 'atomicraft-raft';
