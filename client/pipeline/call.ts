@@ -6,6 +6,7 @@ import {
   MISMATCH,
   OVERFLOW,
   resultAt,
+  type Result,
   type ResultColumns,
 } from '../../proto/counters/results.ts';
 import type { MergedCall } from '../../proto/session/sender.ts';
@@ -31,16 +32,24 @@ export function errorOfResults(
     if (status !== OVERFLOW && status !== MEMORY_FULL && status !== MISMATCH) continue;
     const operation = operations[index];
     const where = transaction === true ? `operations[${index}]: ` : '';
-    if (status === MISMATCH) {
-      const text = operation && mismatchOf(operation, resultAt(results, at + index), DIALECT);
-      return DIALECT.error(`${operation?.type === 'throttle' ? where : ''}${text ?? 'mismatch'}`);
-    }
+    if (status === MISMATCH) return mismatchError(operation, resultAt(results, at + index), where);
     if (operation?.type === 'reserve') {
       return new AtomicError('memoryFull', `holds: ${MEMORY_FULL_TEXT}`);
     }
     return operationError(status, JSON.stringify(String(operation?.key)), where);
   }
   return undefined;
+}
+
+function mismatchError(
+  operation: RowOperation | undefined,
+  result: Result,
+  where: string,
+): AtomicError {
+  const text = operation && mismatchOf(operation, result, DIALECT);
+  // `reserve` may use a transaction that its caller does not know of.
+  const prefix = operation?.type === 'throttle' ? where : '';
+  return DIALECT.error(prefix + (text ?? 'the arguments do not match the stored state'));
 }
 
 function operationError(

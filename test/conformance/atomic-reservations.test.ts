@@ -84,6 +84,12 @@ it('Throttle omits retry_after only if no retry can succeed', async () => {
   expect(await throttle({ cost: 3n })).toMatchObject({ applied: false, retryAfter: undefined });
 });
 
+it('Throttle rejects a key that holds a counter, and leaves it unchanged', async () => {
+  await called((done) => rig.atomic.add(api.AddRequest.create({ name: 't', delta: 9n }), done));
+  await expect(throttle()).rejects.toMatchObject(invalid('name'));
+  expect(await valueOf('t')).toBe(9n);
+});
+
 it('Add saturates at a bound', async () => {
   const request = api.AddRequest.create({ name: 'a', delta: 9n, max: 5n, saturate: true });
   const response = await called((done) => rig.atomic.add(request, done));

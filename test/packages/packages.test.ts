@@ -97,7 +97,7 @@ describe('the installed packages', () => {
     await client.compile('types.mts', 'types.cts');
   });
 
-  test('have client types that TypeScript 7 accepts', async () => {
+  it('have client types that TypeScript 7 accepts', async () => {
     const compiler = new Project();
     try {
       await compiler.install('typescript@7.1.2');

@@ -94,6 +94,17 @@ describe('limits that plain counters cannot keep', () => {
 });
 
 describe('the client', () => {
+  it('reports a throttle of a key that holds a counter', async () => {
+    await client.add('sequence', 7);
+    await expect(
+      client.throttle('sequence', { count: 1, periodMs: HOUR_MS }),
+    ).rejects.toMatchObject({
+      code: 'invalidArgument',
+      message: expect.stringContaining('key: holds a counter'),
+    });
+    expect(await client.get('sequence')).toBe(7n);
+  });
+
   it('releases at the end of a block, unless the block has settled', async () => {
     for (const cost of [undefined, 7n]) {
       await using hold = await client.reserve(one('block', 50n), LONG);
