@@ -27,6 +27,10 @@ export function hasModifier({ modifiers = 0 }: RowOperation, modifier: number): 
 export function rowTransition(before: KeyState, row: KeyOperation, timeMs: number): Transition {
   const expiresAt = timeMs + (row.ttlMs ?? Infinity);
   if (!conditionsHold(before, row, expiresAt)) return { type: 'notApplied' };
+  // Clearing a TTL that does not exist stores nothing.
+  if (row.type === 'expire' && expiresAt === Infinity && expiresAtOf(before) === Infinity) {
+    return { type: 'applied', after: before };
+  }
   const next = transition(before, callOf(row), () => expiresAt);
   if (next.type !== 'applied' || next.after === undefined || !setsExpiry(row)) return next;
   return { type: 'applied', after: { value: next.after.value, expiresAt } };
