@@ -160,18 +160,6 @@ describe('a caller without the secret', () => {
   });
 });
 
-describe('the list of reservations', () => {
-  it.each([
-    ['ada.test', status.OK],
-    ['app.test', status.PERMISSION_DENIED],
-  ])('ends for %s, who has the secret, with the status %d', async (name, code) => {
-    await cluster.leader();
-    using caller = new Caller({ port: PORT, tls: await certify(name) });
-    const { path } = Counters.listReservations;
-    expect(await caller.call(path, new Uint8Array(), WITH_SECRET)).toMatchObject({ code });
-  });
-});
-
 describe('an administrator whose certificate has no role', () => {
   it('is told so, and not that the leader is lost', async () => {
     const folder = join(cluster.folder, 'other');
@@ -259,5 +247,18 @@ describe('backups that are not read', () => {
       expect((await backUp()).details).toContain('already sending 2 backups');
     }
     await cluster.until('a backup succeeds', async () => (await backUp()).code === 0);
+  });
+});
+
+// These calls are logged, so they follow the tests that count the audit log's lines.
+describe('the list of reservations', () => {
+  it.each([
+    ['ada.test', status.OK],
+    ['app.test', status.PERMISSION_DENIED],
+  ])('ends for %s, who has the secret, with the status %d', async (name, code) => {
+    await cluster.leader();
+    using caller = new Caller({ port: PORT, tls: await certify(name) });
+    const { path } = Counters.listReservations;
+    expect(await caller.call(path, new Uint8Array(), WITH_SECRET)).toMatchObject({ code });
   });
 });

@@ -38,7 +38,9 @@ const zeros = (bytes: number): Buffer => grpcFrame(Buffer.alloc(bytes), { gzip: 
 const page = grpcFrame(ListRequest.encode(ListRequest.create({ pageSize: 1_000 })).finish());
 
 function sessionMessage(batches: number, operations: Uint8Array, options = {}): Buffer {
-  const request = SessionRequest.create({ batches: Array(batches).fill({ operations }) });
+  const request = SessionRequest.create({
+    batches: Array.from({ length: batches }, () => ({ operations })),
+  });
   return grpcFrame(SessionRequest.encode(request).finish(), options);
 }
 const writes = (count: number): Uint8Array =>

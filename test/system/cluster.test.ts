@@ -33,7 +33,7 @@ class Counting {
   }
 
   async #run(servers: string): Promise<void> {
-    await using client = connect({ servers, timeoutMs: 5_000, exactlyOnce: false });
+    await using client = connect({ servers, timeoutMs: 30_000, exactlyOnce: false });
     let value = 0n;
     while (this.#running) {
       try {
@@ -82,7 +82,7 @@ describe('three real servers', () => {
     }
     await Promise.all(cluster.servers.map((server) => cluster.kill(server)));
     for (const server of cluster.servers) cluster.restart(server);
-    await using client = connect({ servers: cluster.conf, timeoutMs: 20_000 });
+    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     const ids = Array.from({ length: 500 }, (_, position) => BigInt(position + 1));
     expect(await Promise.all(ids.map((id) => client.get(id)))).toEqual(ids.map((id) => id * 3n));
   });

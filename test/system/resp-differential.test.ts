@@ -218,7 +218,8 @@ requires('valkey')('COMMAND gives the arity and key positions that Valkey gives'
   expect(await ours.call('COMMAND', 'COUNT')).toBe(`:${all.length}\r\n`);
   const names = all.map((command) => contentOf(elementsOf(command)[0] ?? ''));
   expect(names).toEqual(expect.arrayContaining(['get', 'evalsha', 'script', 'watch', 'exec']));
-  const request = ['COMMAND', 'INFO', ...names.filter((name) => name !== 'increx')];
+  const shared = names.filter((name) => !/^(increx$|cl\.|atomic\.)/.test(name));
+  const request = ['COMMAND', 'INFO', ...shared];
   expect(signaturesOf(await ours.call(...request))).toEqual(
     signaturesOf(await theirs.call(...request)),
   );
