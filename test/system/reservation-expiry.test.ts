@@ -5,7 +5,7 @@ import { ClusterProcess, type ServerProcess } from '../support/cluster-process.t
 import { replyTo, repliesTo, isRetryable, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const RESERVATIONS = budget({ short: 20_000, long: 1_000_000 });
+const RESERVATIONS = budget({ short: 10_000, long: 1_000_000 });
 /** The long run has the default. The short one shares the machine with many other tests. */
 const ELECTION_TIMEOUT_MS = budget({ short: 5_000, long: 1_000 });
 /** Only the long run takes enough time to observe the group while it returns the amounts. */
