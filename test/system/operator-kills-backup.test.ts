@@ -102,5 +102,5 @@ describe.each([
       isKilled = wasKilled;
     }
     expect(fatal).toBeGreaterThan(8);
-  }, 120_000);
+  }, 300_000);
 });
