@@ -25,7 +25,7 @@ const NANOS_MAX = 999_999_999;
 const NAMES: Readonly<Record<string, string>> = { key: 'name', id: 'reservation_id' };
 
 export const DIALECT: Dialect = {
-  nameOf: (field) => NAMES[field] ?? wordsOf(field.replace(/Ms$/, ''), '_'),
+  nameOf: (field) => NAMES[field] ?? wordsOf(withoutUnit(field), '_'),
   error: (message) => new ArgumentError(message),
 };
 
@@ -87,7 +87,7 @@ function valueOf({ name, kind }: Field, request: Readonly<Record<string, unknown
 }
 
 function withoutUnit(name: string): string {
-  return name.slice(0, -'Ms'.length);
+  return name.replace(/Ms$/, '');
 }
 
 /** Rounds a duration up to whole milliseconds. @throws ArgumentError */

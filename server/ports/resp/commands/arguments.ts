@@ -3,6 +3,7 @@ import { Buffer, isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { NAME_BYTES_MAX, canonicalKey } from '../../../../proto/counters/operation.ts';
 import { utf8Bytes } from '../protocol/reply.ts';
+import type { Dialect } from '../../../../proto/counters/validation.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { CommandError, LimitError } from './command.ts';
 
@@ -74,4 +75,12 @@ export function compactKey(bytes: string): string {
 /** Returns the key of a command whose first argument is its only key. */
 export function firstKey(request: Request): string {
   return keyOf(argument(request, 1));
+}
+
+/** Returns the dialect of a command, given the arguments whose names differ from their fields'. */
+export function dialectOf(names: Readonly<Record<string, string>>): Dialect {
+  return {
+    nameOf: (field) => names[field] ?? field,
+    error: (message) => new CommandError(`ERR ${message}`),
+  };
 }

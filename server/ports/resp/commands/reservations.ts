@@ -9,20 +9,15 @@ import {
   type Hold,
 } from '../../../../proto/counters/reservations.ts';
 import { DONE, type Result } from '../../../../proto/counters/results.ts';
-import type { Dialect } from '../../../../proto/counters/validation.ts';
 import { array, error, integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { argument, arityError, integerOf, keyOf } from './arguments.ts';
+import { argument, arityError, dialectOf, integerOf, keyOf } from './arguments.ts';
 import { CommandError, planAll, resultOf, type DataCommands, type Plan } from './command.ts';
 
 const FIRST_HOLD_AT = 4;
 const HOLD_ARGUMENTS = 3;
 
-const NAMES: Readonly<Record<string, string>> = { ttlMs: 'ttl-ms', holds: 'keys' };
-const DIALECT: Dialect = {
-  nameOf: (field) => NAMES[field] ?? field,
-  error: (message) => new CommandError(`ERR ${message}`),
-};
+const DIALECT = dialectOf({ ttlMs: 'ttl-ms', holds: 'keys' });
 
 export const RESERVATION_COMMANDS: DataCommands = {
   'atomic.reserve': {

@@ -2,22 +2,18 @@
 import { INT64_MAX, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
 import { NOT_A_BUCKET_TEXT, throttle } from '../../../../proto/counters/operations/throttle.ts';
 import { MISMATCH } from '../../../../proto/counters/results.ts';
-import { operationOf, type Dialect } from '../../../../proto/counters/validation.ts';
+import { operationOf } from '../../../../proto/counters/validation.ts';
 import { array, error, integer } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
-import { argument, arityError, firstKey, integerOf } from './arguments.ts';
-import { CommandError, WRITES_KEY, planOne, type DataCommands, type Plan } from './command.ts';
+import { argument, arityError, dialectOf, firstKey, integerOf } from './arguments.ts';
+import { WRITES_KEY, planOne, type DataCommands, type Plan } from './command.ts';
 
 const MS_PER_SECOND = 1_000;
 const ARGUMENTS_MAX = 6;
 /** In place of the seconds until a retry: the call was allowed, or can never succeed. */
 const NO_RETRY = -1;
 
-const NAMES: Readonly<Record<string, string>> = { burst: 'max_burst', cost: 'quantity' };
-const DIALECT: Dialect = {
-  nameOf: (field) => NAMES[field] ?? field,
-  error: (message) => new CommandError(`ERR ${message}`),
-};
+const DIALECT = dialectOf({ burst: 'max_burst', cost: 'quantity' });
 
 export const THROTTLE_COMMANDS: DataCommands = {
   'cl.throttle': { ...WRITES_KEY, arity: -5, plan: planThrottle },
