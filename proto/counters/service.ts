@@ -98,3 +98,9 @@ export type CounterService = {
 
 /** What a sender's link serves. Only members send procedures. */
 export type LinkService = CounterService & { evaluate(call: EvaluateCall): void };
+
+/** A member's own service for one keyspace. No call reaches the data of another keyspace. */
+export type KeyspaceService = LinkService & {
+  /** As `list`. It is never forwarded. */
+  listReservations(call: Call<ReservationPage> & ListQuery): void;
+};

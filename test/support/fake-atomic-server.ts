@@ -157,6 +157,8 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.#server.addService(MaintenanceServiceService, {
       getStateHash: unimplemented,
       getDesiredSettings: unimplemented,
+      listKeyspaces: unimplemented,
+      deleteKeyspace: unimplemented,
       backup: (call: { write: (chunk: BackupResponse) => void; end: () => void }) => {
         for (const chunk of this.backup) call.write(chunk);
         call.end();

@@ -24,6 +24,7 @@ import type {
   Call,
   CloseCall,
   EvaluateCall,
+  KeyspaceService,
   LinkService,
   ListCall,
   ListQuery,
@@ -168,6 +169,11 @@ export class AtomicServiceCore implements LinkService {
 
   get operationsInFlight(): number {
     return this.#admission.operationsInFlight;
+  }
+
+  /** Returns the service of a keyspace, which need not exist yet. The name must be valid. */
+  serviceOf(_keyspace: string): KeyspaceService {
+    return this;
   }
 
   commitPosition(): CommitPosition | undefined {

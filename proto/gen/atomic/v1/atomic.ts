@@ -653,6 +653,35 @@ export interface GetDesiredSettingsResponse {
   wallTimeMs?: number | undefined;
 }
 
+export interface ListKeyspacesRequest {
+  group: string;
+}
+
+export interface ListKeyspacesResponse {
+  keyspaces: KeyspaceUsage[];
+}
+
+export interface KeyspaceUsage {
+  name: string;
+  /** Includes expired keys that have not been removed yet. */
+  keys: number;
+  reservations: number;
+  /** The logical size of its keys, reservations, request IDs and client sessions. */
+  usedBytes: number;
+  /** 0 if the keyspace has no limit, and shares the remainder of the memory budget. */
+  limitBytes: number;
+}
+
+export interface DeleteKeyspaceRequest {
+  group: string;
+  keyspace: string;
+}
+
+export interface DeleteKeyspaceResponse {
+  /** False if the group had no such keyspace. */
+  existed: boolean;
+}
+
 export interface BackupRequest {
   group: string;
   /** Sends the member's state even if it cannot confirm that it is up to date. */
@@ -4958,6 +4987,353 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
   },
 };
 
+function createBaseListKeyspacesRequest(): ListKeyspacesRequest {
+  return { group: "" };
+}
+
+export const ListKeyspacesRequest: MessageFns<ListKeyspacesRequest> = {
+  encode(message: ListKeyspacesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListKeyspacesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListKeyspacesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListKeyspacesRequest>): ListKeyspacesRequest {
+    return ListKeyspacesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListKeyspacesRequest>): ListKeyspacesRequest {
+    const message = createBaseListKeyspacesRequest();
+    message.group = object.group ?? "";
+    return message;
+  },
+};
+
+function createBaseListKeyspacesResponse(): ListKeyspacesResponse {
+  return { keyspaces: [] };
+}
+
+export const ListKeyspacesResponse: MessageFns<ListKeyspacesResponse> = {
+  encode(message: ListKeyspacesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.keyspaces) {
+      KeyspaceUsage.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListKeyspacesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListKeyspacesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keyspaces.push(KeyspaceUsage.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListKeyspacesResponse>): ListKeyspacesResponse {
+    return ListKeyspacesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListKeyspacesResponse>): ListKeyspacesResponse {
+    const message = createBaseListKeyspacesResponse();
+    message.keyspaces = object.keyspaces?.map((e) => KeyspaceUsage.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseKeyspaceUsage(): KeyspaceUsage {
+  return { name: "", keys: 0, reservations: 0, usedBytes: 0, limitBytes: 0 };
+}
+
+export const KeyspaceUsage: MessageFns<KeyspaceUsage> = {
+  encode(message: KeyspaceUsage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.keys !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.keys)) !== BigInt(message.keys)) {
+        throw new globalThis.Error("value provided for field BigInt(message.keys) of type uint64 too large");
+      }
+      writer.uint32(16).uint64(BigInt(message.keys));
+    }
+    if (message.reservations !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.reservations)) !== BigInt(message.reservations)) {
+        throw new globalThis.Error("value provided for field BigInt(message.reservations) of type uint64 too large");
+      }
+      writer.uint32(24).uint64(BigInt(message.reservations));
+    }
+    if (message.usedBytes !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.usedBytes)) !== BigInt(message.usedBytes)) {
+        throw new globalThis.Error("value provided for field BigInt(message.usedBytes) of type uint64 too large");
+      }
+      writer.uint32(32).uint64(BigInt(message.usedBytes));
+    }
+    if (message.limitBytes !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.limitBytes)) !== BigInt(message.limitBytes)) {
+        throw new globalThis.Error("value provided for field BigInt(message.limitBytes) of type uint64 too large");
+      }
+      writer.uint32(40).uint64(BigInt(message.limitBytes));
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyspaceUsage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyspaceUsage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keys = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.reservations = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.usedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.limitBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<KeyspaceUsage>): KeyspaceUsage {
+    return KeyspaceUsage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<KeyspaceUsage>): KeyspaceUsage {
+    const message = createBaseKeyspaceUsage();
+    message.name = object.name ?? "";
+    message.keys = object.keys ?? 0;
+    message.reservations = object.reservations ?? 0;
+    message.usedBytes = object.usedBytes ?? 0;
+    message.limitBytes = object.limitBytes ?? 0;
+    return message;
+  },
+};
+
+function createBaseDeleteKeyspaceRequest(): DeleteKeyspaceRequest {
+  return { group: "", keyspace: "" };
+}
+
+export const DeleteKeyspaceRequest: MessageFns<DeleteKeyspaceRequest> = {
+  encode(message: DeleteKeyspaceRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(18).string(message.keyspace);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteKeyspaceRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteKeyspaceRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteKeyspaceRequest>): DeleteKeyspaceRequest {
+    return DeleteKeyspaceRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteKeyspaceRequest>): DeleteKeyspaceRequest {
+    const message = createBaseDeleteKeyspaceRequest();
+    message.group = object.group ?? "";
+    message.keyspace = object.keyspace ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteKeyspaceResponse(): DeleteKeyspaceResponse {
+  return { existed: false };
+}
+
+export const DeleteKeyspaceResponse: MessageFns<DeleteKeyspaceResponse> = {
+  encode(message: DeleteKeyspaceResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.existed !== false) {
+      writer.uint32(8).bool(message.existed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteKeyspaceResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteKeyspaceResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteKeyspaceResponse>): DeleteKeyspaceResponse {
+    return DeleteKeyspaceResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteKeyspaceResponse>): DeleteKeyspaceResponse {
+    const message = createBaseDeleteKeyspaceResponse();
+    message.existed = object.existed ?? false;
+    return message;
+  },
+};
+
 function createBaseBackupRequest(): BackupRequest {
   return { group: "", allowStale: false };
 }
@@ -5720,7 +6096,7 @@ export const AtomicServiceClient = makeGenericClientConstructor(
   serviceName: string;
 };
 
-/** State hash comparison between members, and backups. */
+/** State hash comparison between members, backups, and the administration of keyspaces. */
 export type MaintenanceServiceService = typeof MaintenanceServiceService;
 export const MaintenanceServiceService = {
   /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
@@ -5762,6 +6138,36 @@ export const MaintenanceServiceService = {
     responseSerialize: (value: BackupResponse): Buffer => Buffer.from(BackupResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): BackupResponse => BackupResponse.decode(value),
   },
+  /**
+   * Returns the keyspaces that hold data or have a limit, by name. Any member can serve it, and
+   * first confirms with the leader that it is up to date.
+   */
+  listKeyspaces: {
+    path: "/atomic.v1.MaintenanceService/ListKeyspaces" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListKeyspacesRequest): Buffer => Buffer.from(ListKeyspacesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListKeyspacesRequest => ListKeyspacesRequest.decode(value),
+    responseSerialize: (value: ListKeyspacesResponse): Buffer =>
+      Buffer.from(ListKeyspacesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListKeyspacesResponse => ListKeyspacesResponse.decode(value),
+  },
+  /**
+   * Deletes the keys, reservations, request IDs and sessions of a keyspace. Only the leader serves
+   * it; another member fails with UNAVAILABLE and the `raft-error` EPERM. The next write of one of
+   * its users creates the keyspace again.
+   */
+  deleteKeyspace: {
+    path: "/atomic.v1.MaintenanceService/DeleteKeyspace" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeleteKeyspaceRequest): Buffer =>
+      Buffer.from(DeleteKeyspaceRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DeleteKeyspaceRequest => DeleteKeyspaceRequest.decode(value),
+    responseSerialize: (value: DeleteKeyspaceResponse): Buffer =>
+      Buffer.from(DeleteKeyspaceResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DeleteKeyspaceResponse => DeleteKeyspaceResponse.decode(value),
+  },
 } as const;
 
 export interface MaintenanceServiceServer extends UntypedServiceImplementation {
@@ -5777,6 +6183,17 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    * it. Fails with UNAVAILABLE if the member cannot confirm with the leader that it is up to date.
    */
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
+  /**
+   * Returns the keyspaces that hold data or have a limit, by name. Any member can serve it, and
+   * first confirms with the leader that it is up to date.
+   */
+  listKeyspaces: handleUnaryCall<ListKeyspacesRequest, ListKeyspacesResponse>;
+  /**
+   * Deletes the keys, reservations, request IDs and sessions of a keyspace. Only the leader serves
+   * it; another member fails with UNAVAILABLE and the `raft-error` EPERM. The next write of one of
+   * its users creates the keyspace again.
+   */
+  deleteKeyspace: handleUnaryCall<DeleteKeyspaceRequest, DeleteKeyspaceResponse>;
 }
 
 export interface MaintenanceServiceClient extends Client {
@@ -5825,6 +6242,45 @@ export interface MaintenanceServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<BackupResponse>;
+  /**
+   * Returns the keyspaces that hold data or have a limit, by name. Any member can serve it, and
+   * first confirms with the leader that it is up to date.
+   */
+  listKeyspaces(
+    request: ListKeyspacesRequest,
+    callback: (error: ServiceError | null, response: ListKeyspacesResponse) => void,
+  ): ClientUnaryCall;
+  listKeyspaces(
+    request: ListKeyspacesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListKeyspacesResponse) => void,
+  ): ClientUnaryCall;
+  listKeyspaces(
+    request: ListKeyspacesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListKeyspacesResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Deletes the keys, reservations, request IDs and sessions of a keyspace. Only the leader serves
+   * it; another member fails with UNAVAILABLE and the `raft-error` EPERM. The next write of one of
+   * its users creates the keyspace again.
+   */
+  deleteKeyspace(
+    request: DeleteKeyspaceRequest,
+    callback: (error: ServiceError | null, response: DeleteKeyspaceResponse) => void,
+  ): ClientUnaryCall;
+  deleteKeyspace(
+    request: DeleteKeyspaceRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeleteKeyspaceResponse) => void,
+  ): ClientUnaryCall;
+  deleteKeyspace(
+    request: DeleteKeyspaceRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeleteKeyspaceResponse) => void,
+  ): ClientUnaryCall;
 }
 
 export const MaintenanceServiceClient = makeGenericClientConstructor(

@@ -70,6 +70,12 @@ export function createMaintenanceService(
       if (group === undefined) done(unknownGroup(request.group));
       else done(null, { ...group.desiredSettings, wallTimeMs: Date.now() });
     },
+    listKeyspaces: (_call, done) => {
+      done({ code: status.UNIMPLEMENTED });
+    },
+    deleteKeyspace: (_call, done) => {
+      done({ code: status.UNIMPLEMENTED });
+    },
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);
       if (group === undefined) {
