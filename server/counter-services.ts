@@ -1,5 +1,6 @@
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
+import { DEFAULT_KEYSPACE } from '../proto/model/keyspace.ts';
 import type { AdminRelay } from './admin-relay.ts';
 import { createBraftService } from './ports/grpc/counters/braft.ts';
 import { ServedGroups } from './ports/grpc/counters/groups.ts';
@@ -20,7 +21,10 @@ export function addCounterServices(
     const heardMember = (): void => {
       leadershipTransfer.heardFollower();
     };
-    return [group, { core: service, service: router.sender, origin, heardMember }] as const;
+    return [
+      group,
+      { core: service, service: router.senderOf(DEFAULT_KEYSPACE), origin, heardMember },
+    ] as const;
   });
   addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));

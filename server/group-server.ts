@@ -52,7 +52,7 @@ export type GroupServer = {
   readonly stateMachine: AtomicStateMachine;
   /** Executes calls on this member, and redirects those that need the leader. */
   readonly service: AtomicServiceCore;
-  /** Its sender serves any call, through `service` or the leader. Close it after the node has stopped. */
+  /** Its senders serve any call, through `service` or the leader. Close it after the node has stopped. */
   readonly router: ForwardingRouter;
   /** The lineage, cluster ID and incarnation that are sent with every gRPC response. */
   readonly origin: OriginMetadata;
@@ -238,7 +238,7 @@ function serve(
   const { credentials, access } = deps;
   const router = new ForwardingRouter({
     node,
-    local: service,
+    local: () => service,
     connect: (leader, origin) =>
       connectToLeader(leader, origin, { group, clock, credentials, access }),
     clock,

@@ -1,5 +1,6 @@
 import { messageOf, systemErrorCode } from '../proto/model/error.ts';
 import { joinHostPort } from '../proto/model/host-port.ts';
+import { DEFAULT_KEYSPACE } from '../proto/model/keyspace.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
 import { CONNECTION_BYTES, withinMemory } from './ports/resources/connection-memory.ts';
@@ -46,7 +47,7 @@ export async function openRespPort(
   const descriptors = new DescriptorBudget(clock);
   const port = new RespPort({
     clock,
-    sender: group.router.sender,
+    sender: group.router.senderOf(DEFAULT_KEYSPACE),
     server: serverFacts(group, deps),
     tls: deps.tls,
     stats: deps.stats,

@@ -96,7 +96,6 @@ export class Sender implements CounterService {
   #isHeldSorted = true;
   readonly #operations: Record<BatchState, number> = { forming: 0, held: 0, sent: 0, done: 0 };
   #bytes = 0;
-  #resent = 0;
   #numbering: Numbering | undefined;
   #registration: PendingCall | undefined;
   #earliestDeadline = Infinity;
@@ -135,10 +134,8 @@ export class Sender implements CounterService {
     return this.#numbering?.sessionId;
   }
 
-  /** Returns how often batches other than reads were resent, and how many batches are held now. */
-  stats(): { readonly resent: number; readonly held: number } {
-    const held = this.#held.filter(({ state }) => state === 'held').length;
-    return { resent: this.#resent, held };
+  get heldBatches(): number {
+    return this.#held.filter(({ state }) => state === 'held').length;
   }
 
   /** Queues a call for the next batch of its path. Returns undefined if it was rejected. */
@@ -389,7 +386,6 @@ export class Sender implements CounterService {
 
   #attempt(batch: Batch, link: LinkService): void {
     const { route } = this.#options;
-    if (batch.failures > 0 && !batch.isRead) this.#resent++;
     this.#move(batch, 'sent');
     batch.deliver(
       link,

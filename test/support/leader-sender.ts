@@ -1,4 +1,5 @@
 import type { LinkService } from '../../proto/counters/service.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 import { toPeerId } from '../../proto/model/peer-id.ts';
 import type { Sender } from '../../proto/session/sender.ts';
 import { ForwardingRouter, type RouterLimits } from '../../server/atomic/forwarding/router.ts';
@@ -20,7 +21,7 @@ export function leaderSender(
       leaderId: () => peer,
       origin: () => ({ clusterId: '', lineage: 'first', incarnation: '' }),
     },
-    local: {
+    local: () => ({
       write: ignore,
       evaluate: ignore,
       read: ignore,
@@ -30,9 +31,9 @@ export function leaderSender(
         succeeded(1);
       },
       ...service,
-    },
+    }),
     connect: () => {
       throw new Error('a leader forwards nothing');
     },
-  }).sender;
+  }).senderOf(DEFAULT_KEYSPACE);
 }

@@ -8,12 +8,14 @@ import {
 import { BATCH_PROCEDURES_MAX } from '../../../proto/counters/procedures.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import type { Call, LinkService } from '../../../proto/counters/service.ts';
+import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import type { Caller } from '../../../proto/session/batch.ts';
 import { OPERATION_BYTES_MAX } from '../../../proto/session/lane.ts';
 import type { Route, RoutedBatch } from '../../../proto/session/route.ts';
 import { Sender } from '../../../proto/session/sender.ts';
 import { MEMBER_WINDOW } from '../../../proto/session/window.ts';
 import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
+import { fitsShare } from '../fair-share.ts';
 import { BatchPacer } from '../service/batch-pacer.ts';
 import type { Availability } from './availability.ts';
 
@@ -21,20 +23,21 @@ import type { Availability } from './availability.ts';
 export type LeaderStream = LinkService & {
   /** Succeeds with the other member's commit position, without using its disk or a quorum. */
   ping(call: Call<void>): void;
-  /** Returns for how many milliseconds a result has been outstanding without any arriving. */
-  silentMs(): number;
 };
 
 /** A connection to another member, which rejects the calls unless it has the same origin. */
 export type LeaderConnection = {
-  /** Returns the open stream, or a new one. */
-  stream(): LeaderStream;
+  /** Returns the open stream of a keyspace, or a new one. */
+  stream(keyspace: string): LeaderStream;
+  /** Returns for how many milliseconds a result has been outstanding without any arriving. */
+  silentMs(): number;
   /** Fails the open calls with `reason`, and releases the connection. */
   close(reason: string): void;
 };
 
+/** The keyspaces share `operationsMax` and `bytesMax` as `fitsShare` defines. */
 export type RouterLimits = {
-  /** Operations that the sender has sent or holds. */
+  /** Operations that the senders have sent or hold. */
   readonly operationsMax: number;
   /** See `Sender.bytes`. */
   readonly bytesMax: number;
@@ -53,7 +56,8 @@ const DEFAULT_LIMITS: RouterLimits = {
 
 export type RouterOptions = {
   readonly node: Pick<NodeApi<unknown>, 'peer' | 'leaderId' | 'origin'>;
-  readonly local: LinkService;
+  /** Returns this member's service for a keyspace. */
+  readonly local: (keyspace: string) => LinkService;
   /** Must return immediately. */
   readonly connect: (leader: PeerId, origin: Origin) => LeaderConnection;
   readonly clock: Clock;
@@ -63,11 +67,27 @@ export type RouterOptions = {
 };
 
 /** Counts of batches. */
-export type RouterStats = ReturnType<Sender['stats']> & {
+export type RouterStats = {
+  /** Attempts that repeated a batch other than a read, since the router started. */
+  readonly resent: number;
+  /** Batches that wait for a leader or for their next attempt. */
+  readonly held: number;
   /** Attempts sent to another member, since the router started. */
   readonly forwarded: number;
 };
 
+/** The sender of one keyspace, and the links that it has last used. */
+type KeyspaceRoute = {
+  readonly keyspace: string;
+  readonly sender: Sender;
+  readonly local: LinkService;
+  stream: LeaderStream | undefined;
+  /** The lineage in which the sender has registered its session. */
+  lineage: string;
+};
+
+/** Beyond this many senders, the idle ones are forgotten. A group has fewer keyspaces. */
+export const SENDERS_MAX = 2 * KEYSPACES_MAX;
 /** A connection is replaced if it is silent, or if all pings on it fail, for this long. */
 const SILENCE_MAX_MS = 3_000;
 const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
@@ -81,19 +101,20 @@ const LINEAGE_LOST: Failure = notProposed({
 });
 
 /**
- * The route of a member's sender: to the local service or to the leader's, as the Raft node knows it.
- * See docs/design/forwarding.md.
+ * Routes the senders of a member, one for each keyspace, to the local service or to the leader's, as
+ * the Raft node knows it. See docs/design/forwarding.md.
  */
-export class ForwardingRouter implements Route {
-  /** Serves the group's counters at this member. */
-  readonly sender: Sender;
+export class ForwardingRouter {
   readonly #options: RouterOptions;
   readonly #limits: RouterLimits;
+  readonly #routes = new Map<string, KeyspaceRoute>();
+  /** The routes that have had calls since their last tick, including forgotten ones. */
+  readonly #active = new Set<KeyspaceRoute>();
   #forwarded = 0;
+  #resent = 0;
   #origin: Origin;
   #leader: PeerId | undefined;
   #connection: LeaderConnection | undefined;
-  #stream: LeaderStream | undefined;
   /** Since when all pings on the connection have failed. */
   #failingSince = Infinity;
   /** The member that was last tried as the leader has not served the calls. */
@@ -101,42 +122,36 @@ export class ForwardingRouter implements Route {
   #isClosed = false;
 
   constructor(options: RouterOptions) {
-    const { node, clock } = options;
     this.#options = options;
     this.#limits = { ...DEFAULT_LIMITS, ...options.limits };
-    this.#origin = node.origin();
-    const { window, batchBytesMax } = this.#limits;
-    const fitting = Math.floor(batchBytesMax / (NAME_BYTES_MAX + OPERATION_BYTES_MAX));
-    this.sender = new Sender({
-      clock,
-      route: this,
-      role: 'member',
-      window,
-      // The members are few, so their retries need no jitter.
-      random: () => 1,
-      lanes: {
-        operationsMax: Math.min(MERGED_OPERATIONS_MAX, fitting),
-        bytesMax: Math.min(MERGED_BYTES_MAX, batchBytesMax),
-        // A batch has a large fixed cost, so under load it is faster to let the next one grow.
-        inFlightMax: 2,
-        marginMs: 200,
-        createPacer: (release) => new BatchPacer(clock, release),
-      },
-    });
+    this.#origin = options.node.origin();
   }
 
   /** Operations that were accepted and have no result yet. */
   get operationsInFlight(): number {
-    const { forming, held, sent } = this.sender.operations;
-    return forming + held + sent;
-  }
-
-  stats(): RouterStats {
-    return { ...this.sender.stats(), forwarded: this.#forwarded };
+    let operations = 0;
+    for (const { sender } of this.#active) {
+      operations += sender.operations.forming + startedOperations(sender);
+    }
+    return operations;
   }
 
   /**
-   * Pings the leader on the stream that calls use, even while calls are rejected. Succeeds at once
+   * Returns the sender that serves a keyspace at this member. It stays usable until `close`, so a
+   * connection may keep it.
+   */
+  senderOf(keyspace: string): Sender {
+    return (this.#routes.get(keyspace) ?? this.#addRoute(keyspace)).sender;
+  }
+
+  stats(): RouterStats {
+    let held = 0;
+    for (const { sender } of this.#active) held += sender.heldBatches;
+    return { forwarded: this.#forwarded, resent: this.#resent, held };
+  }
+
+  /**
+   * Pings the leader on the connection that calls use, even while calls are rejected. Succeeds at once
    * at the leader. It is not retried, and does not complete while no leader is known.
    */
   ping(caller: Call<void>): void {
@@ -147,7 +162,7 @@ export class ForwardingRouter implements Route {
       caller.succeeded();
       return;
     }
-    this.#streamTo(this.#leader).ping({
+    this.#streamTo(this.#leader, DEFAULT_KEYSPACE).ping({
       ...caller,
       succeeded: (nothing, position) => {
         this.#failingSince = Infinity;
@@ -163,56 +178,113 @@ export class ForwardingRouter implements Route {
   /** Fails all calls, rejects later ones and releases the connection. Idempotent. */
   close(): void {
     this.#isClosed = true;
-    this.sender.close(STOPPING);
+    for (const { sender } of this.#active) sender.close(STOPPING);
     this.#disconnect();
   }
 
-  admit(caller: Caller, operations: number, bytes: number): Failure | undefined {
+  #addRoute(keyspace: string): KeyspaceRoute {
+    if (this.#routes.size >= SENDERS_MAX) {
+      for (const [name, { sender }] of this.#routes) if (sender.isIdle) this.#routes.delete(name);
+    }
+    const route: KeyspaceRoute = {
+      keyspace,
+      local: this.#options.local(keyspace),
+      stream: undefined,
+      lineage: this.#origin.lineage,
+      sender: this.#createSender({
+        admit: (caller, operations, bytes) => this.#admit(route, caller, operations, bytes),
+        linkFor: (batch) => this.#linkFor(route, batch),
+        redirect: (link, _failure, batch) => this.#redirect(route, link, batch),
+        timeout: timeoutOf,
+        tick: () => {
+          this.#tick(route);
+        },
+        // A result from before a reset must not be reported under the new lineage.
+        beforeResult: () => {
+          this.#observeOrigin();
+        },
+      }),
+    };
+    this.#routes.set(keyspace, route);
+    return route;
+  }
+
+  #createSender(route: Route): Sender {
+    const { clock } = this.#options;
+    const { window, batchBytesMax } = this.#limits;
+    const fitting = Math.floor(batchBytesMax / (NAME_BYTES_MAX + OPERATION_BYTES_MAX));
+    return new Sender({
+      clock,
+      route,
+      role: 'member',
+      window,
+      // The members are few, so their retries need no jitter.
+      random: () => 1,
+      lanes: {
+        operationsMax: Math.min(MERGED_OPERATIONS_MAX, fitting),
+        bytesMax: Math.min(MERGED_BYTES_MAX, batchBytesMax),
+        // A batch has a large fixed cost, so under load it is faster to let the next one grow.
+        inFlightMax: 2,
+        marginMs: 200,
+        createPacer: (release) => new BatchPacer(clock, release),
+      },
+    });
+  }
+
+  #admit(
+    route: KeyspaceRoute,
+    caller: Caller,
+    operations: number,
+    bytes: number,
+  ): Failure | undefined {
     const { availability, clock } = this.#options;
+    if (this.#isClosed) return STOPPING;
     const rejection = availability?.rejection();
     if (rejection !== undefined && !this.#mayRelay(caller)) return rejection;
     if (caller.deadline <= clock.now()) return DEADLINE_PASSED;
     this.#observeNode();
     // The Redis port limits the operations that it has merged.
-    if (caller.operations !== undefined || this.#fits(operations, bytes)) return undefined;
-    return exhausted('EBUSY', 'too many operations are in flight; try again later');
+    if (caller.operations === undefined && !this.#fits(route.sender, operations, bytes)) {
+      return exhausted('EBUSY', 'too many operations are in flight; try again later');
+    }
+    if (route.sender.isIdle) {
+      this.#active.add(route);
+      this.#observeLineage(route);
+    }
+    return undefined;
   }
 
-  linkFor({ isRead, failures }: RoutedBatch): LinkService | undefined {
-    const { node, local, availability } = this.#options;
-    if (isRead && failures === 0 && availability?.isBehind() !== true) return local;
+  #linkFor(route: KeyspaceRoute, { isRead, failures }: RoutedBatch): LinkService | undefined {
+    const { node, availability } = this.#options;
+    if (isRead && failures === 0 && availability?.isBehind() !== true) return route.local;
     if (this.#leader === undefined) return undefined;
-    if (this.#leader === node.peer) return local;
+    if (failures > 0 && !isRead) this.#resent++;
+    if (this.#leader === node.peer) return route.local;
     this.#forwarded++;
-    return this.#streamTo(this.#leader);
+    route.stream = this.#streamTo(this.#leader, route.keyspace);
+    return route.stream;
   }
 
-  redirect(link: LinkService, _failure: Failure, { isRead }: RoutedBatch): boolean {
-    const { node, local } = this.#options;
-    if (link === local) return isRead && this.#leader !== node.peer;
+  #redirect(route: KeyspaceRoute, link: LinkService, { isRead }: RoutedBatch): boolean {
+    if (link === route.local) return isRead && this.#leader !== this.#options.node.peer;
     // The failure of an abandoned stream says nothing about the current leader.
-    if (link !== this.#stream) return true;
+    if (link !== route.stream) return true;
     this.#wasRejected = true;
     return false;
   }
 
-  timeout({ state, lastFailure }: RoutedBatch): Failure {
-    if (state !== 'held') return DEADLINE_PASSED;
-    const cause = lastFailure?.message ?? 'the group has no leader that is ready';
-    return { ...DEADLINE_PASSED, message: `${DEADLINE_PASSED.message} (${cause})` };
-  }
-
-  tick(): void {
+  #tick(route: KeyspaceRoute): void {
     const { availability } = this.#options;
+    const { sender } = route;
     this.#observe();
+    if (sender.isIdle) {
+      this.#active.delete(route);
+      route.stream = undefined;
+      sender.resetBackoff();
+    }
     const rejection = availability?.rejection();
     if (rejection === undefined || availability?.leaderCandidates().length !== 0) return;
-    this.sender.cancelWhere(rejection, ({ state }) => state === 'held');
-  }
-
-  /** A result from before a reset must not be reported under the new lineage. */
-  beforeResult(): void {
-    this.#observeOrigin();
+    sender.cancelWhere(rejection, ({ state }) => state === 'held');
   }
 
   /** A removed member can reach the leader for a while, which lets pinned callers finish. */
@@ -221,23 +293,32 @@ export class ForwardingRouter implements Route {
     return isPinned === true && candidates.length > 0;
   }
 
-  #fits(operations: number, bytes: number): boolean {
+  #fits(own: Sender, operations: number, bytes: number): boolean {
     const { operationsMax, bytesMax } = this.#limits;
-    const { held, sent } = this.sender.operations;
+    let allOperations = operations;
+    let allBytes = bytes;
+    let keyspaces = 1;
+    for (const { sender } of this.#active) {
+      allOperations += startedOperations(sender);
+      allBytes += sender.bytes;
+      if (sender !== own && !sender.isIdle) keyspaces++;
+    }
     // A batch that can never fit goes to the service, whose error states the limit.
-    if (held + sent === 0) return true;
-    return held + sent + operations <= operationsMax && this.sender.bytes + bytes <= bytesMax;
+    if (allOperations === operations) return true;
+    return (
+      fitsShare(startedOperations(own) + operations, allOperations, operationsMax, keyspaces) &&
+      fitsShare(own.bytes + bytes, allBytes, bytesMax, keyspaces)
+    );
   }
 
-  #streamTo(leader: PeerId): LeaderStream {
+  #streamTo(leader: PeerId, keyspace: string): LeaderStream {
     this.#connection ??= this.#options.connect(leader, this.#origin);
-    this.#stream = this.#connection.stream();
-    return this.#stream;
+    return this.#connection.stream(keyspace);
   }
 
   #observe(): void {
     const failingMs = this.#options.clock.now() - this.#failingSince;
-    if (Math.max(this.#stream?.silentMs() ?? 0, failingMs) >= SILENCE_MAX_MS) {
+    if (Math.max(this.#connection?.silentMs() ?? 0, failingMs) >= SILENCE_MAX_MS) {
       this.#disconnect();
       this.#wasRejected = true;
     }
@@ -254,7 +335,7 @@ export class ForwardingRouter implements Route {
     if (leader === this.#leader) return;
     this.#leader = leader;
     this.#disconnect();
-    if (candidate === undefined) this.sender.resetBackoff();
+    if (candidate === undefined) for (const { sender } of this.#active) sender.resetBackoff();
   }
 
   /** Keeps the current candidate while it serves calls, and otherwise takes the next one. */
@@ -270,20 +351,35 @@ export class ForwardingRouter implements Route {
     const origin = this.#options.node.origin();
     if (origin.lineage === previous.lineage && origin.clusterId === previous.clusterId) return;
     this.#origin = origin;
-    if (origin.lineage !== previous.lineage) {
-      this.sender.forgetSession();
-      // A new member learns its first lineage while calls are already waiting.
-      const isFirst = previous.lineage === '';
-      this.sender.cancelWhere(LINEAGE_LOST, ({ mayBeApplied }) => !isFirst || mayBeApplied);
-    }
+    for (const route of this.#active) this.#observeLineage(route);
     this.#disconnect();
+  }
+
+  #observeLineage(route: KeyspaceRoute): void {
+    const { lineage } = this.#origin;
+    if (route.lineage === lineage) return;
+    // A new member learns its first lineage while calls are already waiting.
+    const isFirst = route.lineage === '';
+    route.lineage = lineage;
+    route.sender.forgetSession();
+    route.sender.cancelWhere(LINEAGE_LOST, ({ mayBeApplied }) => !isFirst || mayBeApplied);
   }
 
   #disconnect(): void {
     const connection = this.#connection;
     this.#connection = undefined;
-    this.#stream = undefined;
+    for (const route of this.#active) route.stream = undefined;
     this.#failingSince = Infinity;
     connection?.close('the leader changed or did not respond');
   }
+}
+
+function startedOperations({ operations }: Sender): number {
+  return operations.held + operations.sent;
+}
+
+function timeoutOf({ state, lastFailure }: RoutedBatch): Failure {
+  if (state !== 'held') return DEADLINE_PASSED;
+  const cause = lastFailure?.message ?? 'the group has no leader that is ready';
+  return { ...DEADLINE_PASSED, message: `${DEADLINE_PASSED.message} (${cause})` };
 }

@@ -65,11 +65,6 @@ class SimulatedConnection implements LeaderConnection {
       this.#send(call, ({ local }, reply) => local.closeSession({ ...call, ...reply })),
     ping: (call) =>
       this.#send(call, ({ node }, reply) => reply.succeeded(undefined, node.commitPosition())),
-    silentMs: () => {
-      const [oldest] = this.#open;
-      const now = this.#member.clock.now();
-      return now - Math.max(oldest?.sentAt ?? now, this.#receivedAt);
-    },
   };
 
   constructor(member: Member, leader: PeerId, { lineage, clusterId }: Origin) {
@@ -81,6 +76,12 @@ class SimulatedConnection implements LeaderConnection {
 
   stream(): LeaderStream {
     return this.#stream;
+  }
+
+  silentMs(): number {
+    const [oldest] = this.#open;
+    const now = this.#member.clock.now();
+    return now - Math.max(oldest?.sentAt ?? now, this.#receivedAt);
   }
 
   /** Calls in flight may still arrive, as bytes in a socket's buffer do. */

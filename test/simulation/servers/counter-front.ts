@@ -5,6 +5,7 @@ import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
 import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwarding/availability.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { ForwardingRouter, type RouterOptions } from '../../../server/atomic/forwarding/router.ts';
 import { detailOf } from '../../../proto/grpc/failure.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
@@ -109,14 +110,14 @@ export class CounterFront {
     this.#router = new ForwardingRouter({
       node,
       clock,
-      local: this.local,
+      local: () => this.local,
       connect: forwarding,
       availability: this.#availability,
       limits: { window: settings.forwardWindowMax },
     });
     // A merged call carries no position, which only a run with stale copies of disks needs.
     const mayLoseHistory = settings.staleMajority || settings.faultKinds.has('staleCopy');
-    const { sender } = this.#router;
+    const sender = this.#router.senderOf(DEFAULT_KEYSPACE);
     const service = mayLoseHistory ? sender : withMerging(sender, clock);
     this.#service = bug.service?.(service) ?? service;
     this.#calls = new OpenCalls(node.peer, verifier);
@@ -181,7 +182,7 @@ export class CounterFront {
   }
 
   #barrierOf(bug: Bug): (call: Call<ResultColumns>) => void {
-    const { sender } = this.#router;
+    const sender = this.#router.senderOf(DEFAULT_KEYSPACE);
     const barrier =
       bug.barrier?.(sender) ??
       ((call): void => {

@@ -2,6 +2,7 @@ import type { ChannelCredentials, ChannelOptions, Metadata } from '@grpc/grpc-js
 import { AtomicServiceClient } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { MEMBER_METADATA, callMetadata } from '../../../../proto/grpc/call-metadata.ts';
 import { positionText } from '../../../../proto/model/commit-position.ts';
+import { KEYSPACE_METADATA } from '../../../../proto/model/keyspace.ts';
 import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
 import { SenderStream } from '../../../../proto/session/stream.ts';
 import type { LeaderConnection } from '../../../atomic/forwarding/router.ts';
@@ -21,7 +22,13 @@ type ConnectionOptions = {
   readonly access: PeerAccess;
 };
 
-/** Connects a member to the leader's `Session` method, as a peer. */
+/** A stream that has had no call for this long is ended, within the same time again. */
+export const STREAM_IDLE_MS = 30_000;
+
+/**
+ * Connects a member to the leader's `Session` method, as a peer. Each keyspace has its own stream,
+ * so the leader can pause one without delaying the others.
+ */
 export function connectToLeader(
   leader: PeerId,
   { lineage, clusterId }: Origin,
@@ -30,17 +37,25 @@ export function connectToLeader(
   const address = peerAddress(leader);
   const client = new AtomicServiceClient(address, credentials, access.channelOptions(address));
   const origin = { lineage: percentEncoded(lineage), clusterId: percentEncoded(clusterId) };
-  let stream: SenderStream | undefined;
-  const open = (): SenderStream => {
+  const streams = new Map<string, SenderStream>();
+  /** The keyspaces whose streams were used since the last sweep. */
+  const used = new Set<string>();
+  let sweptAt = clock.now();
+  let receivedAt = sweptAt;
+  const open = (keyspace: string): SenderStream => {
     const metadata = callMetadata(group, origin);
     metadata.merge(access.metadata());
     metadata.set(MEMBER_METADATA, 'true');
-    return new SenderStream(client.session(metadata), {
+    metadata.set(KEYSPACE_METADATA, keyspace);
+    const stream = new SenderStream(client.session(metadata), {
       clock,
       awaitsHeaders: true,
       bytesMax: Infinity,
       // The leader ignores other lineages, and a caller's long one would be sent for every batch.
       positionOf: (seen) => (seen?.lineage === lineage ? positionText(seen) : undefined),
+      onResponse: () => {
+        receivedAt = clock.now();
+      },
       // A rejection of this member, such as a wrong secret, is not the fault of its callers.
       onEnd: ({ outcome, message }) => ({
         outcome,
@@ -49,11 +64,33 @@ export function connectToLeader(
         message: `cannot forward to the leader ${leader}: ${message}`,
       }),
     });
+    streams.set(keyspace, stream);
+    return stream;
+  };
+  const sweep = (): void => {
+    sweptAt = clock.now();
+    for (const [keyspace, stream] of streams) {
+      if (used.has(keyspace) || stream.operations > 0) continue;
+      streams.delete(keyspace);
+      stream.retire();
+    }
+    used.clear();
   };
   return {
-    stream: () => (stream?.isOpen === true ? stream : (stream = open())),
+    stream: (keyspace) => {
+      used.add(keyspace);
+      // The pings come through here, so the sweep needs no timer.
+      if (clock.now() - sweptAt >= STREAM_IDLE_MS) sweep();
+      const stream = streams.get(keyspace);
+      return stream?.isOpen === true ? stream : open(keyspace);
+    },
+    silentMs: () => {
+      let longestMs = 0;
+      for (const stream of streams.values()) longestMs = Math.max(longestMs, stream.silentMs());
+      return Math.min(longestMs, clock.now() - receivedAt);
+    },
     close: (reason) => {
-      stream?.abandon(reason);
+      for (const stream of streams.values()) stream.abandon(reason);
       client.close();
     },
   };

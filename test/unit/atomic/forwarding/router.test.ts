@@ -67,7 +67,7 @@ class Member {
         leaderId: () => this.leader,
         origin: () => ({ clusterId: '', lineage: this.lineage, incarnation: '' }),
       },
-      local: this.#serviceAt(SELF),
+      local: () => this.#serviceAt(SELF),
       connect: (leader) => this.#connect(leader),
       availability: {
         rejection: () => this.rejection,
@@ -98,14 +98,14 @@ class Member {
     const add = { type: 'add', key: 'k', delta: 1n } as const;
     const rows = encodeRows(Array.from({ length: batch.count ?? 1 }, () => add));
     return this.call((call) => {
-      this.router.sender.write({ ...call, batch: { rows, ...batch } });
+      this.router.senderOf('shop').write({ ...call, batch: { rows, ...batch } });
     }, timeoutMs);
   }
 
   read(): Outcome {
     const rows = encodeRows([{ type: 'get', key: 'k' }]);
     return this.call((call) => {
-      this.router.sender.read({ ...call, rows, consistency: 'linearizable' });
+      this.router.senderOf('shop').read({ ...call, rows, consistency: 'linearizable' });
     });
   }
 
@@ -134,12 +134,10 @@ class Member {
 
   #connect(leader: PeerId): LeaderConnection {
     const open = new Map<Received['failed'], number>();
-    const stream = {
-      ...this.#serviceAt(leader, open),
-      silentMs: () => this.clock.now() - Math.min(this.clock.now(), ...open.values()),
-    };
+    const stream = this.#serviceAt(leader, open);
     return {
       stream: () => stream,
+      silentMs: () => this.clock.now() - Math.min(this.clock.now(), ...open.values()),
       close: (message) => {
         this.closedLinks.push(leader);
         const failures = [...open.keys()];
@@ -150,10 +148,7 @@ class Member {
   }
 
   /** @param open - receives the calls without a result, and when they were sent. */
-  #serviceAt(
-    at: PeerId,
-    open = new Map<Received['failed'], number>(),
-  ): Omit<LeaderStream, 'silentMs'> {
+  #serviceAt(at: PeerId, open = new Map<Received['failed'], number>()): LeaderStream {
     const record =
       <Value>(method: string, valueOf: (sessionId: number) => Value) =>
       ({ succeeded, failed, batch }: Call<Value> & { batch?: WriteBatch }) => {
@@ -292,7 +287,7 @@ describe('a barrier', () => {
     await member.clock.advance(RETRY_MS);
     expect(abandoned.result).toMatchObject({ outcome: 'unknown' });
     member.call((call) => {
-      member.router.sender.enqueue({ ...call, path: 'barrier', operations: [] });
+      member.router.senderOf('shop').enqueue({ ...call, path: 'barrier', operations: [] });
     });
     await member.clock.advance(RETRY_MS);
     expect(member.received).toEqual([]);
@@ -307,7 +302,7 @@ describe('merged calls', () => {
   function add(member: Member, key: string, timeoutMs?: number): Outcome {
     const operations = [{ type: 'add', key, delta: 1n }] as const;
     return member.call((call) => {
-      member.router.sender.enqueue({ ...call, path: 'write', operations });
+      member.router.senderOf('shop').enqueue({ ...call, path: 'write', operations });
     }, timeoutMs);
   }
   const keysOf = ({ batch }: Received) => batch && decodeRows(batch.rows).map(({ key }) => key);
@@ -338,7 +333,7 @@ describe('merged calls', () => {
     await member.clock.advance(1_000);
     expect(short.result).toMatchObject({ outcome: 'unknown' });
     member.call((call) =>
-      member.router.sender.enqueue({ ...call, path: 'barrier', operations: [] }),
+      member.router.senderOf('shop').enqueue({ ...call, path: 'barrier', operations: [] }),
     );
     first.failed(STEPPED_DOWN);
     await member.clock.advance(RETRY_MS);
@@ -414,10 +409,10 @@ describe('resending', () => {
   it('forwards the opening and the closing of a session', () => {
     const member = new Member();
     member.call((call) => {
-      member.router.sender.registerSession(call);
+      member.router.senderOf('shop').registerSession(call);
     });
     member.call((call) => {
-      member.router.sender.closeSession({ ...call, sessionId: 3 });
+      member.router.senderOf('shop').closeSession({ ...call, sessionId: 3 });
     });
     expect([member.next('registerSession').at, member.next('closeSession').at]).toEqual([A, A]);
   });
@@ -537,7 +532,7 @@ describe('reads', () => {
   it('of a page go to the leader if the local attempt fails', () => {
     const member = new Member();
     member.call((call) => {
-      member.router.sender.list({ ...call, prefix: '', position: 0, pageSize: 1 });
+      member.router.senderOf('shop').list({ ...call, prefix: '', position: 0, pageSize: 1 });
     });
     member.next('list').failed(notLeader(undefined));
     expect(member.next('list').at).toBe(A);
@@ -547,7 +542,7 @@ describe('reads', () => {
     const member = await Member.registered();
     member.leader = leader;
     const list = member.call((call) => {
-      member.router.sender.list({ ...call, prefix: '', position: 0, pageSize: 1 });
+      member.router.senderOf('shop').list({ ...call, prefix: '', position: 0, pageSize: 1 });
     });
     member.next('list').failed(DEADLINE_PASSED);
     member.write();
