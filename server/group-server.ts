@@ -23,7 +23,7 @@ import { HashClient } from './ports/grpc/counters/hash-client.ts';
 import { OriginMetadata } from './ports/grpc/counters/origin.ts';
 import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './ports/http/recorded-metrics.ts';
-import { ScriptCache } from './ports/resp/commands/script-cache.ts';
+import { ScriptCaches } from './ports/resp/commands/script-cache.ts';
 import { StepEvaluator } from './ports/resp/procedures/evaluator.ts';
 import {
   Node,
@@ -61,7 +61,7 @@ export type GroupServer = {
   readonly activity: ActivityLog;
   readonly desiredSettings: Settings;
   readonly clockSkews: ClockSkews;
-  readonly scripts: ScriptCache;
+  readonly scripts: ScriptCaches;
   /** Shared with the node, which lists them in its status. */
   readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
@@ -201,7 +201,7 @@ function serve(
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   // A leader evaluates the scripts of all members, even if it has no Redis port itself.
-  const scripts = new ScriptCache();
+  const scripts = new ScriptCaches();
   const service = new AtomicServiceCore({
     node,
     stateMachine,

@@ -89,7 +89,7 @@ function serverFacts(
       return { uptimeSeconds, connections: stats.connections, allocatedBytes, keys, expiringKeys };
     },
     received: { connections: 0, commands: 0 },
-    scripts,
+    scripts: scripts.of(DEFAULT_KEYSPACE),
     acceptsPassword,
   };
 }

@@ -8,6 +8,7 @@ import {
 import { BATCH_PROCEDURES_MAX } from '../../../proto/counters/procedures.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import type { Call, LinkService } from '../../../proto/counters/service.ts';
+import { fitsShare, type Use } from '../../../proto/model/fair-share.ts';
 import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import type { Caller } from '../../../proto/session/batch.ts';
 import { OPERATION_BYTES_MAX } from '../../../proto/session/lane.ts';
@@ -15,7 +16,6 @@ import type { Route, RoutedBatch } from '../../../proto/session/route.ts';
 import { Sender } from '../../../proto/session/sender.ts';
 import { MEMBER_WINDOW } from '../../../proto/session/window.ts';
 import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
-import { fitsShare } from '../fair-share.ts';
 import { BatchPacer } from '../service/batch-pacer.ts';
 import type { Availability } from './availability.ts';
 
@@ -39,7 +39,7 @@ export type LeaderConnection = {
 export type RouterLimits = {
   /** Operations that the senders have sent or hold. */
   readonly operationsMax: number;
-  /** See `Sender.bytes`. */
+  /** Limits the sum of `Sender.bytes`, and separately the operations that wait to be merged. */
   readonly bytesMax: number;
   /** The size above which the leader rejects a batch. */
   readonly batchBytesMax: number;
@@ -94,6 +94,12 @@ const MERGED_OPERATIONS_MAX = BATCH_PROCEDURES_MAX;
 /** Keeps the batches of one event loop turn within the size of a message. */
 const MERGED_BYTES_MAX = 4 * (1 << 20);
 
+/** The memory of an operation that waits to be merged. */
+const FORMING_OPERATION_BYTES = 256;
+/** A Redis connection has one call at a time, so the limit on connections bounds the small ones. */
+const SMALL_CALL_OPERATIONS = 32;
+
+const BUSY = exhausted('EBUSY', 'too many operations are in flight; try again later');
 const LINEAGE_LOST: Failure = notProposed({
   code: 'unavailable',
   reason: 'ESTALE',
@@ -243,10 +249,11 @@ export class ForwardingRouter {
     if (rejection !== undefined && !this.#mayRelay(caller)) return rejection;
     if (caller.deadline <= clock.now()) return DEADLINE_PASSED;
     this.#observeNode();
-    // The Redis port limits the operations that it has merged.
-    if (caller.operations === undefined && !this.#fits(route.sender, operations, bytes)) {
-      return exhausted('EBUSY', 'too many operations are in flight; try again later');
-    }
+    const fits =
+      caller.operations === undefined
+        ? this.#fitsCall(route.sender, operations, bytes)
+        : this.#fitsMerged(route.sender, operations);
+    if (!fits) return BUSY;
     if (route.sender.isIdle) {
       this.#active.add(route);
       this.#observeLineage(route);
@@ -293,22 +300,31 @@ export class ForwardingRouter {
     return isPinned === true && candidates.length > 0;
   }
 
-  #fits(own: Sender, operations: number, bytes: number): boolean {
+  #fitsCall(sender: Sender, operations: number, bytes: number): boolean {
     const { operationsMax, bytesMax } = this.#limits;
-    let allOperations = operations;
-    let allBytes = bytes;
-    let keyspaces = 1;
-    for (const { sender } of this.#active) {
-      allOperations += startedOperations(sender);
-      allBytes += sender.bytes;
-      if (sender !== own && !sender.isIdle) keyspaces++;
-    }
+    const started = this.#useOf(sender, startedOperations);
     // A batch that can never fit goes to the service, whose error states the limit.
-    if (allOperations === operations) return true;
+    if (started.total === 0) return true;
     return (
-      fitsShare(startedOperations(own) + operations, allOperations, operationsMax, keyspaces) &&
-      fitsShare(own.bytes + bytes, allBytes, bytesMax, keyspaces)
+      fitsShare(started, operations, operationsMax) &&
+      fitsShare(this.#useOf(sender, callBytes), bytes, bytesMax)
     );
+  }
+
+  #fitsMerged(sender: Sender, operations: number): boolean {
+    if (operations <= SMALL_CALL_OPERATIONS) return true;
+    return fitsShare(this.#useOf(sender, formingBytes), 0, this.#limits.bytesMax);
+  }
+
+  #useOf(own: Sender, measure: (sender: Sender) => number): Use {
+    let total = 0;
+    let others = 0;
+    for (const { sender } of this.#active) {
+      const used = measure(sender);
+      total += used;
+      if (sender !== own && used > 0) others++;
+    }
+    return { own: measure(own), total, others };
   }
 
   #streamTo(leader: PeerId, keyspace: string): LeaderStream {
@@ -376,6 +392,14 @@ export class ForwardingRouter {
 
 function startedOperations({ operations }: Sender): number {
   return operations.held + operations.sent;
+}
+
+function callBytes({ bytes }: Sender): number {
+  return bytes;
+}
+
+function formingBytes({ operations }: Sender): number {
+  return operations.forming * FORMING_OPERATION_BYTES;
 }
 
 function timeoutOf({ state, lastFailure }: RoutedBatch): Failure {

@@ -3,6 +3,7 @@ import { DEFERRED, packParts, unpackParts } from '../../../proto/counters/proced
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { EvaluateCall } from '../../../proto/counters/service.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { Load } from '../../../proto/session/lane.ts';
 import type { Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
@@ -27,7 +28,11 @@ export type Evaluated = { readonly output: Uint8Array; readonly mark: number };
  * Evaluates the first procedures in order, as many as its limits on time and size allow, and at
  * least one. It must not throw.
  */
-export type Evaluator = (procedures: readonly Uint8Array[], draft: Draft) => readonly Evaluated[];
+export type Evaluator = (
+  procedures: readonly Uint8Array[],
+  draft: Draft,
+  keyspace: string,
+) => readonly Evaluated[];
 
 /** The batches that were evaluated on one draft. */
 export type Round = {
@@ -136,7 +141,7 @@ export class Evaluations {
   /** Returns the batches that the evaluator has started. The others wait for the next round. */
   #evaluate(candidates: readonly PendingBatch[], draft: Draft): EvaluatedBatch[] {
     const procedures = candidates.flatMap(({ request }) => request.procedures);
-    const evaluated = this.#evaluator(procedures, draft);
+    const evaluated = this.#evaluator(procedures, draft, DEFAULT_KEYSPACE);
     const batches: EvaluatedBatch[] = [];
     let at = 0;
     let from = 0;

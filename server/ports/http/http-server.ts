@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { Account, type MemoryBudget } from '../resources/memory-budget.ts';
+import { Account, NO_KEYSPACE, type MemoryBudget } from '../resources/memory-budget.ts';
 import type { Logger } from '../../raft/index.ts';
 
 export type HttpResponse = {
@@ -76,7 +76,7 @@ export class MonitoringHttpServer {
       const [oldest] = this.#connections.keys();
       if (oldest !== undefined && this.#connections.size >= connectionsMax) this.#drop(oldest);
       parseInSlices(socket);
-      const account = new Account(memory, false, () => {
+      const account = new Account(memory, { isAuthenticated: false, keyspace: NO_KEYSPACE }, () => {
         this.#drop(socket);
       });
       this.#connections.set(socket, { account, requests: 0 });

@@ -1,4 +1,5 @@
 import process from 'node:process';
+import { SharedCapacity } from '../../../proto/model/fair-share.ts';
 
 const MIB = 1 << 20;
 /** The budget is checked whenever this share of it has been added. */
@@ -11,6 +12,9 @@ const REQUESTS_SHARE = 15 / 16;
 const STALLED_SHARE = 1 / 4;
 /** Callers without credentials get this share, so that they cannot displace clients. */
 const UNAUTHENTICATED_SHARE = 1 / 4;
+
+/** Stands for the callers that work in no keyspace, which share like one. It is not a valid name. */
+export const NO_KEYSPACE = '';
 
 /** A connection is stalled once the server has waited this long for it to send or to read. */
 export const STALLED_AFTER_MS = 1_000;
@@ -31,6 +35,8 @@ export type MemoryHolder = {
   /** An estimate of the memory of its requests, after decompression, and of its unsent responses. */
   readonly heldBytes: number;
   readonly isAuthenticated: boolean;
+  /** Or `NO_KEYSPACE`. */
+  readonly keyspace: string;
   /** See `STALLED_AFTER_MS`. */
   readonly isStalled: boolean;
   /** Closes the connection, which must release `heldBytes` at once. */
@@ -39,18 +45,20 @@ export type MemoryHolder = {
 
 /**
  * Limits the memory that the connections of all ports hold. When it is nearly full, it closes stalled
- * connections, and the ports delay or reject new work. Above the limit, it closes those that hold the
+ * connections, and the ports delay or reject new work of the keyspaces that hold more than their share
+ * (`fitsShare`). Above the limit, it closes the largest connections of the keyspace that holds the
  * most. It adds up their sizes from time to time, so that a command needs no accounting.
  */
 export class MemoryBudget {
   readonly bytesMax: number;
   /** The memory of cancelled calls that are still being executed. No eviction can release it. */
-  abandonedBytes = 0;
+  readonly abandoned = new SharedCapacity();
   /** The calls that the ports have rejected because the budget had no room. */
   rejectedCalls = 0;
   readonly #holders = new Set<MemoryHolder>();
   #changedBytes = 0;
-  #totalBytes = 0;
+  /** The bytes at the latest check, including the abandoned ones. */
+  #used = new SharedCapacity();
 
   constructor(bytesMax = budgetBytesFor(process.constrainedMemory())) {
     this.bytesMax = bytesMax;
@@ -58,29 +66,33 @@ export class MemoryBudget {
 
   /** The total at the latest check. */
   get usedBytes(): number {
-    return this.#totalBytes;
+    return this.#used.total;
   }
 
   /** Whether connections should stop reading ahead. */
   get isTight(): boolean {
-    return this.#totalBytes > this.bytesMax * TIGHT_SHARE;
+    return this.#used.total > this.bytesMax * TIGHT_SHARE;
   }
 
-  /** Whether connections that hold memory should start no further work. */
-  get isNearlyFull(): boolean {
-    return this.#totalBytes > this.bytesMax * NEARLY_FULL_SHARE;
+  /** Whether the connections of a keyspace that hold memory should start no further work. */
+  isNearlyFull(keyspace: string): boolean {
+    return !this.#used.fits(keyspace, 0, this.bytesMax * NEARLY_FULL_SHARE);
   }
 
-  /** Whether cancelled calls alone fill the budget, so that no call should start. */
-  get isExhausted(): boolean {
-    return this.abandonedBytes > this.bytesMax * NEARLY_FULL_SHARE;
+  /** Whether cancelled calls alone fill the budget, so that no call of a keyspace should start. */
+  isExhausted(keyspace: string): boolean {
+    return !this.abandoned.fits(keyspace, 0, this.bytesMax * NEARLY_FULL_SHARE);
   }
 
-  /** Returns whether a request of this size fits, after closing stalled connections if necessary. */
-  makeRoom(bytes: number): boolean {
-    const roomBytes = this.bytesMax * REQUESTS_SHARE - bytes;
-    if (this.#totalBytes + this.#changedBytes > roomBytes) this.check(bytes);
-    return this.#totalBytes <= roomBytes;
+  /**
+   * Returns whether a keyspace may receive a request of this size, after closing stalled connections
+   * if necessary. A request within its share can cost another keyspace a connection.
+   */
+  makeRoom(keyspace: string, bytes: number): boolean {
+    const limitBytes = this.bytesMax * REQUESTS_SHARE;
+    if (this.#used.total + this.#changedBytes + bytes > limitBytes) this.check(bytes);
+    if (keyspace === NO_KEYSPACE) return this.#used.total + bytes <= limitBytes;
+    return this.#used.fits(keyspace, bytes, limitBytes);
   }
 
   add(holder: MemoryHolder): void {
@@ -93,23 +105,25 @@ export class MemoryBudget {
 
   /** Reports that a holder has grown or shrunk. This can evict any holder, including that one. */
   changed(bytes: number): void {
-    if (bytes > 0 || this.isNearlyFull) this.#changedBytes += Math.abs(bytes);
+    const isNearlyFull = this.#used.total > this.bytesMax * NEARLY_FULL_SHARE;
+    if (bytes > 0 || isNearlyFull) this.#changedBytes += Math.abs(bytes);
     if (this.#changedBytes >= this.bytesMax * CHECK_SHARE) this.check();
   }
 
   /** Enforces the limits as if `plannedBytes` were added. Also call it periodically. */
   check(plannedBytes = 0): void {
-    const { bytesMax, abandonedBytes } = this;
+    const { bytesMax, abandoned } = this;
     this.#changedBytes = 0;
     const holding = [...this.#holders].filter(({ heldBytes }) => heldBytes > 0);
     const unauthenticated = holding.filter(({ isAuthenticated }) => !isAuthenticated);
     trim(unauthenticated, bytesMax * UNAUTHENTICATED_SHARE, 'callers without credentials');
-    if (abandonedBytes + bytesOf(holding) + plannedBytes > bytesMax * NEARLY_FULL_SHARE) {
+    if (abandoned.total + bytesOf(holding) + plannedBytes > bytesMax * NEARLY_FULL_SHARE) {
       const stalled = holding.filter(({ isStalled }) => isStalled);
       trim(stalled, bytesMax * STALLED_SHARE, 'callers that have stopped reading or sending');
     }
     trim(holding, bytesMax, 'callers');
-    this.#totalBytes = abandonedBytes + bytesOf(holding);
+    this.#used = abandoned.copy();
+    for (const { keyspace, heldBytes } of holding) this.#used.add(keyspace, heldBytes);
   }
 }
 
@@ -118,13 +132,19 @@ export class Account implements MemoryHolder {
   heldBytes = 0;
   isStalled = false;
   readonly isAuthenticated: boolean;
+  readonly keyspace: string;
   readonly budget: MemoryBudget;
   readonly #onEvicted: (reason: string) => void;
   #isClosed = false;
 
-  constructor(budget: MemoryBudget, isAuthenticated: boolean, onEvicted: (reason: string) => void) {
+  constructor(
+    budget: MemoryBudget,
+    owner: Pick<MemoryHolder, 'isAuthenticated' | 'keyspace'>,
+    onEvicted: (reason: string) => void,
+  ) {
     this.budget = budget;
-    this.isAuthenticated = isAuthenticated;
+    this.isAuthenticated = owner.isAuthenticated;
+    this.keyspace = owner.keyspace;
     this.#onEvicted = onEvicted;
     budget.add(this);
   }
@@ -152,16 +172,26 @@ function bytesOf(holders: readonly MemoryHolder[]): number {
   return holders.reduce((sum, { heldBytes }) => sum + heldBytes, 0);
 }
 
-/** Evicts the largest holders until the others fit. */
+/** Evicts the largest holder of the keyspace that holds the most, until the others fit. */
 function trim(holders: MemoryHolder[], bytesMax: number, subject: string): void {
   let totalBytes = bytesOf(holders);
   if (totalBytes <= bytesMax) return;
   const reason =
     `${subject} hold more than ${bytesMax} bytes of requests and unread responses, and this ` +
     'connection had the most; read the responses, or send fewer requests at a time';
-  for (const holder of holders.sort((a, b) => b.heldBytes - a.heldBytes)) {
+  const groups = new Map<string, { bytes: number; readonly smallestFirst: MemoryHolder[] }>();
+  for (const holder of holders.sort((a, b) => b.heldBytes - a.heldBytes).reverse()) {
+    const group = groups.get(holder.keyspace) ?? { bytes: 0, smallestFirst: [] };
+    group.bytes += holder.heldBytes;
+    group.smallestFirst.push(holder);
+    groups.set(holder.keyspace, group);
+  }
+  while (totalBytes > bytesMax) {
+    const largest = [...groups.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
+    const holder = largest.smallestFirst.pop();
+    if (holder === undefined) return;
+    largest.bytes -= holder.heldBytes;
     totalBytes -= holder.heldBytes;
     holder.evict(reason);
-    if (totalBytes <= bytesMax) break;
   }
 }

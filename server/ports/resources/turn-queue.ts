@@ -1,8 +1,11 @@
+import { FairQueue } from '../../../proto/model/fair-queue.ts';
 import type { Clock } from '../../raft/clock/clock.ts';
 
 /** Far below any election timeout, and long enough for a thousand single commands. */
 const TURN_MS_MAX = 20;
 const LIGHT_BYTES_MAX = 1_024;
+/** A step counts as at least this long, so that the keyspaces alternate on a coarse clock too. */
+const STEP_MS_MIN = 0.001;
 
 /** Gives small inputs a time budget of their own, so that they do not wait for large ones. */
 export class TurnQueues {
@@ -14,39 +17,39 @@ export class TurnQueues {
     this.#heavy = new TurnQueue(clock);
   }
 
-  /** Whether large inputs are waiting for a later turn. */
-  get isOverloaded(): boolean {
-    return this.#heavy.isOverloaded;
+  /** Whether large inputs of a keyspace are waiting for a later turn. */
+  isOverloaded(keyspace: string): boolean {
+    return this.#heavy.isOverloaded(keyspace);
   }
 
   /** Runs `step`, which handles an input of `bytes`, now or in a later turn. */
-  run(bytes: number, step: () => void): void {
-    (bytes <= LIGHT_BYTES_MAX ? this.#light : this.#heavy).run(step);
+  run(keyspace: string, bytes: number, step: () => void): void {
+    (bytes <= LIGHT_BYTES_MAX ? this.#light : this.#heavy).run(keyspace, step);
   }
 }
 
 /**
  * Limits the time that connections together take of one event loop turn. Input that arrives on
- * many connections at once would otherwise delay the heartbeats and cause an election.
+ * many connections at once would otherwise delay the heartbeats and cause an election. The keyspaces
+ * that have to wait get equal time, however many connections each has.
  */
 export class TurnQueue {
   readonly #clock: Clock;
-  /** Oldest first. */
-  readonly #deferred = new Set<() => void>();
+  readonly #deferred = new FairQueue<() => void>();
   #endsAt: number | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  get isOverloaded(): boolean {
-    return this.#deferred.size > 0;
+  isOverloaded(keyspace: string): boolean {
+    return this.#deferred.has(keyspace);
   }
 
-  /** Runs `step` now or, after the steps that already wait, in a later turn. */
-  run(step: () => void): void {
-    if (!this.isOverloaded && this.#hasTime()) step();
-    else this.#deferred.add(step);
+  /** Runs `step` now or, after the waiting steps of its keyspace, in a later turn. */
+  run(keyspace: string, step: () => void): void {
+    if (this.#deferred.isEmpty && this.#hasTime()) step();
+    else this.#deferred.add(keyspace, step);
   }
 
   #hasTime(): boolean {
@@ -60,10 +63,10 @@ export class TurnQueue {
 
   readonly #nextTurn = (): void => {
     this.#endsAt = undefined;
-    for (const step of this.#deferred) {
-      if (!this.#hasTime()) return;
-      this.#deferred.delete(step);
-      step();
+    while (!this.#deferred.isEmpty && this.#hasTime()) {
+      const startedAt = this.#clock.now();
+      this.#deferred.take()?.();
+      this.#deferred.charge(Math.max(this.#clock.now() - startedAt, STEP_MS_MIN));
     }
   };
 }

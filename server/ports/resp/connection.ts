@@ -1,8 +1,10 @@
 import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
-import { exhausted, type Failure } from '../../../proto/counters/failure.ts';
+import type { Failure } from '../../../proto/counters/failure.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { Sender } from '../../../proto/session/sender.ts';
 import {
+  NO_KEYSPACE,
   STALLED_AFTER_MS,
   type MemoryBudget,
   type MemoryHolder,
@@ -50,9 +52,8 @@ const COMMAND_TIMEOUT_MS = 2_800;
 const DEADLINE_SPREAD_MS_MAX = 250;
 /** With more operations waiting at the sender, connections submit small batches. */
 const OVERLOAD_OPERATIONS = 8_192;
-/** The memory of a waiting operation. Beyond the budget, only large batches are rejected. */
-const WAITING_OPERATION_BYTES = 256;
-const LARGE_BATCH_OPERATIONS = 32;
+/** A command with more operations does not join a procedure. */
+const STEP_OPERATIONS_MAX = 32;
 /** The size of a batch while other connections wait, which bounds their delay and the memory. */
 const CONTENDED_BATCH_SIZE = 16;
 /** The socket is not read while more input than this waits. */
@@ -68,8 +69,6 @@ const UNREAD_MS_MAX = 60_000;
 const FLUSH_TIMEOUT_MS = 30_000;
 /** How long it then waits for the client to read them. */
 const LINGER_MS = 2_000;
-
-const BUSY = exhausted('EBUSY', 'too many operations are waiting; try again later');
 
 /**
  * Serves one client. At most one batch is in flight, so commands take effect and get their replies
@@ -141,6 +140,11 @@ export class Connection implements MemoryHolder {
     return this.#hasAuthenticated || this.#plans.isAuthenticated;
   }
 
+  /** The keyspace against whose share the connection counts. */
+  get keyspace(): string {
+    return this.isAuthenticated ? DEFAULT_KEYSPACE : NO_KEYSPACE;
+  }
+
   /** Whether the connection has written its last reply. */
   get isClosing(): boolean {
     return this.#state === 'closed';
@@ -208,14 +212,14 @@ export class Connection implements MemoryHolder {
   #isBlocked(): boolean {
     const { unsentBytes } = this.#replies;
     if (unsentBytes === 0) return false;
-    return unsentBytes > UNSENT_BYTES_MAX || this.#context.memory.isNearlyFull;
+    return unsentBytes > UNSENT_BYTES_MAX || this.#context.memory.isNearlyFull(this.keyspace);
   }
 
   /** Starts the next commands, unless the connection is waiting for something. */
   #advance(): void {
     if (this.#isBusy || this.#state === 'closed') return;
     this.#isBusy = true;
-    this.#context.turns.run(this.#plans.heldBytes, this.#takeTurn);
+    this.#context.turns.run(this.keyspace, this.#plans.heldBytes, this.#takeTurn);
   }
 
   readonly #takeTurn = (): void => {
@@ -237,7 +241,8 @@ export class Connection implements MemoryHolder {
   /** A batch ends once it has this many commands or operations. */
   #batchSize(): number {
     const { sender, turns } = this.#context;
-    const isContended = sender.operations.forming > OVERLOAD_OPERATIONS || turns.isOverloaded;
+    const isContended =
+      sender.operations.forming > OVERLOAD_OPERATIONS || turns.isOverloaded(this.keyspace);
     return isContended ? CONTENDED_BATCH_SIZE : Math.floor(sender.batchOperationsMax / 2);
   }
 
@@ -318,7 +323,7 @@ export class Connection implements MemoryHolder {
   }
 
   #execute(first: OperationsPlan): void {
-    const { sender, memory } = this.#context;
+    const { sender } = this.#context;
     const deadline = this.#deadline();
     const batch = new Batch();
     batch.add(first);
@@ -329,11 +334,6 @@ export class Connection implements MemoryHolder {
       this.#completeLater(() => batch.failureReplies(failure));
     };
     this.#afterBarrier(deadline, failed, () => {
-      const isFull = sender.operations.forming * WAITING_OPERATION_BYTES > memory.bytesMax;
-      if (isFull && batch.operations.length > LARGE_BATCH_OPERATIONS) {
-        failed(BUSY);
-        return;
-      }
       sender.enqueue({
         path: batch.hasWrites ? 'write' : 'linearizable',
         operations: batch.operations,
@@ -378,7 +378,7 @@ export class Connection implements MemoryHolder {
     const plan = this.#plans.peek();
     if (plan === undefined || typeof plan === 'string') return plan;
     if ('step' in plan) return plan.startsProcedure === true ? undefined : plan;
-    const isSmall = 'operations' in plan && plan.operations.length <= LARGE_BATCH_OPERATIONS;
+    const isSmall = 'operations' in plan && plan.operations.length <= STEP_OPERATIONS_MAX;
     return isSmall ? this.#plans.peekAsStep() : undefined;
   }
 

@@ -1,5 +1,6 @@
 import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Counters } from '../../../server/atomic/state/counters.ts';
 import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
@@ -7,6 +8,7 @@ import { KeyTable } from '../../../server/atomic/state/key-table.ts';
 import { dueReservations } from '../../../server/atomic/state/reservations.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Batch } from '../../../server/ports/resp/batch.ts';
+import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
 import { silentLogger, systemClock } from '../../../server/raft/index.ts';
 import { StepEvaluator } from '../../../server/ports/resp/procedures/evaluator.ts';
@@ -31,9 +33,13 @@ export class MemorySession {
   executions = 0;
   /** The labels of the unsupported commands, in order. */
   readonly unsupported: string[] = [];
-  readonly #server = serverFacts({ wallTimeMs: () => this.wallTimeMs });
+  readonly #scripts = new ScriptCaches();
+  readonly #server = serverFacts({
+    wallTimeMs: () => this.wallTimeMs,
+    scripts: this.#scripts.of(DEFAULT_KEYSPACE),
+  });
   readonly #evaluator = new StepEvaluator({
-    scripts: this.#server.scripts,
+    scripts: this.#scripts,
     entryBytesMax: 4 << 20,
     clock: systemClock,
     logger: silentLogger,
@@ -91,7 +97,7 @@ export class MemorySession {
     let replies = '';
     while (procedure.steps > 0) {
       const draft = new Draft({ ...state, counters }, { timeMs: state.timeMs, wallTimeMs });
-      const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft);
+      const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft, DEFAULT_KEYSPACE);
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
       const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
       this.#endExpiredReservations();

@@ -1,5 +1,6 @@
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { ServerFacts } from '../../../server/ports/resp/commands/command.ts';
-import { ScriptCache } from '../../../server/ports/resp/commands/script-cache.ts';
+import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 
 /** Returns the facts of an idle member of a group of three that requires no password. */
 export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
@@ -15,7 +16,7 @@ export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
       expiringKeys: 0,
     }),
     received: { connections: 0, commands: 0 },
-    scripts: new ScriptCache(),
+    scripts: new ScriptCaches().of(DEFAULT_KEYSPACE),
     acceptsPassword: undefined,
     ...overrides,
   };

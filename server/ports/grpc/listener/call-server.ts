@@ -8,6 +8,7 @@ import {
 } from '@grpc/grpc-js';
 import { MEMBER_METADATA } from '../../../../proto/grpc/call-metadata.ts';
 import { RaftError, messageOf } from '../../../../proto/model/error.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
 import type { Logger } from '../../../../proto/model/logger.ts';
@@ -16,6 +17,7 @@ import type { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { AuditLog } from './audit-log.ts';
 import type { CallStatus } from './call-status.ts';
+import { NO_KEYSPACE } from '../../resources/memory-budget.ts';
 import { checkRole } from '../../tls/caller-role.ts';
 import { Caller, type Budgets, type CallerConnection } from './caller.ts';
 import { GrpcJsServer } from './grpc-js-server.ts';
@@ -170,6 +172,7 @@ export class CallServer {
     const rule = denial === undefined ? method?.rule : undefined;
     const account = caller.account(
       rule === undefined || rule.role === 'client' ? 'callers' : 'peers',
+      rule?.role === 'client' ? DEFAULT_KEYSPACE : NO_KEYSPACE,
     );
     const call = new ServedCall(stream, headers, account, this.#callDeps);
     caller.calls.add(call);

@@ -35,8 +35,9 @@ export class Caller {
   wrongSecrets = 0;
   /** When the connection last had a call, in milliseconds on the port's clock. */
   activeAt: number;
-  readonly #accounts: Partial<Record<keyof Budgets, Account>> = {};
-  readonly #newAccount: (budget: keyof Budgets) => Account;
+  /** By budget and keyspace. Behind a proxy, one connection carries the calls of several users. */
+  readonly #accounts = { callers: new Map<string, Account>(), peers: new Map<string, Account>() };
+  readonly #newAccount: (budget: keyof Budgets, keyspace: string) => Account;
   #isWidened = false;
 
   constructor(
@@ -54,23 +55,25 @@ export class Caller {
     this.activeAt = deps.now;
     this.host = socket.remoteAddress ?? 'unknown';
     this.address = joinHostPort(this.host, socket.remotePort ?? 0);
-    this.#newAccount = (budget) =>
-      new Account(deps.budgets[budget], isAuthenticated, (reason) => {
+    this.#newAccount = (budget, keyspace) =>
+      new Account(deps.budgets[budget], { isAuthenticated, keyspace }, (reason) => {
         deps.onEvicted(this.host, reason);
         this.destroy();
       });
     session.once('close', () => {
-      for (const account of Object.values(this.#accounts)) account.close();
+      for (const account of this.#allAccounts()) account.close();
     });
   }
 
-  account(budget: keyof Budgets): Account {
-    return (this.#accounts[budget] ??= this.#newAccount(budget));
+  account(budget: keyof Budgets, keyspace: string): Account {
+    const account = this.#accounts[budget].get(keyspace) ?? this.#newAccount(budget, keyspace);
+    this.#accounts[budget].set(keyspace, account);
+    return account;
   }
 
   /** Finds the calls that wait for this caller, and cancels those that have waited too long. */
   checkProgress(now: number): void {
-    for (const account of Object.values(this.#accounts)) account.isStalled = false;
+    for (const account of this.#allAccounts()) account.isStalled = false;
     for (const call of this.calls) call.checkProgress(now);
   }
 
@@ -89,5 +92,9 @@ export class Caller {
     this.#isWidened = true;
     this.session.settings({ initialWindowSize: PEER_WINDOW_BYTES });
     this.session.setLocalWindowSize(PEER_WINDOW_BYTES);
+  }
+
+  #allAccounts(): Account[] {
+    return [...this.#accounts.callers.values(), ...this.#accounts.peers.values()];
   }
 }

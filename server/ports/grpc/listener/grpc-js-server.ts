@@ -142,7 +142,7 @@ export class GrpcJsServer {
     assert(this.#starting !== undefined, 'grpc-js did not start a call synchronously');
     const { served, takesTurns } = this.#starting;
     const onReceiveMessage = (bytes: Buffer, proceed: (bytes: Buffer) => void): void => {
-      this.#turns.run(bytes.length, () => {
+      this.#turns.run(served.keyspace, bytes.length, () => {
         proceed(bytes);
       });
     };

@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { gunzip, gunzipSync, inflate, inflateSync } from 'node:zlib';
 import { Metadata, status } from '@grpc/grpc-js';
 import { systemErrorCode } from '../../../../proto/model/error.ts';
+import { FairQueue } from '../../../../proto/model/fair-queue.ts';
 import type { CallStatus } from './call-status.ts';
 import type { ServedCall } from './served-call.ts';
 
@@ -26,6 +27,8 @@ const DECOMPRESSORS = new Map([
 
 /** The process decompresses one large message at a time, which bounds the memory not yet counted. */
 let decompressions = Promise.resolve();
+/** Each link of `decompressions` runs one of these, so the keyspaces take turns. */
+const waitingSteps = new FairQueue<() => Promise<void>>();
 
 export type RequestLimits = { readonly requestBytesMax: number; readonly requestStream: boolean };
 
@@ -188,7 +191,7 @@ export class RequestReader {
 
   #enqueue(step: () => Promise<void> | void): void {
     this.#queued++;
-    decompressions = decompressions.then(async () => {
+    waitingSteps.add(this.#call.keyspace, async () => {
       let running = Promise.resolve();
       this.#call.guard(() => {
         if (!this.#call.isOpen) this.#finish(false);
@@ -196,6 +199,11 @@ export class RequestReader {
       });
       await running;
       this.#queued--;
+    });
+    decompressions = decompressions.then(() => {
+      const next = waitingSteps.take();
+      waitingSteps.charge(1);
+      return next?.();
     });
   }
 

@@ -62,10 +62,10 @@ export class ServedCall {
 
   /** Counts the memory of a call that will be served, or returns false if the budget is too full. */
   admit(): boolean {
-    const { budget, heldBytes, isAuthenticated } = this.#account;
+    const { budget, heldBytes, isAuthenticated, keyspace } = this.#account;
     // A rejected liveness probe would let clients get the server restarted.
-    const isExhausted = budget.isExhausted && isAuthenticated;
-    if (isExhausted || (budget.isNearlyFull && heldBytes > MODEST_BYTES)) {
+    const isExhausted = budget.isExhausted(keyspace) && isAuthenticated;
+    if (isExhausted || (budget.isNearlyFull(keyspace) && heldBytes > MODEST_BYTES)) {
       budget.rejectedCalls++;
       return false;
     }
@@ -76,12 +76,17 @@ export class ServedCall {
   /** Counts the memory of a message that is about to arrive, or returns false if it does not fit. */
   admitMessage(bytes: number): boolean {
     const { budget } = this.#account;
-    if (bytes > MODEST_BYTES && !budget.makeRoom(bytes)) {
+    if (bytes > MODEST_BYTES && !budget.makeRoom(this.keyspace, bytes)) {
       budget.rejectedCalls++;
       return false;
     }
     this.hold(bytes);
     return true;
+  }
+
+  /** The keyspace against whose share the call counts, or `NO_KEYSPACE`. */
+  get keyspace(): string {
+    return this.#account.keyspace;
   }
 
   get path(): string {
@@ -131,7 +136,7 @@ export class ServedCall {
   /** Call it when the stream has closed. */
   closed(): void {
     this.#isClosed = true;
-    if (this.#isExecuting) this.#account.budget.abandonedBytes += this.#heldBytes;
+    if (this.#isExecuting) this.#account.budget.abandoned.add(this.keyspace, this.#heldBytes);
     this.#account.change(-this.#heldBytes);
   }
 
@@ -141,7 +146,9 @@ export class ServedCall {
   }
 
   executed(): void {
-    if (this.#isExecuting && this.#isClosed) this.#account.budget.abandonedBytes -= this.#heldBytes;
+    if (this.#isExecuting && this.#isClosed) {
+      this.#account.budget.abandoned.add(this.keyspace, -this.#heldBytes);
+    }
     this.#isExecuting = false;
   }
 

@@ -5,8 +5,9 @@ import { SizedCache } from './sized-cache.ts';
 /** The start of the error for a script that does not compile. */
 export const COMPILE_ERROR = 'ERR Error compiling script (new function): ';
 
-const CACHE_BYTES_MAX = 4 << 20;
-/** Limits the cache to 1,024 scripts. */
+/** The total leaves each of 128 keyspaces room for the largest script. */
+const CACHE_BYTES = { keyspaceSizeMax: 4 << 20, totalSizeMax: 32 << 20 };
+/** Limits a keyspace to 1,024 scripts. */
 const SCRIPT_BYTES_MIN = 4_096;
 
 /** Returns the SHA-1 digest of a byte string, in lowercase hex. */
@@ -14,14 +15,39 @@ export function digestOf(source: string): string {
   return hash('sha1', Buffer.from(source, 'latin1'));
 }
 
-/** The sources of the scripts that one member has used most recently, by their digests. */
-export class ScriptCache extends SizedCache<string> {
-  constructor() {
-    super(CACHE_BYTES_MAX, ({ length }) => Math.max(SCRIPT_BYTES_MIN, length));
+/** The sources of the scripts that one keyspace has used most recently at a member, by digest. */
+export class ScriptCache {
+  readonly #sources: SizedCache<string>;
+  readonly #keyspace: string;
+
+  constructor(sources: SizedCache<string>, keyspace: string) {
+    this.#sources = sources;
+    this.#keyspace = keyspace;
+  }
+
+  get(digest: string): string | undefined {
+    return this.#sources.get(this.#keyspace, digest);
   }
 
   /** Copies the source, because an argument keeps its whole chunk of input in memory. */
   add(source: string, digest = digestOf(source)): void {
-    if (this.get(digest) === undefined) this.set(digest, structuredClone(source));
+    if (this.get(digest) !== undefined) return;
+    this.#sources.set(this.#keyspace, digest, structuredClone(source));
+  }
+
+  clear(): void {
+    this.#sources.clear(this.#keyspace);
+  }
+}
+
+/** The script caches of all keyspaces at one member. */
+export class ScriptCaches {
+  readonly #sources = new SizedCache<string>(CACHE_BYTES, ({ length }) =>
+    Math.max(SCRIPT_BYTES_MIN, length),
+  );
+
+  /** The result holds no scripts itself, so a connection may keep it. */
+  of(keyspace: string): ScriptCache {
+    return new ScriptCache(this.#sources, keyspace);
   }
 }

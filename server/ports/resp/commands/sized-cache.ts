@@ -1,44 +1,76 @@
 type Entry<Value> = { readonly key: string; readonly value: Value };
 
-/** A cache that evicts the least recently used values once their total size exceeds a limit. */
-export class SizedCache<Value> {
+/** The values of one keyspace. */
+type Partition<Value> = {
   /** Least recently used first. */
-  readonly #values = new Map<string, Entry<Value>>();
+  readonly entries: Map<string, Entry<Value>>;
   /** Most lookups repeat the last one, and then need not reorder the map. */
-  #newest: Entry<Value> | undefined;
-  readonly #sizeMax: number;
+  newest: Entry<Value> | undefined;
+  size: number;
+};
+
+export type CacheLimits = { readonly keyspaceSizeMax: number; readonly totalSizeMax: number };
+
+/**
+ * A cache with separate values for each keyspace. Above its own limit, a keyspace loses its least
+ * recently used values. Above the total limit, the largest keyspace does.
+ */
+export class SizedCache<Value> {
+  readonly #partitions = new Map<string, Partition<Value>>();
+  readonly #limits: CacheLimits;
   readonly #sizeOf: (value: Value) => number;
 
-  constructor(sizeMax: number, sizeOf: (value: Value) => number) {
-    this.#sizeMax = sizeMax;
+  constructor(limits: CacheLimits, sizeOf: (value: Value) => number) {
+    this.#limits = limits;
     this.#sizeOf = sizeOf;
   }
 
-  get(key: string): Value | undefined {
-    const entry = this.#values.get(key);
-    if (entry === undefined || entry === this.#newest) return entry?.value;
-    this.#newest = entry;
-    this.#values.delete(key);
-    this.#values.set(entry.key, entry);
+  get(keyspace: string, key: string): Value | undefined {
+    const partition = this.#partitions.get(keyspace);
+    const entry = partition?.entries.get(key);
+    if (partition === undefined || entry === undefined) return undefined;
+    if (entry === partition.newest) return entry.value;
+    partition.newest = entry;
+    partition.entries.delete(key);
+    partition.entries.set(entry.key, entry);
     return entry.value;
   }
 
   /** Adds up the sizes each time, because a script's time limit may have interrupted a change. */
-  set(given: string, value: Value): void {
+  set(keyspace: string, given: string, value: Value): void {
     // The caller's key may be a slice that keeps a whole request in memory.
-    const key = structuredClone(given);
-    this.#newest = { key, value };
-    this.#values.set(key, this.#newest);
-    let size = 0;
-    for (const entry of this.#values.values()) size += this.#sizeOf(entry.value);
-    for (const oldest of this.#values.values()) {
-      if (size <= this.#sizeMax) return;
-      this.#values.delete(oldest.key);
-      size -= this.#sizeOf(oldest.value);
+    const entry = { key: structuredClone(given), value };
+    const entries = this.#partitions.get(keyspace)?.entries ?? new Map<string, Entry<Value>>();
+    const partition = { entries: entries.set(entry.key, entry), newest: entry, size: 0 };
+    for (const each of entries.values()) partition.size += this.#sizeOf(each.value);
+    this.#partitions.set(keyspace, partition);
+    while (partition.size > this.#limits.keyspaceSizeMax) this.#evictOldest(keyspace, partition);
+    for (let largest = this.#excess(); largest !== undefined; largest = this.#excess()) {
+      this.#evictOldest(...largest);
     }
   }
 
-  clear(): void {
-    this.#values.clear();
+  clear(keyspace: string): void {
+    this.#partitions.delete(keyspace);
+  }
+
+  /** Returns the largest partition if the total is above its limit. */
+  #excess(): [string, Partition<Value>] | undefined {
+    let total = 0;
+    let largest: [string, Partition<Value>] | undefined;
+    for (const named of this.#partitions) {
+      total += named[1].size;
+      if (largest === undefined || named[1].size > largest[1].size) largest = named;
+    }
+    return total > this.#limits.totalSizeMax ? largest : undefined;
+  }
+
+  #evictOldest(keyspace: string, partition: Partition<Value>): void {
+    const [oldest] = partition.entries.values();
+    if (oldest !== undefined) {
+      partition.entries.delete(oldest.key);
+      partition.size -= this.#sizeOf(oldest.value);
+    }
+    if (partition.entries.size === 0) this.#partitions.delete(keyspace);
   }
 }

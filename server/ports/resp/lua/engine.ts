@@ -17,13 +17,15 @@ export type CommandRunner = (request: Request, protocol: Protocol) => Reply;
 export type ScriptEnd = { readonly reply: Reply; readonly hasRaised: boolean };
 
 /** An image takes about 90 KiB. */
-const IMAGES_BYTES_MAX = 4 << 20;
+const IMAGES_BYTES = { keyspaceSizeMax: 4 << 20, totalSizeMax: 16 << 20 };
 /** An error message can be any string that fits in the heap. */
 const MESSAGE_BYTES_MAX = 16_384;
 const FULL_COLLECTION = 2;
 /** The first byte of precompiled code, which Lua loads without verifying it. */
 const BYTECODE_MARK = '\x1b';
 
+/** Not a valid name, so no keyspace shares the warm-up's image. */
+const NO_KEYSPACE = '';
 const WARM_UP: ScriptCall = {
   script: { digest: '', source: "return { redis.call('INCR', KEYS[1]) }" },
   keys: ['key'],
@@ -41,18 +43,20 @@ const ERROR_HANDLER_AT = 2;
  * so it sees nothing of earlier runs, and may be interrupted anywhere. The caller limits the time.
  */
 export class LuaEngine {
-  readonly #machine = new LuaMachine();
+  readonly #machine: LuaMachine;
   readonly #state: LuaState;
   readonly #emptyImage: MemoryImage;
   readonly #images = new SizedCache<MemoryImage>(
-    IMAGES_BYTES_MAX,
+    IMAGES_BYTES,
     ({ statics, heap }) => statics.length + heap.length,
   );
+  /** The keyspace whose data the machine's memory may hold. */
+  #keyspace = NO_KEYSPACE;
   #runCommand: CommandRunner = () => '';
   #protocol: Protocol = 2;
 
-  constructor() {
-    const machine = this.#machine;
+  constructor(machine = new LuaMachine()) {
+    this.#machine = machine;
     const { api } = machine;
     const L = (this.#state = api.luaL_newstate());
     api.luaL_openlibs(L);
@@ -65,20 +69,20 @@ export class LuaEngine {
     api.lua_gc(L, FULL_COLLECTION, 0);
     this.#emptyImage = machine.saveImage();
     // V8 compiles code on first use, which must not count towards the time of the first script.
-    this.run(WARM_UP, () => ':1\r\n');
+    this.run(NO_KEYSPACE, WARM_UP, () => ':1\r\n');
   }
 
   /** @throws CommandError if the script does not compile. */
-  compile(script: Script): void {
-    withinLimits(() => this.#imageOf(script));
+  compile(keyspace: string, script: Script): void {
+    withinLimits(() => this.#imageOf(keyspace, script));
   }
 
   /** @throws CommandError if the script does not compile, or AbortError if it exceeds a limit. */
-  run(call: ScriptCall, runCommand: CommandRunner): ScriptEnd {
+  run(keyspace: string, call: ScriptCall, runCommand: CommandRunner): ScriptEnd {
     const machine = this.#machine;
     const L = this.#state;
     return withinLimits(() => {
-      machine.restoreImage(this.#imageOf(call.script));
+      machine.restoreImage(this.#imageOf(keyspace, call.script));
       this.#runCommand = runCommand;
       this.#protocol = 2;
       this.#setGlobal('KEYS', call.keys);
@@ -91,8 +95,21 @@ export class LuaEngine {
     });
   }
 
-  #imageOf({ digest, source }: Script): MemoryImage {
-    const cached = this.#images.get(digest);
+  /**
+   * Lua 5.1 is not hardened against hostile scripts, so one must be assumed to be able to read the
+   * whole machine. That includes the unused memory, part of which a new image also copies.
+   */
+  #switchTo(keyspace: string): void {
+    if (keyspace === this.#keyspace) return;
+    // The time limit can interrupt the wipe.
+    this.#keyspace = NO_KEYSPACE;
+    this.#machine.wipe();
+    this.#keyspace = keyspace;
+  }
+
+  #imageOf(keyspace: string, { digest, source }: Script): MemoryImage {
+    this.#switchTo(keyspace);
+    const cached = this.#images.get(keyspace, digest);
     if (cached !== undefined) return cached;
     if (source.startsWith(BYTECODE_MARK)) {
       throw new CommandError(`${COMPILE_ERROR}bytecode is not allowed; send the source text`);
@@ -103,7 +120,7 @@ export class LuaEngine {
       throw new CommandError(COMPILE_ERROR + this.#message());
     }
     const image = this.#machine.saveImage();
-    this.#images.set(digest, image);
+    this.#images.set(keyspace, digest, image);
     return image;
   }
 

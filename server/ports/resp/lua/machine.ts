@@ -76,6 +76,8 @@ const HEAP_BYTES = 11.9 * (1 << 20);
 const PROBE_BYTES = 6.5 * (1 << 20);
 /** Includes the allocator's header of the unused end. */
 const PROBE_MARGIN_BYTES = 64;
+/** One page of WebAssembly memory. */
+const ZEROS = Buffer.alloc(65_536);
 
 /**
  * One instance of Lua with 16 MiB of memory, which never grows: 12 for the heap and 4 for the C
@@ -152,6 +154,17 @@ export class LuaMachine {
     this.#memory.set(statics, 0);
     this.#memory.set(heap, this.#stackBase);
     this.api.stackRestore(this.#stackBase);
+  }
+
+  /**
+   * Zeroes the memory, including what earlier runs have left outside any image. Restore an image
+   * afterwards. It writes only blocks that were used, so the others stay out of resident memory.
+   */
+  wipe(): void {
+    for (let at = 0; at < this.#memory.length; at += ZEROS.length) {
+      const end = at + ZEROS.length;
+      if (ZEROS.compare(this.#memory, at, end) !== 0) this.#memory.fill(0, at, end);
+    }
   }
 
   #copyToStack(bytes: string): number {

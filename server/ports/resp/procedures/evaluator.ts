@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { messageOf } from '../../../../proto/model/error.ts';
 import type { Clock, Logger } from '../../../raft/index.ts';
-import { ReleasePending, type Draft } from '../../../atomic/service/draft.ts';
+import { ReleasePending } from '../../../atomic/service/draft.ts';
 import type { Evaluated, Evaluator } from '../../../atomic/service/evaluations.ts';
-import type { ScriptCache } from '../commands/script-cache.ts';
+import type { ScriptCaches } from '../commands/script-cache.ts';
 import { LuaEngine } from '../lua/engine.ts';
 import { StepRun, type StepRunDependencies } from './step-run.ts';
 import { decodeSteps, encodeOutcome, type Outcome, type Step } from './step.ts';
@@ -16,7 +16,7 @@ const ROUND_BYTES = 512 * 1_024;
 const TIME_LIMIT_MS = 100;
 /** An interrupted round that had less processor time was throttled, so its step is tried again. */
 const GUILTY_CPU_MS = 35;
-/** A garbage collection uses processor time too, so one step in this interval gets a second try. */
+/** A garbage collection uses processor time too, so each keyspace gets a second try this often. */
 const SECOND_TRY_INTERVAL_MS = 10_000;
 
 const BUG_LOG_INTERVAL_MS = 10_000;
@@ -38,7 +38,7 @@ type Progress = { readonly outcome: string; readonly mark: number; readonly owne
 type QueuedStep = { readonly step: Step | undefined; readonly owner: number };
 
 export type StepEvaluatorOptions = {
-  readonly scripts: ScriptCache;
+  readonly scripts: ScriptCaches;
   /** The largest log entry that the node accepts. It holds a round's writes and outputs. */
   readonly entryBytesMax: number;
   readonly clock: Pick<Clock, 'now'>;
@@ -51,13 +51,15 @@ export class StepEvaluator {
   #timeLimit: TimeLimit | undefined;
   #engine: LuaEngine | undefined;
   #bugLoggedAt = -Infinity;
-  #secondTryAt = -Infinity;
+  /** When each keyspace had its second try, if that was recently. */
+  readonly #secondTries = new Map<string, number>();
 
   constructor(options: StepEvaluatorOptions) {
     this.#options = options;
   }
 
-  readonly evaluate: Evaluator = (procedures, draft) => {
+  readonly evaluate: Evaluator = (procedures, draft, keyspace) => {
+    const scripts = this.#options.scripts.of(keyspace);
     const queue = procedures.flatMap((procedure, owner) => this.#decode(procedure, owner));
     const done: Progress[] = [];
     const stop = (outcome: string): void => {
@@ -71,9 +73,10 @@ export class StepEvaluator {
       if (this.#engine === undefined && queue.some(usesLua)) this.#loadEngine();
       this.#timeLimit ??= new TimeLimit();
       const cpuMs = this.#timeLimit.run(() => {
-        this.#runSteps(queue, draft, done);
+        this.#runSteps(queue, { keyspace, draft, scripts, engine: this.#loadEngine }, done);
       }, TIME_LIMIT_MS);
-      if (cpuMs !== undefined) stop(this.#grantsRetry(cpuMs) ? '' : encodeOutcome(TIMED_OUT));
+      if (cpuMs !== undefined)
+        stop(this.#grantsRetry(keyspace, cpuMs) ? '' : encodeOutcome(TIMED_OUT));
     } catch (thrown) {
       this.#logBug(thrown);
       stop(encodeOutcome(FAILED));
@@ -84,11 +87,14 @@ export class StepEvaluator {
   readonly #loadEngine = (): LuaEngine => (this.#engine ??= new LuaEngine());
 
   /** Decides whether an interrupted step is deferred, given the processor time of its round. */
-  #grantsRetry(cpuMs: number): boolean {
+  #grantsRetry(keyspace: string, cpuMs: number): boolean {
     if (cpuMs < GUILTY_CPU_MS) return true;
     const now = this.#options.clock.now();
-    if (now - this.#secondTryAt < SECOND_TRY_INTERVAL_MS) return false;
-    this.#secondTryAt = now;
+    for (const [name, triedAt] of this.#secondTries) {
+      if (now - triedAt >= SECOND_TRY_INTERVAL_MS) this.#secondTries.delete(name);
+    }
+    if (this.#secondTries.has(keyspace)) return false;
+    this.#secondTries.set(keyspace, now);
     return true;
   }
 
@@ -111,9 +117,9 @@ export class StepEvaluator {
   }
 
   /** Each step becomes final with one `push`, because the time limit can interrupt this anywhere. */
-  #runSteps(queue: readonly QueuedStep[], draft: Draft, done: Progress[]): void {
-    const { scripts, clock, entryBytesMax } = this.#options;
-    const deps = { draft, scripts, engine: this.#loadEngine };
+  #runSteps(queue: readonly QueuedStep[], deps: StepRunDependencies, done: Progress[]): void {
+    const { clock, entryBytesMax } = this.#options;
+    const { draft } = deps;
     const endsAt = clock.now() + ROUND_MS;
     let bytes = 0;
     let waitingOwner: number | undefined;

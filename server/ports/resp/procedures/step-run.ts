@@ -31,6 +31,7 @@ const OPERATIONS_MAX = 8_192;
 const MISSING_LIBRARY = /nonexistent global variable '(?:bit|cjson|cmsgpack|struct)'/;
 
 export type StepRunDependencies = {
+  readonly keyspace: string;
   readonly draft: Draft;
   readonly scripts: ScriptCache;
   readonly engine: () => LuaEngine;
@@ -80,14 +81,16 @@ export class StepRun implements Leader {
   }
 
   compile(script: Script): void {
-    this.#deps.engine().compile(script);
+    this.#deps.engine().compile(this.#deps.keyspace, script);
   }
 
   runScript(call: ScriptCall): Reply {
     const limitsHit = this.#limitsHit;
     const { reply, hasRaised } = this.#deps
       .engine()
-      .run(call, (request, protocol) => this.#callFromScript(request, protocol, call.isReadOnly));
+      .run(this.#deps.keyspace, call, (request, protocol) =>
+        this.#callFromScript(request, protocol, call.isReadOnly),
+      );
     if (hasRaised && MISSING_LIBRARY.test(reply)) {
       this.#unsupported = 'eval';
       this.#limitsHit++;

@@ -156,7 +156,9 @@ describe('procedures at the leader', () => {
   });
 
   it('are deferred within a batch, and wait in later batches, when the evaluator stops', async () => {
-    const rig = await Rig.create((procedures, draft) => countUpTo(procedures.slice(0, 1), draft));
+    const rig = await Rig.create((procedures, ...rest) =>
+      countUpTo(procedures.slice(0, 1), ...rest),
+    );
     const both = [rig.evaluate([9, 9], { sequence: 1 }), rig.evaluate([9], { sequence: 3 })];
     expect(await rig.settle(Promise.all(both))).toEqual([['1', ''], ['2']]);
   });
@@ -179,9 +181,9 @@ describe('expired reservations', () => {
   }
 
   it('that block a step get a stamp only after the entry of its round', async () => {
-    const rig = await Rig.create((procedures, draft) => {
+    const rig = await Rig.create((procedures, draft, keyspace) => {
       expect(() => draft.execute([{ type: 'get', key: 'held' }])).toThrow(ReleasePending);
-      return countUpTo(procedures, draft);
+      return countUpTo(procedures, draft, keyspace);
     });
     await withExpired(rig, ENTRY_HOLDS_MAX + 1);
     const before = rig.entries;

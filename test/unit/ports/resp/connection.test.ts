@@ -307,7 +307,7 @@ describe('many busy connections', () => {
     const turns = new TurnQueue(clock);
     const steps: number[] = [];
     for (const step of [1, 2, 3]) {
-      turns.run(() => {
+      turns.run('shop', () => {
         steps.push(step);
         void clock.advance(15, 15);
       });
@@ -321,7 +321,7 @@ describe('many busy connections', () => {
     const { server, client } = connected();
     const other = new Client(server);
     await settled();
-    server.context.turns.run(Infinity, () => void server.clock.advance(30, 30));
+    server.context.turns.run('shop', Infinity, () => void server.clock.advance(30, 30));
     other.socket.emit('data', Buffer.from('PING\r\n'.repeat(500)));
     client.socket.emit('data', Buffer.from('PING\r\n'));
     expect([client.lines(), other.lines()]).toEqual([['+PONG'], []]);

@@ -32,7 +32,7 @@ describe('HealthPort', () => {
 
   it('responds to probes while the cancelled calls of clients fill the memory budget', async () => {
     const memory = new MemoryBudget();
-    memory.abandonedBytes = memory.bytesMax;
+    memory.abandoned.add('shop', 2 * memory.bytesMax);
     const port = await open(memory);
     expect(await statuses()).toEqual(['NOT_SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);
     await port.close();

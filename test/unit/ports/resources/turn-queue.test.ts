@@ -1,0 +1,34 @@
+import { expect, it } from '@jest/globals';
+import { TurnQueue } from '../../../../server/ports/resources/turn-queue.ts';
+import { ManualClock, settled } from '../../../support/manual-clock.ts';
+
+/** A queue whose current turn is used up. */
+function overloaded(): { run: (keyspace: string, ms: number) => void; steps: string[] } {
+  const clock = new ManualClock();
+  const turns = new TurnQueue(clock);
+  const steps: string[] = [];
+  turns.run('flood', () => void clock.advance(20, 20));
+  const run = (keyspace: string, ms: number): void => {
+    turns.run(keyspace, () => {
+      steps.push(keyspace);
+      void clock.advance(ms, ms);
+    });
+  };
+  return { run, steps };
+}
+
+it('runs a step before the many that another keyspace has queued', async () => {
+  const { run, steps } = overloaded();
+  for (let count = 0; count < 50; count++) run('flood', 1);
+  run('shop', 1);
+  await settled();
+  expect(steps.indexOf('shop')).toBe(1);
+});
+
+it('gives the keyspaces equal time, not equal numbers of steps', async () => {
+  const { run, steps } = overloaded();
+  for (let count = 0; count < 2; count++) run('flood', 10);
+  for (let count = 0; count < 12; count++) run('shop', 1);
+  await settled();
+  expect(steps.lastIndexOf('flood')).toBe(11);
+});

@@ -1,0 +1,68 @@
+import { describe, expect, it } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
+import { ScriptCaches, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
+import { LuaEngine } from '../../../../server/ports/resp/lua/engine.ts';
+import { LuaMachine } from '../../../../server/ports/resp/lua/machine.ts';
+
+describe("Lua's memory", () => {
+  const SECRET = 'the-secret-of-shop';
+  const CALLS_OUT = "return redis.call('GET', 'k')";
+
+  /** Returns a function that runs a script, and reports whether it could have found the secret. */
+  function newRunner(): (keyspace: string, source: string, ...parameters: string[]) => boolean {
+    const machine = new LuaMachine();
+    const engine = new LuaEngine(machine);
+    return (keyspace, source, ...parameters) => {
+      const script = { source, digest: digestOf(source) };
+      const call = { script, keys: [], parameters, protocol: 2, isReadOnly: false } as const;
+      const found: boolean[] = [];
+      engine.run(keyspace, call, () => {
+        found.push(Buffer.from(machine.api.memory.buffer).includes(SECRET));
+        return ':1\r\n';
+      });
+      expect(found).toHaveLength(1);
+      return found.includes(true);
+    };
+  }
+
+  it('holds nothing of the runs of another keyspace', () => {
+    const run = newRunner();
+    const fills = `local copies = string.rep(ARGV[1], 100000) ${CALLS_OUT}`;
+    expect(run('shop', fills, SECRET)).toBe(true);
+    expect(run('other', CALLS_OUT)).toBe(false);
+  });
+
+  it('is not restored from an image that was made for another keyspace', () => {
+    const run = newRunner();
+    // The image of a long script includes unused memory, and so what earlier runs have left there.
+    const long = `local list = { ${'1, '.repeat(5_000)} } ${CALLS_OUT}`;
+    run('shop', `local copies = string.rep(ARGV[1], 100000) ${CALLS_OUT}`, SECRET);
+    expect(run('shop', long)).toBe(true);
+    expect(run('other', long)).toBe(false);
+  });
+});
+
+describe('the script cache of a keyspace', () => {
+  const SOURCE = 'return 1';
+  const largeScript = (number: number): string => `--${number}`.padEnd(256 * 1_024);
+
+  it('is not found or flushed by another', () => {
+    const caches = new ScriptCaches();
+    caches.of('shop').add(SOURCE);
+    expect(caches.of('other').get(digestOf(SOURCE))).toBeUndefined();
+    caches.of('other').clear();
+    expect(caches.of('shop').get(digestOf(SOURCE))).toBe(SOURCE);
+  });
+
+  it('keeps a script of the largest size while all others fill a bounded total', () => {
+    const caches = new ScriptCaches();
+    caches.of('shop').add(largeScript(0));
+    const others = Array.from({ length: KEYSPACES_MAX - 1 }, (_, at) => caches.of(`k${at}`));
+    const digests = ['first', 'second'];
+    for (const other of others) for (const digest of digests) other.add(largeScript(1), digest);
+    expect(caches.of('shop').get(digestOf(largeScript(0)))).toBeDefined();
+    const kept = others.flatMap((other) => digests.filter((one) => other.get(one) !== undefined));
+    expect(kept).toHaveLength(KEYSPACES_MAX - 1);
+  });
+});
