@@ -20,7 +20,6 @@ import {
   NO_OPTIONS,
   OPTION_NAMES,
   checkCallOptions,
-  checkLimit,
   checkType,
   consistencyOf,
   listQuery,
@@ -30,6 +29,7 @@ import {
   requestIdOf,
   transactionOperations,
 } from './api/arguments.ts';
+import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
 import { checkNames, invalidArgument } from './api/option-names.ts';
 import { counterPage, transactionResult, valueOf } from './api/results.ts';
 import type {
@@ -59,8 +59,8 @@ import type {
   TransactionResult,
   WriteOptions,
 } from './api/call-types.ts';
-import { ConnectionPool } from './connection/connection-pool.ts';
-import { dialingFrom, type ClientTls } from './connection/tls.ts';
+import { accessOf, type Access, type AccessOptions } from './connection/access.ts';
+import type { ConnectionPool } from './connection/connection-pool.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 import { errorOf } from './errors/failure.ts';
 import { errorOfResults, type Request } from './pipeline/call.ts';
@@ -72,88 +72,23 @@ import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
 import { Sequence, type SequenceOptions } from './sequence.ts';
 
-export type ConnectOptions = {
-  /**
-   * Comma-separated addresses, each `host:port[:index[:role]]`. One is enough: any member, or a
-   * load balancer, proxy or forwarded port that leads to one.
-   */
-  readonly servers: string;
-  /** Name of the Raft group. Default: `Atomic`. */
-  readonly group?: string;
-  /**
-   * Newest known lineage of the group. The client rejects servers with an older or unrelated
-   * lineage. Default: the lineage of the first server that responds.
-   */
-  readonly lineage?: string;
-  /** The `position` of another client, as for `advancePosition`. Default: none. */
-  readonly position?: string | undefined;
-  /** ID of the cluster that the servers must belong to. Default: that of the first response. */
-  readonly clusterId?: string;
-  /** TLS settings. Default: plaintext. */
-  readonly tls?: ClientTls;
-  /** Default timeout of a call in milliseconds, including retries. Default: 10000. */
-  readonly timeoutMs?: number;
-  /**
-   * Numbers every write within a registered session, so that the client can retry a write with an
-   * unknown outcome without applying it twice. Default: true.
-   */
-  readonly exactlyOnce?: boolean;
-  /**
-   * Lets the client connect to the addresses that the members advertise, to save a network hop to
-   * the leader. It checks them in the background and uses only those that lead to this group. If
-   * false, it connects only to `servers`. Default: true.
-   */
-  readonly direct?: boolean;
-  /** Maximum operations sent and awaiting a response; further ones are queued. Default: 8192. */
-  readonly operationsInFlightMax?: number;
-  /** Maximum queued operations; further calls reject with `busy`. Default: 65536. */
-  readonly operationsWaitingMax?: number;
-  /** Maximum operations in a batch. A batch of writes is one log entry. Default: 1024. */
-  readonly operationsPerBatchMax?: number;
-  /**
-   * Milliseconds without a response after which the client asks the other members whether the
-   * leader has changed. Default: 300.
-   */
-  readonly stallMs?: number;
-};
-
-/** Default name of the Raft group. */
-export const DEFAULT_GROUP = 'Atomic';
-
-/** Default timeout of a call. It covers a cold start and a failover. */
-export const DEFAULT_TIMEOUT_MS = 10_000;
-
-const DEFAULTS = {
-  group: DEFAULT_GROUP,
-  lineage: '',
-  clusterId: '',
-  timeoutMs: DEFAULT_TIMEOUT_MS,
-  exactlyOnce: true,
-  direct: true,
-  operationsInFlightMax: 8_192,
-  operationsWaitingMax: 65_536,
-  operationsPerBatchMax: 1_024,
-  stallMs: 300,
-};
-
-const CONNECT_OPTIONS = new Set(['servers', 'tls', 'position', ...Object.keys(DEFAULTS)]);
-
-const LIMITS = [
-  'timeoutMs',
-  'operationsInFlightMax',
-  'operationsWaitingMax',
-  'operationsPerBatchMax',
-  'stallMs',
-] as const;
-
 /**
  * Creates a client for the replicated counters. The client connects on the first call. Close it
  * with `close()` or `await using`.
  *
- * @throws AtomicError `invalidArgument` if an option is invalid or unknown.
+ * @param target - a URL such as `atomicraft://shop:secret@host:8300`, or the options. Without a URL
+ * and `servers`, the client uses the environment variable ATOMIC_URL.
+ * @param options - further options, after a URL.
+ * @throws AtomicError `invalidArgument` if the URL or an option is invalid. It never quotes the URL.
  */
-export function connect(options: ConnectOptions): AtomicClient {
-  return new AtomicClient(options);
+export function connect(
+  target?: string | ConnectOptions,
+  options: ConnectOptions = {},
+): AtomicClient {
+  checkType('options', options, 'object');
+  if (typeof target === 'string') return new AtomicClient({ ...options, url: target });
+  if (target !== undefined) checkType('options', target, 'object');
+  return new AtomicClient({ ...options, ...target });
 }
 
 /**
@@ -161,7 +96,7 @@ export function connect(options: ConnectOptions): AtomicClient {
  * made in the same turn of the event loop are batched, but each has its own promise and succeeds or
  * fails on its own. A failed call rejects with an `AtomicError`, whose `outcome` says whether the
  * call may have taken effect. A write that would create a key rejects with `memoryFull` if the
- * group's memory budget is used up.
+ * keyspace's memory is used up.
  */
 export class AtomicClient implements AsyncDisposable {
   readonly #pool: ConnectionPool;
@@ -177,15 +112,17 @@ export class AtomicClient implements AsyncDisposable {
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
-    const { servers, group, lineage, clusterId, position, tls, ...rest } = settingsOf(options);
+    const { url, servers, authSecretFile, keyspace, tls, ...settings } = settingsOf(options);
+    const { group, lineage, clusterId, position, ...rest } = settings;
     this.advancePosition(position);
-    const addresses = addressBookOf(servers, rest.direct);
+    const access = checkedAccess({ url, authSecretFile, keyspace, tls });
+    const { pool, credentials } = access;
+    const addresses = addressBookOf(servers ?? access.servers ?? '', rest.direct);
     const guard = new LineageGuard({
       lineage: percentEncoded(lineage),
       clusterId: percentEncoded(clusterId),
     });
-    const pool = poolWith(tls);
-    const shared = { group, guard, pool, positions: this.#positions };
+    const shared = { group, guard, pool, credentials, positions: this.#positions };
     const finder = new ServerFinder({
       ...shared,
       addresses,
@@ -579,26 +516,6 @@ export class AtomicClient implements AsyncDisposable {
   }
 }
 
-/** Validates the options and fills in the defaults. */
-function settingsOf(options: ConnectOptions) {
-  checkNames('options', options, CONNECT_OPTIONS);
-  const given: [string, unknown][] = Object.entries(options);
-  const defined: Partial<ConnectOptions> = Object.fromEntries(
-    given.filter(([, value]) => value !== undefined),
-  );
-  const settings = { ...DEFAULTS, ...defined, servers: options.servers };
-  for (const name of LIMITS) checkLimit(name, settings[name]);
-  for (const name of ['exactlyOnce', 'direct'] as const) checkType(name, settings[name], 'boolean');
-  if (Array.isArray(settings.servers)) {
-    throw invalidArgument('servers', 'got an array; join the addresses with commas');
-  }
-  if (settings.tls !== undefined) checkType('tls', settings.tls, 'object');
-  for (const name of ['servers', 'group', 'lineage', 'clusterId'] as const) {
-    checkType(name, settings[name], 'string');
-  }
-  return settings;
-}
-
 function addressBookOf(servers: string, direct: boolean): AddressBook {
   const parsed = parsePeers(servers);
   if (!parsed.ok) throw invalidArgument('servers', parsed.reason);
@@ -606,10 +523,10 @@ function addressBookOf(servers: string, direct: boolean): AddressBook {
   return new AddressBook(parsed.peers, { direct });
 }
 
-function poolWith(tls: ClientTls | undefined): ConnectionPool {
+function checkedAccess(options: AccessOptions): Access {
   try {
-    return new ConnectionPool(tls && dialingFrom(tls));
+    return accessOf(options);
   } catch (cause) {
-    throw new AtomicError('invalidArgument', `tls: ${messageOf(cause)}`, { cause });
+    throw new AtomicError('invalidArgument', messageOf(cause), { cause });
   }
 }

@@ -1,5 +1,6 @@
 /** The public API of `atomicraft/client`. */
-export { AtomicClient, connect, type ConnectOptions } from './atomic-client.ts';
+export { AtomicClient, connect } from './atomic-client.ts';
+export type { ConnectOptions } from './api/connect-options.ts';
 export type * from './api/call-types.ts';
 export type { Amounts, Reservation } from './reservation.ts';
 export type { ReservationInfo } from '../proto/counters/reservations.ts';
@@ -8,6 +9,7 @@ export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic
 export {
   MembershipClient,
   type Guard,
+  type KeyspaceInfo,
   type MemberList,
   type MembershipChange,
   type MembershipClientOptions,

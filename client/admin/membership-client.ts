@@ -1,12 +1,10 @@
-import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReservationInfo } from '../../proto/counters/reservations.ts';
 import {
   AtomicServiceService,
+  MaintenanceServiceService as MAINTENANCE,
   type BackupResponse,
-  type ListReservationsRequest,
-  type ListReservationsResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import {
   CliServiceService as CLI,
@@ -24,22 +22,25 @@ import {
 import type { PeerId } from '../../proto/model/ids.ts';
 import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../proto/model/peer-id.ts';
 import { RAFT_ERROR_NUMBERS } from '../../proto/model/rejection.ts';
-import { SECRET_METADATA, SecretFile } from '../../proto/security/secret-file.ts';
-import { ConnectionPool } from '../connection/connection-pool.ts';
+import { accessOf, type Access, type AccessOptions } from '../connection/access.ts';
+import type { ConnectionPool } from '../connection/connection-pool.ts';
+import type { Credentials } from '../connection/credentials.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../../proto/session/retry.ts';
-import { dialingFrom, type ClientTls } from '../connection/tls.ts';
+import { AddressBook } from '../routing/address-book.ts';
+import { leadsToMember } from '../routing/member-check.ts';
 import { leaderAmong } from './leader-reports.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
-export type MembershipClientOptions = {
+export type MembershipClientOptions = AccessOptions & {
   readonly group: string;
   /**
    * Comma-separated peer IDs or addresses that are queried for the leader. One member or a load
-   * balancer is enough: it relays the calls to members that this client cannot reach.
+   * balancer is enough: it relays the calls to members that this client cannot reach. Default: the
+   * hosts of `url`.
    */
-  readonly conf: string;
+  readonly conf?: string | undefined;
   /**
    * Timeout in milliseconds of one call to one server. Default: -1, as in braft, which means no
    * timeout, except 10 s for finding the leader.
@@ -47,12 +48,8 @@ export type MembershipClientOptions = {
   readonly timeoutMs?: number;
   /** Maximum retries after transient failures that had no effect (braft max_retry). Default: 3. */
   readonly maxRetry?: number;
-  /** Path of the file with the cluster's shared secret. The file is reloaded when it changes. */
-  readonly authSecretFile?: string;
   /** Returns the shared secret before each call. Takes precedence over `authSecretFile`. */
   readonly authSecret?: () => string;
-  /** TLS settings. Default: plaintext. */
-  readonly tls?: ClientTls | undefined;
 };
 
 /** The voters before and after a change. */
@@ -67,6 +64,16 @@ export type Guard = {
   readonly fence?: number;
   /** A retry with the same ID returns the first result and changes nothing. */
   readonly operationId?: string;
+};
+
+/** The usage of a keyspace; see KeyspaceUsage in atomic.proto. */
+export type KeyspaceInfo = {
+  readonly name: string;
+  readonly keys: number;
+  readonly reservations: number;
+  readonly usedBytes: number;
+  /** Undefined if the keyspace shares the remainder of the memory budget. */
+  readonly limitBytes: number | undefined;
 };
 
 export type MemberStatus = GetStatusResponse;
@@ -87,6 +94,7 @@ const PROBE_TIMEOUT_MS = 1_000;
 const RESERVATIONS_PER_PAGE = 1_000;
 /** After these errors, another member may serve a read. */
 const UNAVAILABLE: ReadonlySet<string> = new Set(['EHOSTDOWN', 'ETIMEDOUT', 'UNAVAILABLE']);
+const DENIALS: ReadonlySet<status> = new Set([status.UNAUTHENTICATED, status.PERMISSION_DENIED]);
 
 /**
  * Administers one group. Offers braft's CLI functions (add_peer, change_peers, ...), plus learners,
@@ -99,16 +107,19 @@ export class MembershipClient implements AsyncDisposable {
   readonly #conf: readonly PeerId[];
   readonly #timeoutMs: number;
   readonly #maxRetry: number;
-  readonly #secret: (() => string) | undefined;
+  readonly #credentials: Credentials;
+  readonly #addresses: AddressBook;
 
-  /** @throws MembershipError EINVAL if `conf`, the secret file or a certificate is invalid. */
+  /** @throws MembershipError EINVAL if an option, the secret file or a certificate is invalid. */
   constructor(options: MembershipClientOptions) {
     this.#group = options.group;
-    this.#conf = [...peersOf('conf', options.conf)];
+    const { servers, credentials, pool } = checkedAccess(options);
+    this.#conf = [...peersOf('conf', options.conf ?? servers ?? '')];
+    this.#addresses = new AddressBook(this.#conf, { direct: true });
     this.#timeoutMs = options.timeoutMs ?? -1;
     this.#maxRetry = options.maxRetry ?? 3;
-    this.#secret = options.authSecret ?? secretFrom(options.authSecretFile ?? '');
-    this.#pool = poolWith(options.tls);
+    this.#credentials = credentials;
+    this.#pool = pool;
   }
 
   /**
@@ -226,7 +237,8 @@ export class MembershipClient implements AsyncDisposable {
     const { timeoutMs, allowStale, signal } = options;
     const address = peerAddress(peerOf('peer', peer));
     const relay = await this.#findRelay(address);
-    const route = relay === undefined ? { address } : { address: relay, relayTo: address };
+    const route =
+      relay === undefined ? await this.#directRoute(address) : { address: relay, relayTo: address };
     signal?.throwIfAborted();
     const stream = this.#pool
       .to(route.address)
@@ -293,7 +305,9 @@ export class MembershipClient implements AsyncDisposable {
     let pageToken = '';
     do {
       const request = { prefix, pageToken, pageSize: RESERVATIONS_PER_PAGE };
-      const page = await this.#withRetries(() => this.#reservationPage(request));
+      const page = await this.#withRetries(() =>
+        this.#callAny(AtomicServiceService.listReservations, request),
+      );
       for (const { reservationId: id, ttl, keepOnExpiry, holds } of page.reservations) {
         yield {
           id,
@@ -306,6 +320,26 @@ export class MembershipClient implements AsyncDisposable {
     } while (pageToken !== '');
   }
 
+  /** Returns the keyspaces that hold data or have a limit, ordered by name. */
+  async listKeyspaces(): Promise<KeyspaceInfo[]> {
+    const { keyspaces } = await this.#withRetries(() =>
+      this.#callAny(MAINTENANCE.listKeyspaces, { group: this.#group }),
+    );
+    return keyspaces.map((usage) => ({ ...usage, limitBytes: usage.limitBytes || undefined }));
+  }
+
+  /**
+   * Deletes the keys, reservations, request IDs and sessions of a keyspace, and returns whether it
+   * existed. The next write of one of its users creates it again.
+   */
+  async deleteKeyspace(keyspace: string): Promise<boolean> {
+    const request = { group: this.#group, keyspace };
+    const { existed } = await this.#withRetries(async () =>
+      this.#callOnce(await this.#findLeader(), MAINTENANCE.deleteKeyspace, request),
+    );
+    return existed;
+  }
+
   close(): Promise<void> {
     this.#pool[Symbol.dispose]();
     return Promise.resolve();
@@ -315,14 +349,16 @@ export class MembershipClient implements AsyncDisposable {
     return this.close();
   }
 
-  /** Every member serves the list, so this tries each peer in `conf` that can be reached. */
-  async #reservationPage(request: ListReservationsRequest): Promise<ListReservationsResponse> {
+  /** Makes a read that every member serves, at the first peer in `conf` that can be reached. */
+  async #callAny<Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: NoInfer<Request>,
+  ): Promise<Response> {
     let failure: unknown = invalid('conf: at least one peer is required');
     const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
     for (const address of this.#conf.map(peerAddress)) {
       this.#pool.dropIfFailed(address);
       try {
-        const method = AtomicServiceService.listReservations;
         return await this.#send({ address, group: this.#group }, method, request, timeoutMs);
       } catch (error) {
         if (!(error instanceof MembershipError) || !UNAVAILABLE.has(error.code)) throw error;
@@ -348,13 +384,9 @@ export class MembershipClient implements AsyncDisposable {
   async #leaderAt(peer: PeerId): Promise<PeerId> {
     const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
     const route = { address: peerAddress(peer) };
-    const { leaderId } = await this.#send(
-      route,
-      CLI.getLeader,
-      { groupId: this.#group },
-      timeoutMs,
-    );
-    return peerOf('leader', leaderId);
+    const response = await this.#send(route, CLI.getLeader, { groupId: this.#group }, timeoutMs);
+    this.#addresses.update(response);
+    return peerOf('leader', response.leaderId);
   }
 
   /** Calls the current leader. Retries only after failures that had no effect. */
@@ -404,7 +436,7 @@ export class MembershipClient implements AsyncDisposable {
         if (!isNotRelayed(error)) throw error;
       }
     }
-    return this.#send({ address }, method, request);
+    return this.#send(await this.#directRoute(address), method, request);
   }
 
   /** Returns an address in `conf` that can relay a call, unless `address` is reachable or none is. */
@@ -412,7 +444,8 @@ export class MembershipClient implements AsyncDisposable {
     this.#pool.dropIfFailed(address);
     const isReachable = (one: string) => this.#pool.reachable(one, PROBE_TIMEOUT_MS);
     const others = this.#conf.map(peerAddress).filter((other) => other !== address);
-    if (others.length === 0 || (await isReachable(address))) return undefined;
+    if (others.length === 0) return undefined;
+    if ((await isReachable(address)) && (await this.#mayCall(address))) return undefined;
     const probes = others.map(async (other) => {
       if (await isReachable(other)) return other;
       throw new Error(`${other} cannot be reached`);
@@ -420,10 +453,25 @@ export class MembershipClient implements AsyncDisposable {
     return Promise.any(probes).catch(() => undefined);
   }
 
+  /** @throws MembershipError EHOSTDOWN if the address must not receive the credentials. */
+  async #directRoute(address: string): Promise<Route> {
+    if (await this.#mayCall(address)) return { address };
+    const message = `${address} cannot be reached, or leads to another server than the group's member`;
+    const details = { number: RAFT_ERROR_NUMBERS.EHOSTDOWN, outcome: 'notProposed' } as const;
+    throw new MembershipError('EHOSTDOWN', message, details);
+  }
+
+  /** From this client's network, the address that a member advertises may lead to another server. */
+  async #mayCall(address: string): Promise<boolean> {
+    const addresses = this.#addresses;
+    if (!this.#credentials.isConfidential || !addresses.isOnlyAdvertised(address)) return true;
+    const timeoutMs = this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs;
+    return leadsToMember(address, { group: this.#group, pool: this.#pool, addresses, timeoutMs });
+  }
+
   #metadata({ relayTo, group }: Route): Metadata {
-    const metadata = new Metadata();
+    const metadata = this.#credentials.addTo(new Metadata());
     if (group !== undefined) metadata.set(GROUP_METADATA, group);
-    if (this.#secret !== undefined) metadata.set(SECRET_METADATA, this.#secret());
     if (relayTo !== undefined) metadata.set(RELAY_METADATA, relayTo);
     return metadata;
   }
@@ -443,21 +491,11 @@ export class MembershipClient implements AsyncDisposable {
   }
 }
 
-function secretFrom(path: string): (() => string) | undefined {
-  if (path === '') return undefined;
+function checkedAccess(options: MembershipClientOptions): Access {
   try {
-    const file = new SecretFile(path, { now: () => performance.now() });
-    return () => file.current();
+    return accessOf(options);
   } catch (error) {
     throw invalid(messageOf(error));
-  }
-}
-
-function poolWith(tls: ClientTls | undefined): ConnectionPool {
-  try {
-    return new ConnectionPool(tls && dialingFrom(tls));
-  } catch (error) {
-    throw invalid(`tls: ${messageOf(error)}`);
   }
 }
 
@@ -497,7 +535,8 @@ function errorOf(error: ServiceError, address: string): MembershipError {
   const text = timedOut ? 'timed out waiting for a response' : error.details;
   return new MembershipError(name, `${address}: ${text}`, {
     number: timedOut ? RAFT_ERROR_NUMBERS.ETIMEDOUT : error.code,
-    outcome: 'unknown',
+    // The server denies a call from its headers.
+    outcome: DENIALS.has(error.code) ? 'notProposed' : 'unknown',
     cause: error,
   });
 }

@@ -24,7 +24,9 @@ const SYNONYMS = new Map(
     timeoutMs: ['timeout', 'deadline'],
     key: ['name', 'id'],
     delta: ['amount', 'by', 'value'],
-    servers: ['server', 'address', 'host', 'url'],
+    servers: ['server', 'address', 'host'],
+    url: ['uri', 'user', 'username', 'password'],
+    caFile: ['ca'],
   }).flatMap(([name, synonyms]) => synonyms.map((synonym) => [synonym, name])),
 );
 

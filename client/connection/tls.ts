@@ -5,6 +5,7 @@ import {
   validateCertificate,
   identityOf,
   tlsFromFolder,
+  trustFromFile,
   type TlsIdentity,
   type TlsParts,
   type TlsSource,
@@ -12,15 +13,20 @@ import {
 
 export type { TlsIdentity } from '../../proto/security/tls-identity.ts';
 
-/** Mutual TLS settings of a client. */
+/** TLS settings of a client. Without `folder` and `caFile`, it trusts the CAs that Node trusts. */
 export type ClientTls = {
-  /** Directory with `tls.crt`, `tls.key` and `ca.crt` in PEM format. Changed files are reloaded. */
-  readonly folder: string;
+  /**
+   * Directory with `tls.crt`, `tls.key` and `ca.crt` in PEM format, for a client with a certificate.
+   * Changed files are reloaded.
+   */
+  readonly folder?: string | undefined;
+  /** PEM file with the CAs to trust, for a client without a certificate. It is reloaded too. */
+  readonly caFile?: string | undefined;
   /**
    * Comma-separated names to accept in server certificates, such as `*.atomic.example.net`.
    * Default: the host name or address that is dialed.
    */
-  readonly serverNames?: string;
+  readonly serverNames?: string | undefined;
   /** `prefer` also accepts plaintext servers, for a migration to TLS. Default: `require`. */
   readonly mode?: 'prefer' | 'require';
 };
@@ -45,9 +51,14 @@ export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
 
 /** Loads the TLS files. @throws Error that names the invalid file and the cause. */
 export function dialingFrom(tls: ClientTls): DialingTls {
-  const { folder, serverNames = '', mode } = tls;
-  const identity = tlsFromFolder(folder, { now: () => performance.now() });
-  return dialingWith({ identity, serverNames, ...(mode && { mode }) });
+  const { folder, caFile, serverNames = '', mode = 'require' } = tls;
+  if (folder !== undefined && caFile !== undefined) {
+    throw new Error('give either a folder, which has its own ca.crt, or a CA file');
+  }
+  const options = { now: () => performance.now() };
+  const identity =
+    folder === undefined ? trustFromFile(caFile, options) : tlsFromFolder(folder, options);
+  return { identity, mode, serverNames: new NameRule(serverNames) };
 }
 
 export function dialingWith(tls: ReplicaTls): DialingTls {

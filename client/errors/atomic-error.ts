@@ -1,12 +1,14 @@
 /** Cause of a failed call. Branch on `code` and `outcome`, not on the message. */
 export type AtomicErrorCode =
   | 'invalidArgument' // An argument or option is invalid; nothing has changed.
+  | 'unauthenticated' // The credentials are missing or wrong, or the user was removed.
+  | 'permissionDenied' // The caller may not make this call, such as a write of a read-only user.
   | 'timeout' // The deadline passed.
   | 'cancelled' // The caller's AbortSignal fired.
   | 'connectionLost' // The stream broke while the call was in progress.
   | 'lostLeadership' // The server proposed the write but does not know if it will commit.
   | 'overflow' // The result of an add would be outside int64.
-  | 'memoryFull' // A new key or reservation does not fit in the group's memory budget.
+  | 'memoryFull' // A new key or reservation does not fit in the keyspace's memory.
   | 'requestIdReused' // The request ID was used with other arguments within the request window.
   | 'upgradePending' // The call needs a version that not all members run yet.
   | 'busy' // The client's queue, or the group's storage for request IDs, is full.

@@ -10,6 +10,8 @@ const CODES_BY_REASON: Partial<Record<Failure['reason'], AtomicErrorCode>> = {
   UPGRADE_PENDING: 'upgradePending',
   HISTORY_LOST: 'historyLost',
   REQUEST_ID_REUSED: 'requestIdReused',
+  UNAUTHENTICATED: 'unauthenticated',
+  EACCES: 'permissionDenied',
   ENOSPC: 'busy',
   EHOSTUNREACH: 'connectionLost',
 };

@@ -64,7 +64,7 @@ function operationError(
       `${where}${cause}; use a smaller delta or reset the counter`,
     );
   }
-  const cause = `the new key ${key} does not fit in the group's memory budget`;
-  const remedy = 'delete keys, give keys a TTL, or raise the budget';
+  const cause = `the new key ${key} does not fit in the keyspace's limit or the group's memory budget`;
+  const remedy = 'delete keys, give keys a TTL, or raise the limit or the budget';
   return new AtomicError('memoryFull', `${where}${cause}; ${remedy}`);
 }

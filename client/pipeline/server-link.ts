@@ -137,7 +137,8 @@ export class ServerLink implements Disposable {
   #open({ address }: Server): SenderStream {
     const { pool, group, guard, positions, clock, sender, stallMs } = this.#options;
     const checkOrigin = guard.beginCall(address);
-    const call = pool.to(address).atomic.session(callMetadata(group, guard.seen));
+    const metadata = this.#options.credentials.addTo(callMetadata(group, guard.seen));
+    const call = pool.to(address).atomic.session(metadata);
     let mismatch: string | undefined;
     const stream: SenderStream = new SenderStream(call, {
       clock,

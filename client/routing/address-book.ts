@@ -33,6 +33,11 @@ export class AddressBook {
     return this.#given.has(address);
   }
 
+  /** Returns whether the client knows the address only from a server. */
+  isOnlyAdvertised(address: string): boolean {
+    return this.#advertised.has(address) && !this.#given.has(address);
+  }
+
   /**
    * Replaces the advertised addresses with those that a verified member reported. Returns whether
    * the group seems to have been created again: the same addresses now hold only other disks.

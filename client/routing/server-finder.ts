@@ -24,18 +24,17 @@ export type Preference = 'leader' | 'member';
 
 export type ServerFinderOptions = GroupAccess & {
   readonly addresses: AddressBook;
-  /** Called when every known address denies this client or belongs to another group. */
+  /** Called when the servers deny this client, or every known address leads to another group. */
   readonly onAllRuledOut: (cause: Failure) => void;
 };
 
 type Search = {
   readonly rank: (server: Server) => number;
+  readonly signal: AbortSignal;
   /** Addresses with a query in progress. */
   readonly open: Set<string>;
-  /** Addresses that do not lead to the group. */
-  readonly ruledOut: Set<string>;
-  /** The message of the last server that denied this client. */
-  denial?: string;
+  /** The latest result of each address. */
+  readonly results: Map<string, QueryResult>;
   best?: { readonly server: Server; readonly rank: number };
   endRound?: () => void;
 };
@@ -119,7 +118,7 @@ export class ServerFinder implements Disposable {
     signal: AbortSignal,
     rank: Search['rank'],
   ): Promise<Server | undefined> {
-    const search: Search = { rank, open: new Set(), ruledOut: new Set() };
+    const search: Search = { rank, signal, open: new Set(), results: new Map() };
     const start = performance.now();
     for (let round = 0; !signal.aborted; round++) {
       if (search.best !== undefined) return search.best.server;
@@ -139,22 +138,18 @@ export class ServerFinder implements Disposable {
     search.open.add(address);
     const result = await this.#queries.query(address);
     search.open.delete(address);
+    search.results.set(address, result);
     switch (result.type) {
       case 'found':
         offer(search, result.server);
         break;
       case 'mismatch':
         this.#mismatch = result.mismatch.message;
-        if (result.mismatch.type === 'foreign') this.#ruleOut(search, address);
         break;
       case 'unusable':
-        this.#ruleOut(search, address);
         break;
       case 'denied':
-        this.#lastError = result;
-        search.denial = result.message;
-        this.#ruleOut(search, address);
-        break;
+      case 'notFound':
       case 'rejected':
         this.#lastError = result;
         break;
@@ -163,17 +158,36 @@ export class ServerFinder implements Disposable {
         if ((this.#lastError?.type ?? 'silent') === 'silent') this.#lastError = result;
         break;
     }
+    const results = this.#addresses.candidates().map((one) => search.results.get(one));
+    const cause = denialIn(results) ?? this.#absenceIn(results);
+    if (cause !== undefined && !search.signal.aborted) this.#onAllRuledOut(cause);
   }
 
-  #ruleOut({ ruledOut, denial }: Search, address: string): void {
-    ruledOut.add(address);
-    if (!this.#addresses.candidates().every((one) => ruledOut.has(one))) return;
-    if (denial !== undefined) {
-      this.#onAllRuledOut(clientFailure('rejected', denial));
-    } else if (this.#mismatch !== '') {
-      this.#onAllRuledOut(clientFailure('lineageMismatch', this.#mismatch));
-    }
+  /** Returns the failure of all calls if no address leads to the group. */
+  #absenceIn(results: readonly (QueryResult | undefined)[]): Failure | undefined {
+    if (!results.every(isElsewhere)) return undefined;
+    const absence = results.find((result) => result?.type === 'notFound');
+    if (absence?.type === 'notFound') return clientFailure('rejected', absence.message);
+    return this.#mismatch === '' ? undefined : clientFailure('lineageMismatch', this.#mismatch);
   }
+}
+
+/**
+ * Returns the failure of all calls if a server denies this client and no other may accept it. One
+ * denial is not enough, because the members load a changed users file at different times.
+ */
+function denialIn(results: readonly (QueryResult | undefined)[]): Failure | undefined {
+  const denial = results.find((result) => result?.type === 'denied');
+  const isFinal = results.every(
+    (result) => result?.type === 'denied' || result?.type === 'silent' || isElsewhere(result),
+  );
+  return denial !== undefined && isFinal ? clientFailure(denial.code, denial.message) : undefined;
+}
+
+/** Returns whether the address of a query does not lead to the group. */
+function isElsewhere(result: QueryResult | undefined): boolean {
+  if (result?.type === 'mismatch') return result.mismatch.type === 'foreign';
+  return result?.type === 'unusable' || result?.type === 'notFound';
 }
 
 function offer(search: Search, server: Server): void {

@@ -5,15 +5,18 @@ import type { GetLeaderResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { hasOrigin, reportedOrigin } from '../../proto/grpc/call-metadata.ts';
 import { acceptsConnections } from '../connection/tcp-probe.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
+import type { Credentials } from '../connection/credentials.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
+import { leadsToMember } from './member-check.ts';
 
 /** What a client needs to call the servers of its group. */
 export type GroupAccess = {
   readonly group: string;
   readonly pool: ConnectionPool;
   readonly guard: LineageGuard;
+  readonly credentials: Credentials;
 };
 
 /** A server of the group that knows a leader. */
@@ -28,13 +31,18 @@ export type Server = {
 export type QueryResult =
   | { readonly type: 'found'; readonly server: Server }
   | { readonly type: 'mismatch'; readonly mismatch: LineageMismatch }
-  /**
-   * `denied`: this client may not call, or the server lacks the group. `rejected`: another error.
-   * `silent`: no response.
-   */
-  | { readonly type: 'denied' | 'rejected' | 'silent'; readonly message: string }
+  | Denial
+  /** `notFound`: the server lacks the group. `rejected`: another error. `silent`: no response. */
+  | { readonly type: 'notFound' | 'rejected' | 'silent'; readonly message: string }
   /** An advertised address is unreachable or leads to another server than advertised. */
   | { readonly type: 'unusable' };
+
+/** The server does not accept this client's credentials. */
+type Denial = {
+  readonly type: 'denied';
+  readonly code: 'unauthenticated' | 'permissionDenied';
+  readonly message: string;
+};
 
 type Reply = {
   readonly error: ServiceError | null;
@@ -48,6 +56,14 @@ const QUERY_TIMEOUT_MS = 1_000;
 /** An unusable address is not dialed again for this long. */
 const UNUSABLE_PAUSE_MS = 500;
 
+/** A denial is reused for this long, because servers limit the wrong passwords of each address. */
+const DENIAL_PAUSE_MS = 1_000;
+
+const DENIAL_CODES: Partial<Record<status, Denial['code']>> = {
+  [status.UNAUTHENTICATED]: 'unauthenticated',
+  [status.PERMISSION_DENIED]: 'permissionDenied',
+};
+
 const UNUSABLE: QueryResult = { type: 'unusable' };
 
 /** Asks servers for the leader (braft CliService.get_leader) and verifies who responded. */
@@ -55,7 +71,8 @@ export class ServerQueries implements Disposable {
   readonly #access: GroupAccess;
   readonly #addresses: AddressBook;
   readonly #inProgress = new Map<string, Promise<QueryResult>>();
-  readonly #unusable = new Map<string, { readonly until: number }>();
+  /** The results of the addresses that are not queried again for now. */
+  readonly #paused = new Map<string, { readonly result: QueryResult; readonly until: number }>();
   readonly #closed = new AbortController();
 
   constructor(access: GroupAccess, addresses: AddressBook) {
@@ -80,47 +97,57 @@ export class ServerQueries implements Disposable {
   }
 
   async #query(address: string): Promise<QueryResult> {
+    const paused = this.#pausedResult(address);
+    if (paused !== undefined) return paused;
     const isGiven = this.#addresses.isGiven(address);
-    if (!isGiven && !(await this.#isReachable(address))) return UNUSABLE;
+    if (!isGiven && !(await this.#mayCall(address))) return this.#avoid(address);
     if (this.#closed.signal.aborted) return UNUSABLE;
     const checkOrigin = this.#access.guard.beginCall(address);
     const reply = await this.#getLeader(address);
     // The guard must not learn a lineage from a server of another group.
-    if (!isGiven && !this.#isMember(address, reply)) {
-      this.#avoid(address);
-      return UNUSABLE;
-    }
+    if (!isGiven && !this.#isMember(address, reply)) return this.#avoid(address);
     const mismatch = reply.metadata && checkOrigin(reply.metadata);
     return mismatch === undefined ? this.#resultOf(address, reply) : { type: 'mismatch', mismatch };
   }
 
-  async #isReachable(address: string): Promise<boolean> {
+  /** Returns whether an advertised address is reachable, and may receive the credentials. */
+  async #mayCall(address: string): Promise<boolean> {
+    const { group, pool, credentials } = this.#access;
     const { signal } = this.#closed;
-    if (this.#access.pool.isConnected(address)) return true;
-    if (signal.aborted || this.#isAvoided(address)) return false;
-    if (await acceptsConnections(address, { timeoutMs: QUERY_TIMEOUT_MS, signal })) return true;
-    this.#avoid(address);
-    return false;
+    const limits = { timeoutMs: QUERY_TIMEOUT_MS, signal };
+    const isReachable =
+      pool.isConnected(address) || (!signal.aborted && (await acceptsConnections(address, limits)));
+    if (!isReachable || signal.aborted) return false;
+    if (!credentials.isConfidential) return true;
+    return leadsToMember(address, { group, pool, addresses: this.#addresses, ...limits });
   }
 
-  #isMember(address: string, { metadata }: Reply): boolean {
-    // Without a response there is nothing to verify, and the query fails anyway.
-    return metadata === undefined || this.#addresses.identifies(address, reportedOrigin(metadata));
+  #isMember(address: string, { error, metadata }: Reply): boolean {
+    if (metadata !== undefined)
+      return this.#addresses.identifies(address, reportedOrigin(metadata));
+    // The query has failed. A denial counts only if `leadsToMember` has shown who sent it.
+    const isDenied = error !== null && error.code in DENIAL_CODES;
+    return !isDenied || this.#access.credentials.isConfidential;
   }
 
-  #avoid(address: string): void {
+  #avoid(address: string): QueryResult {
     this.#access.pool.drop(address);
-    this.#unusable.set(address, { until: performance.now() + UNUSABLE_PAUSE_MS });
+    return this.#pause(address, UNUSABLE, UNUSABLE_PAUSE_MS);
   }
 
-  #isAvoided(address: string): boolean {
+  #pause(address: string, result: QueryResult, forMs: number): QueryResult {
+    this.#paused.set(address, { result, until: performance.now() + forMs });
+    return result;
+  }
+
+  #pausedResult(address: string): QueryResult | undefined {
     const now = performance.now();
-    for (const [one, { until }] of this.#unusable) if (until <= now) this.#unusable.delete(one);
-    return this.#unusable.has(address);
+    for (const [one, { until }] of this.#paused) if (until <= now) this.#paused.delete(one);
+    return this.#paused.get(address)?.result;
   }
 
   #getLeader(address: string): Promise<Reply> {
-    const { group, pool } = this.#access;
+    const { group, pool, credentials } = this.#access;
     const { signal } = this.#closed;
     return new Promise((resolve) => {
       let headers: Metadata | undefined;
@@ -128,7 +155,7 @@ export class ServerQueries implements Disposable {
         .to(address)
         .cli.getLeader(
           { groupId: group },
-          new Metadata(),
+          credentials.addTo(new Metadata()),
           { deadline: Date.now() + QUERY_TIMEOUT_MS },
           (error, response?: GetLeaderResponse) => {
             signal.removeEventListener('abort', cancel);
@@ -150,8 +177,10 @@ export class ServerQueries implements Disposable {
     if (error !== null) {
       const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
       const message = `${address}${noConnectionText(error) ?? `: ${error.details}`}`;
-      const isDenied = error.code === status.PERMISSION_DENIED || error.code === status.NOT_FOUND;
-      if (isDenied) return { type: 'denied', message };
+      const code = DENIAL_CODES[error.code];
+      if (code !== undefined)
+        return this.#pause(address, { type: 'denied', code, message }, DENIAL_PAUSE_MS);
+      if (error.code === status.NOT_FOUND) return { type: 'notFound', message };
       return { type: isSilent ? 'silent' : 'rejected', message };
     }
     if (response === undefined) return UNUSABLE;

@@ -20,6 +20,7 @@ export const SERVICE_REASONS = [
   'REQUEST_ID_REUSED',
   'UPGRADE_PENDING',
   'HISTORY_LOST',
+  'UNAUTHENTICATED',
   'INTERNAL',
 ] as const;
 

@@ -31,6 +31,13 @@ const CODES = new Map<number, FailureCode>([
   [status.UNIMPLEMENTED, 'denied'],
 ]);
 
+/** The statuses with which a server rejects a call from its headers. */
+const DENIAL_REASONS = new Map<number, Failure['reason']>([
+  [status.UNAUTHENTICATED, 'UNAUTHENTICATED'],
+  [status.PERMISSION_DENIED, 'EACCES'],
+  [status.UNIMPLEMENTED, 'ENOENT'],
+]);
+
 /** Converts a failure to the message used in batch results and in the outcome trailer. */
 export function detailOf(failure: Failure): OutcomeDetail {
   const { outcome, message, reason, leader } = failure;
@@ -90,8 +97,7 @@ export function failureOfCall({ code, details, metadata }: CallEnd, isBegun: boo
   const message = details;
   if (detail instanceof Buffer)
     return { ...failureOfDetail(OutcomeDetail.decode(detail)), message };
-  if (!isBegun && CODES.get(code) === 'denied') {
-    return { outcome: 'notProposed', code: 'denied', reason: 'EACCES', message };
-  }
+  const reason = isBegun ? undefined : DENIAL_REASONS.get(code);
+  if (reason !== undefined) return { outcome: 'notProposed', code: 'denied', reason, message };
   return { outcome: 'unknown', code: 'unavailable', reason: 'EHOSTUNREACH', message };
 }

@@ -18,12 +18,17 @@ export type PeerFields = {
 /** braft's ANY_PEER: lets the leader choose the peer. */
 export const ANY_PEER = '0.0.0.0:0:0:0' as PeerId;
 
+/** A text with these may contain a password, so the reason does not quote it. */
+const URL_SIGNS = /@|:\/\//;
+const URL_GIVEN = { ok: false, reason: 'expected host:port[:index[:role]], not a URL' } as const;
+
 /**
  * Parses `host:port[:index[:role]]` into the canonical four-field form. Follows braft's
  * PeerId::parse, but accepts host names and bracketed IPv6 addresses and rejects trailing garbage.
  * A trailing colon is allowed.
  */
 export function parsePeerId(text: string): ParsedPeerId {
+  if (URL_SIGNS.test(text)) return URL_GIVEN;
   const match = /^(\[[^\]]*\]|[^:[\]]*):(\d{1,5})(?::(\d{0,9})(?::(\d{0,3}))?)?$/.exec(text.trim());
   if (match === null) return invalid(text, 'expected host:port[:index[:role]]');
   const host = canonicalHost(String(match[1]));
@@ -45,6 +50,7 @@ export function parsePeers(
 ):
   | { readonly ok: true; readonly peers: ReadonlySet<PeerId> }
   | { readonly ok: false; readonly reason: string } {
+  if (URL_SIGNS.test(text)) return URL_GIVEN;
   const peers = new Set<PeerId>();
   for (const field of text.split(',')) {
     if (field.trim() === '') continue;

@@ -7,12 +7,13 @@ import {
   type PeerCertificate,
 } from 'node:tls';
 import { namesIn, type NameRule } from './name-rule.ts';
-import type { TlsSource } from './tls-identity.ts';
+import type { TlsIdentity } from './tls-identity.ts';
 import { systemErrorCode } from '../model/error.ts';
 
 /** TLS settings for outgoing connections to the servers of a cluster. */
 export type DialingTls = {
-  readonly identity: TlsSource;
+  /** The trusted CAs, and the certificate to present, if any. */
+  readonly identity: { current(): Pick<TlsIdentity, 'dialing'> };
   /** Names to accept in server certificates. If empty, the dialed host must match. */
   readonly serverNames: NameRule;
   /** `prefer` falls back to plaintext if the handshake fails, for a migration to TLS. */

@@ -52,6 +52,30 @@ export function tlsFromFolder(folder: string, options: TlsFolderOptions): TlsSou
 }
 
 /**
+ * Loads the CAs of a client that has no certificate, and reloads them when the file changes. Without
+ * a file, the client trusts the CAs that Node trusts.
+ *
+ * @throws RaftError EINVAL that names the invalid file and the cause.
+ */
+export function trustFromFile(
+  caFile: string | undefined,
+  options: FileValueOptions,
+): FileValue<Pick<TlsIdentity, 'dialing'>> {
+  const paths = caFile === undefined ? [] : [caFile];
+  const read = () => {
+    const trusted = caFile === undefined ? {} : { ca: authoritiesIn(caFile) };
+    return { dialing: createSecureContext({ ...trusted, minVersion: 'TLSv1.2' }) };
+  };
+  return new FileValue(paths, read, options);
+}
+
+function authoritiesIn(path: string): string {
+  const pem = pemIn(path);
+  firstCertificate(path, pem);
+  return pem;
+}
+
+/**
  * Builds an identity from PEM texts. All three must be valid, because they are activated together.
  *
  * @throws RaftError EINVAL that names the invalid part and the cause.

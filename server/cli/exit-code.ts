@@ -67,10 +67,14 @@ export function describeFailure(error: unknown): {
 
 /** Returns commander's message without its prefix and final period. */
 export function usageText(error: CommanderError): string {
-  return error.message
-    .replace(/^error: (command-)?/, '')
-    .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
-    .replace(/\.$/, '');
+  return (
+    error.message
+      .replace(/^error: (command-)?/, '')
+      // The value of a misspelled flag may be a password.
+      .replace(/^(unknown option '[^=]*)=.*'/s, "$1'")
+      .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
+      .replace(/\.$/, '')
+  );
 }
 
 /** Runs the admin command `name` and reports a failure as braft_cli does. */

@@ -38,6 +38,16 @@ export function printableName(name: string): string {
   return isPlain ? name : jsonOf(name);
 }
 
+/** Aligns the cells of the rows in columns. The last cell of a row may have any length. */
+export function tableText(rows: readonly (readonly string[])[]): string {
+  const widthOf = (column: number): number =>
+    Math.max(...rows.map((row) => (column === row.length - 1 ? 0 : (row[column] ?? '').length)));
+  return rows
+    .map((row) => row.map((cell, column) => cell.padEnd(widthOf(column))).join('  '))
+    .map((line) => line.trimEnd())
+    .join('\n');
+}
+
 /** Resolves after `ms` milliseconds, or as soon as `stop` aborts. */
 export async function pauseFor(ms: number, stop: AbortSignal): Promise<void> {
   await setTimeout(ms, undefined, { signal: stop }).catch(() => undefined);

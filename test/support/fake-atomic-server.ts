@@ -74,6 +74,10 @@ export class FakeAtomicServer implements AsyncDisposable {
   /** Incarnations that GetLeader reports, by peer ID. That of a fake server is its address. */
   readonly incarnations = new Map<string, string>();
   backup: readonly BackupResponse[] = [];
+  /** The `authorization` metadata of every GetLeader, GetOrigin, admin and Session call. */
+  readonly authorizations: { readonly method: string; readonly value: string | undefined }[] = [];
+  /** If set, the server ends new GetLeader and Session calls with this status. */
+  denial: status | undefined;
   sessionsOpened = 0;
   leaderQueries = 0;
   script: (batch: OperationBatch) => Reply;
@@ -167,9 +171,19 @@ export class FakeAtomicServer implements AsyncDisposable {
     const admin = ADMIN_METHODS.map((method) => [method, this.#admin(method)] as const);
     const services: UntypedServiceImplementation = {
       ...Object.fromEntries<handleUnaryCall<unknown, unknown>>(admin),
-      getLeader: (call: CallWithMetadata, done: sendUnaryData<GetLeaderResponse>) => {
+      getOrigin: (call: CallWithMetadata, done: sendUnaryData<object>) => {
+        this.#record('getOrigin', call);
         this.#sendOrigin(call);
+        done(null, {});
+      },
+      getLeader: (call: CallWithMetadata, done: sendUnaryData<GetLeaderResponse>) => {
+        this.#record('getLeader', call);
         this.leaderQueries += 1;
+        if (this.denial !== undefined) {
+          done({ code: this.denial, details: DENIAL_TEXT });
+          return;
+        }
+        this.#sendOrigin(call);
         const leaderId = this.leader();
         const members = [...this.peers()];
         const incarnations = members.map((peer) => this.incarnations.get(peer) ?? '');
@@ -209,6 +223,7 @@ export class FakeAtomicServer implements AsyncDisposable {
   #admin(method: (typeof ADMIN_METHODS)[number]): handleUnaryCall<unknown, unknown> {
     return (call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>) => {
       this.#sendOrigin(call);
+      this.#record(method, call);
       this.adminCalls.push({ method, request: call.request });
       if (call.metadata.get(RELAY_METADATA).length > 0) {
         done(adminError({ code: 'ENOENT', number: 2, message: 'the fake server does not relay' }));
@@ -234,6 +249,10 @@ export class FakeAtomicServer implements AsyncDisposable {
     };
   }
 
+  #record(method: string, { metadata }: CallWithMetadata): void {
+    this.authorizations.push({ method, value: metadata.get('authorization')[0]?.toString() });
+  }
+
   #headers(): Metadata {
     const hasOrigin = this.origin.lineage !== undefined;
     return hasOrigin ? this.#originMetadata.current().clone() : new Metadata();
@@ -244,6 +263,11 @@ export class FakeAtomicServer implements AsyncDisposable {
   }
 
   #serve(stream: ServerDuplexStream<SessionRequest, SessionResponse>): void {
+    this.#record('session', stream);
+    if (this.denial !== undefined) {
+      stream.emit('error', { code: this.denial, details: DENIAL_TEXT });
+      return;
+    }
     const isChecked = this.rejectsOtherLineages && this.origin.lineage !== undefined;
     const rejection = isChecked
       ? this.#originMetadata.checkCaller(stream.metadata, true)
@@ -300,7 +324,9 @@ export class FakeAtomicServer implements AsyncDisposable {
   }
 }
 
-type CallWithMetadata = { sendMetadata: (metadata: Metadata) => void };
+const DENIAL_TEXT = 'the fake server denies this caller';
+
+type CallWithMetadata = { readonly metadata: Metadata; sendMetadata: (metadata: Metadata) => void };
 
 export type AdminReply =
   | { readonly response: object; readonly error?: undefined }

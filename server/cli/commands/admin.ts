@@ -13,18 +13,13 @@ import {
   type MembershipClientOptions,
 } from '../../../client/admin/membership-client.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import {
-  confOption,
-  groupOption,
-  tlsOf,
-  wholeNumber,
-  withSecretFlag,
-  withTlsFlags,
-  type TlsFlags,
-} from './arguments.ts';
+import { accessOptionsOf, withAccessFlags, type AccessFlags } from './access-flags.ts';
+import { groupOption, wholeNumber } from './arguments.ts';
 import { parsePeers, toPeerId } from '../../../proto/model/peer-id.ts';
 import { backupCommand } from './backup.ts';
+import { hashPasswordCommand } from './hash-password.ts';
 import { inspectCommand } from './inspect.ts';
+import { deleteKeyspaceCommand, listKeyspacesCommand } from './keyspaces.ts';
 import { replicaText } from './replica-text.ts';
 import { listBackupsCommand } from './list-backups.ts';
 import { moveAsideCommand } from './move-aside.ts';
@@ -34,14 +29,13 @@ import { restoreCommand } from './restore.ts';
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
 
 /** A command may read only the flags of `FlagName` that it needs. */
-type AdminFlags = TlsFlags &
+type AdminFlags = AccessFlags &
   Readonly<Record<Exclude<FlagName, 'conf'>, string>> & {
     readonly conf?: string;
     readonly allowEmpty?: boolean;
     readonly timeoutMs: number;
     readonly maxRetry: number;
     readonly json?: boolean;
-    readonly authSecretFile: string;
     readonly discardHistory?: boolean;
   };
 
@@ -239,6 +233,9 @@ export function adminCommand(terminal: Terminal): Command {
   for (const [name, command] of Object.entries(COMMANDS)) {
     admin.addCommand(commandOf(name, command, terminal));
   }
+  admin.addCommand(listKeyspacesCommand(terminal));
+  admin.addCommand(deleteKeyspaceCommand(terminal));
+  admin.addCommand(hashPasswordCommand(terminal));
   admin.addCommand(listReservationsCommand(terminal));
   admin.addCommand(backupCommand(terminal));
   admin.addCommand(listBackupsCommand(terminal));
@@ -256,7 +253,6 @@ function commandOf(
   const command = new Command(name)
     .description(description)
     .addOption(groupOption())
-    .addOption(confOption('comma-separated peers of the group'))
     .option('--peer <peer>', 'the target member')
     .option('--new-peers <peers>', 'comma-separated peers of the new configuration')
     .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)
@@ -267,7 +263,7 @@ function commandOf(
       3,
     )
     .option('--json', 'print JSON');
-  withTlsFlags(withSecretFlag(command));
+  withAccessFlags(command);
   for (const [flag, [usage, text]] of Object.entries(EXTRA_FLAGS)) {
     if (needs.some((need) => need === flag)) command.option(usage, text);
   }
@@ -285,8 +281,7 @@ function commandOf(
 }
 
 function clientOptionsOf(flags: AdminFlags): MembershipClientOptions {
-  const { conf = '' } = flags;
-  return { ...flags, conf, tls: tlsOf(flags) };
+  return { ...flags, ...accessOptionsOf(flags) };
 }
 
 function checkRequired(name: string, needs: readonly FlagName[], flags: Partial<AdminFlags>): void {

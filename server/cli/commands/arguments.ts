@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
-import { DEFAULT_GROUP } from '../../../client/atomic-client.ts';
-import type { ClientTls } from '../../../client/connection/tls.ts';
+import { DEFAULT_GROUP } from '../../../client/api/connect-options.ts';
+import { withAccessFlags, type AccessFlags } from './access-flags.ts';
 
 /** Boolean flags. gflags also accepts them as --flag=true and --noflag. */
 const SWITCHES: ReadonlySet<string> = new Set([
@@ -12,10 +12,13 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'verify',
   'add',
   'allow-stale',
+  'yes',
   ...LAYOUTS.flatMap(({ clientFields }) => clientFields)
     .filter(({ kind }) => kind === 'boolean')
     .map(({ name }) => flagOf(name)),
 ]);
+
+const URL_WITH_PASSWORD = /(atomicraft|redis)s?:\/.*@/is;
 
 /** Addresses of the servers that `npm start` runs. */
 export const LOCAL_SERVERS = '127.0.0.1:8300,127.0.0.1:8301,127.0.0.1:8302';
@@ -26,7 +29,18 @@ export const LOCAL_SERVERS = '127.0.0.1:8300,127.0.0.1:8301,127.0.0.1:8302';
  */
 export function argumentsOf(argv: readonly string[]): string[] {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
-  return [...argv.slice(0, end).flatMap(convertArgument), ...argv.slice(end)];
+  const flags = argv.slice(0, end);
+  checkUrlPositions(flags);
+  return [...flags.flatMap(convertArgument), ...argv.slice(end)];
+}
+
+/** Anywhere else, an error message could quote the URL's password, or it could become a key. */
+function checkUrlPositions(argv: readonly string[]): void {
+  for (const [index, argument] of argv.entries()) {
+    const isUrlFlag = /^--?url=/.test(argument) || /^--?url$/.test(argv[index - 1] ?? '');
+    if (isUrlFlag || !URL_WITH_PASSWORD.test(argument)) continue;
+    throw new InvalidArgumentError(`argument ${index + 1} is a URL, which belongs in --url`);
+  }
 }
 
 function convertArgument(argument: string): string[] {
@@ -85,64 +99,22 @@ export function seconds(text: string): number {
   throw new InvalidArgumentError('expected seconds from 0 to 2000000.');
 }
 
-/** TLS flags of every command that calls servers. */
-export type TlsFlags = {
-  readonly tlsPath: string;
-  readonly tlsServerNames: string;
-  readonly tlsMode: 'prefer' | 'require';
-};
-
 /** Flags of every command that calls a group. */
-export type GroupFlags = TlsFlags & {
+export type GroupFlags = AccessFlags & {
   readonly conf: string;
   readonly group: string;
   readonly timeoutMs: number;
   readonly json?: boolean;
 };
 
-/** Declares `--auth-secret-file` for administrative commands. */
-export function withSecretFlag(command: Command): Command {
-  const secret = new Option(
-    '--auth-secret-file <file>',
-    "file with the cluster's shared secret, if the servers require one",
-  );
-  return command.addOption(secret.env('ATOMIC_AUTH_SECRET_FILE').default('', 'none'));
-}
-
-/** Creates `--conf`, which defaults to ATOMIC_CONF (set inside the pods). */
-export function confOption(description: string): Option {
-  return new Option('--conf <peers>', description).env('ATOMIC_CONF');
-}
-
-/** Declares `--tls-path`, `--tls-server-names` and `--tls-mode`. */
-export function withTlsFlags(command: Command): Command {
-  const path = new Option('--tls-path <folder>', 'directory with tls.crt, tls.key and ca.crt');
-  const names = new Option(
-    '--tls-server-names <names>',
-    "names expected in the servers' certificates",
-  );
-  const mode = new Option('--tls-mode <mode>', 'prefer also accepts servers without TLS');
-  return command
-    .addOption(path.env('ATOMIC_TLS_PATH').default('', 'no encryption'))
-    .addOption(names.env('ATOMIC_TLS_SERVER_NAMES').default('', 'the hosts in --conf'))
-    .addOption(mode.env('ATOMIC_TLS_MODE').choices(['prefer', 'require']).default('require'));
-}
-
-/** Returns the TLS settings from the flags, or undefined for plaintext. */
-export function tlsOf({ tlsPath, tlsServerNames, tlsMode }: TlsFlags): ClientTls | undefined {
-  if (tlsPath === '') return undefined;
-  return { folder: tlsPath, serverNames: tlsServerNames, mode: tlsMode };
-}
-
 /** Creates `--group`, which defaults to `DEFAULT_GROUP`. */
 export function groupOption(): Option {
   return new Option('--group <name>', 'name of the group').default(DEFAULT_GROUP);
 }
 
-/** Declares `--conf`, `--group`, `--timeout-ms`, `--json` and the TLS flags. */
+/** Declares the access flags, `--group`, `--timeout-ms` and `--json`. */
 export function withGroupFlags(command: Command, timeoutMs: number): Command {
-  return withTlsFlags(command)
-    .addOption(confOption('comma-separated servers of the group').default(LOCAL_SERVERS))
+  return withAccessFlags(command, LOCAL_SERVERS)
     .addOption(groupOption())
     .option('--timeout-ms <ms>', 'timeout of each operation', wholeNumber(1), timeoutMs)
     .option('--json', 'print JSON');

@@ -10,13 +10,8 @@ import { applyRetention } from '../backup/retention.ts';
 import type { BackupFolder, BackupWriter } from '../backup/store.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import {
-  tlsOf,
-  wholeNumber,
-  withGroupFlags,
-  withSecretFlag,
-  type GroupFlags,
-} from './arguments.ts';
+import { accessOptionsOf } from './access-flags.ts';
+import { wholeNumber, withGroupFlags, type GroupFlags } from './arguments.ts';
 import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
 import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
 
@@ -31,7 +26,6 @@ type BackupFlags = GroupFlags &
     readonly allowStale?: boolean;
     readonly maxRetry: number;
     readonly mibPerSecond?: number;
-    readonly authSecretFile: string;
     readonly terminationLog?: string;
   };
 
@@ -85,7 +79,7 @@ function withBackupFlags(command: Command): Command {
   );
   const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
   return (
-    withStorageFlags(withSecretFlag(withGroupFlags(command, 600_000)))
+    withStorageFlags(withGroupFlags(command, 600_000))
       .option('--to <location>', 'a new or empty directory, or s3://BUCKET/PREFIX')
       .addOption(into.conflicts('to'))
       .addOption(clusterId.conflicts('to'))
@@ -176,15 +170,14 @@ async function openSource(run: BackupRun): Promise<OpenSource> {
 }
 
 async function openMember({ flags, signal }: BackupRun): Promise<OpenSource> {
-  const { group, conf, authSecretFile, maxRetry, timeoutMs, allowStale = false } = flags;
+  const { group, conf, maxRetry, timeoutMs, allowStale = false } = flags;
   const peer = flags.peer === undefined ? undefined : toPeerId(flags.peer, '--peer');
   const client = new MembershipClient({
     group,
     conf,
-    authSecretFile,
     timeoutMs: Math.min(timeoutMs, DISCOVERY_TIMEOUT_MS),
     maxRetry: 0,
-    tls: tlsOf(flags),
+    ...accessOptionsOf(flags),
   });
   const options = { group, peer, allowStale, maxRetry, timeoutMs, signal };
   const download = await startDownload(client, options).catch(async (error: unknown) => {

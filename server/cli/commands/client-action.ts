@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { WriteOptions } from '../../../client/api/call-types.ts';
-import { connect, DEFAULT_TIMEOUT_MS, type AtomicClient } from '../../../client/atomic-client.ts';
+import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
+import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';

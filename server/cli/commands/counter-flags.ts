@@ -1,6 +1,7 @@
 import { Option, type Command } from 'commander';
-import type { ConnectOptions } from '../../../client/atomic-client.ts';
-import { tlsOf, withGroupFlags, type GroupFlags } from './arguments.ts';
+import type { ConnectOptions } from '../../../client/api/connect-options.ts';
+import { userAccessOptionsOf, withKeyspaceFlag } from './access-flags.ts';
+import { withGroupFlags, type GroupFlags } from './arguments.ts';
 
 /** The flags of every command that reads or writes counters. */
 export type CounterFlags = GroupFlags & {
@@ -10,7 +11,7 @@ export type CounterFlags = GroupFlags & {
   readonly exactlyOnce?: boolean;
 };
 
-/** Declares the group flags, `--lineage`, `--position` and `--cluster-id`. */
+/** Declares the group flags, `--keyspace`, `--lineage`, `--position` and `--cluster-id`. */
 export function withCounterFlags(command: Command, timeoutMs: number): Command {
   const lineage = new Option(
     '--lineage <path>',
@@ -21,7 +22,7 @@ export function withCounterFlags(command: Command, timeoutMs: number): Command {
     '--position <position>',
     'commit position that a client has seen; the command fails if the group has lost it',
   );
-  return withGroupFlags(command, timeoutMs)
+  return withKeyspaceFlag(withGroupFlags(command, timeoutMs))
     .addOption(position)
     .addOption(lineage.env('ATOMIC_LINEAGE').default('', 'that of the first server that responds'))
     .addOption(cluster.env('ATOMIC_CLUSTER_ID').default('', 'any'));
@@ -46,7 +47,6 @@ export function connectOptionsOf(flags: CounterFlags): ConnectOptions {
     clusterId,
     exactlyOnce = false,
   } = flags;
-  const tls = tlsOf(flags);
   const options = { servers, group, timeoutMs, lineage, position, clusterId, exactlyOnce };
-  return { ...options, ...(tls !== undefined && { tls }) };
+  return { ...options, ...userAccessOptionsOf(flags) };
 }

@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import type { Key } from '../../../proto/counters/operation.ts';
 import { isRead } from '../../../proto/counters/operations/table.ts';
-import { connect, DEFAULT_TIMEOUT_MS } from '../../../client/atomic-client.ts';
+import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
+import { connect } from '../../../client/atomic-client.ts';
 import { EXIT } from '../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../terminal.ts';
 import { withAction, withRequestIdFlag } from './client-action.ts';

@@ -2,10 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { Command, InvalidArgumentError } from 'commander';
 import type { Key } from '../../../proto/counters/operation.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
-import { DEFAULT_TIMEOUT_MS } from '../../../client/atomic-client.ts';
+import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
 import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../terminal.ts';
-import { int64, tlsOf, withGroupFlags, withSecretFlag, type GroupFlags } from './arguments.ts';
+import { accessOptionsOf, withKeyspaceFlag } from './access-flags.ts';
+import { int64, withGroupFlags, type GroupFlags } from './arguments.ts';
 import { withAction, withRequestIdFlag, type Run } from './client-action.ts';
 import { keyText, ttlText, type Report } from './operation-report.ts';
 import { duration, parseKey, parseName } from './operation-syntax.ts';
@@ -17,7 +18,7 @@ type ReserveFlags = {
   readonly keyTtl?: number;
 };
 
-type ListFlags = GroupFlags & { readonly prefix?: string; readonly authSecretFile: string };
+type ListFlags = GroupFlags & { readonly prefix?: string };
 
 const HOLD_WORDS = 3;
 const repeatAdvice = (): string => 'repeating the command is safe';
@@ -88,9 +89,9 @@ export function listReservationsCommand(terminal: Terminal): Command {
       'Print the ID, TTL, action at expiry and held amounts of each reservation, in no order.',
     )
     .option('--prefix <text>', 'only IDs that start with this text');
-  return withSecretFlag(withGroupFlags(command, DEFAULT_TIMEOUT_MS)).action(async () => {
+  return withKeyspaceFlag(withGroupFlags(command, DEFAULT_TIMEOUT_MS)).action(async () => {
     const flags = command.opts<ListFlags>();
-    await using client = new MembershipClient({ ...flags, tls: tlsOf(flags) });
+    await using client = new MembershipClient({ ...flags, ...accessOptionsOf(flags) });
     await withCommandError('list_reservations', async () => {
       for await (const { id, ...rest } of client.listReservations(flags)) {
         const holds = rest.holds.map(({ name, amount }) => `${printableName(name)}=${amount}`);

@@ -2,24 +2,23 @@ import { Command } from 'commander';
 import { EXIT } from '../exit-code.ts';
 import { MembershipClient, type MemberStatus } from '../../../client/admin/membership-client.ts';
 import { MembershipError } from '../../../client/errors/membership-error.ts';
-import { jsonOf, type Terminal } from '../terminal.ts';
-import { tlsOf, withGroupFlags, withSecretFlag, type GroupFlags } from './arguments.ts';
+import { jsonOf, tableText, type Terminal } from '../terminal.ts';
+import { accessOptionsOf } from './access-flags.ts';
+import { withGroupFlags, type GroupFlags } from './arguments.ts';
 import { parsePeers } from '../../../proto/model/peer-id.ts';
-
-type StatusFlags = GroupFlags & { readonly authSecretFile: string };
 
 type Row = { readonly peer: string; readonly status?: MemberStatus; readonly error?: string };
 
 /** Creates `atomic status`, which prints the status of every member as a table. */
 export function statusCommand(terminal: Terminal): Command {
-  const command = withSecretFlag(withGroupFlags(new Command('status'), 3_000)).description(
+  const command = withGroupFlags(new Command('status'), 3_000).description(
     'Print the state and the problems of every member, including members that are not in ' +
       '--conf. Exit code 3 if there is no leader.',
   );
   return command.action(async () => {
-    const flags = command.opts<StatusFlags>();
-    const { conf, group, timeoutMs, json, authSecretFile } = flags;
-    const options = { conf, group, timeoutMs, maxRetry: 0, authSecretFile, tls: tlsOf(flags) };
+    const flags = command.opts<GroupFlags>();
+    const { conf, group, timeoutMs, json } = flags;
+    const options = { conf, group, timeoutMs, maxRetry: 0, ...accessOptionsOf(flags) };
     await using client = new MembershipClient(options);
     const rows = await rowsOf(client, conf);
     const leader = rows.find(({ status }) => status?.state === 'LEADER')?.peer;
@@ -95,17 +94,7 @@ function tableOf(rows: readonly Row[]): string {
       ? [peer, `UNREACHABLE: ${error ?? ''}`]
       : [peer, ...COLUMNS.map(([, cell]) => String(cell(status)))],
   );
-  const table = [['PEER', ...COLUMNS.map(([name]) => name)], ...lines];
-  const widths = table[0]?.map((_, column) =>
-    // An unreachable member's row has two cells, the second of any length.
-    Math.max(
-      ...table.map((line) => (column > 0 && line.length === 2 ? 0 : (line[column] ?? '').length)),
-    ),
-  );
-  return table
-    .map((line) => line.map((cell, column) => cell.padEnd(widths?.[column] ?? 0)).join('  '))
-    .map((line) => line.trimEnd())
-    .join('\n');
+  return tableText([['PEER', ...COLUMNS.map(([name]) => name)], ...lines]);
 }
 
 /** Lists the voters that do not count towards the fault tolerance, and the members' problems. */

@@ -16,6 +16,8 @@ type TestFlags = CounterFlags & {
 /** Errors that a retry cannot fix. */
 const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set([
   'rejected',
+  'unauthenticated',
+  'permissionDenied',
   'lineageMismatch',
   'historyLost',
 ]);

@@ -1,4 +1,4 @@
-import { connect, type AtomicClient, type ConnectOptions } from '../../../client/atomic-client.ts';
+import { connect, type AtomicClient, type ConnectOptions } from '../../../client/index.ts';
 import { runLoad, type LoadTarget } from '../../../client/testing/load.ts';
 import { FILL_IN_FLIGHT, HANG_GUARD_MS, type LoadOutcome, type LoadPlan } from './target.ts';
 

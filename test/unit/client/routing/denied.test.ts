@@ -4,9 +4,13 @@ import { promisify } from 'node:util';
 import { connect } from '../../../../client/index.ts';
 import { CliServiceService } from '../../../../proto/gen/raft/v1/cli.ts';
 
-it.each([status.PERMISSION_DENIED, status.NOT_FOUND])(
+it.each([
+  [status.UNAUTHENTICATED, 'unauthenticated'],
+  [status.PERMISSION_DENIED, 'permissionDenied'],
+  [status.NOT_FOUND, 'rejected'],
+])(
   'fails a call with the cause if every server ends GetLeader with the status %i',
-  async (code) => {
+  async (code, errorCode) => {
     const server = new Server();
     using cleanup = new DisposableStack();
     cleanup.defer(() => {
@@ -24,7 +28,7 @@ it.each([status.PERMISSION_DENIED, status.NOT_FOUND])(
     const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
     await using client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: 20_000 });
     await expect(client.add('a', 1n)).rejects.toMatchObject({
-      code: 'rejected',
+      code: errorCode,
       outcome: 'notProposed',
       message: expect.stringContaining('this caller has no role'),
     });

@@ -1,0 +1,68 @@
+import { messageOf } from '../../proto/model/error.ts';
+import { ConnectionPool } from './connection-pool.ts';
+import { Credentials } from './credentials.ts';
+import { dialingFrom, type ClientTls } from './tls.ts';
+import { parseUrl, type ConnectionUrl } from './url.ts';
+
+/** How a client reaches its servers and identifies itself. */
+export type AccessOptions = {
+  /**
+   * `atomicraft://USER:PASSWORD@HOST:PORT[,HOST:PORT...]`, with a percent-encoded password. Omit
+   * `USER:PASSWORD@` for anonymous access. `atomicrafts://` uses TLS, and takes the parameters
+   * `?ca=FILE&serverNames=NAMES` as defaults of `tls.caFile` and `tls.serverNames`.
+   */
+  readonly url?: string | undefined;
+  /** TLS settings. Default: those of the URL, or else plaintext. */
+  readonly tls?: ClientTls | undefined;
+  /**
+   * Path of the file with the cluster's shared secret, which identifies the administrator and is
+   * sent instead of the URL's password. The file is reloaded when it changes.
+   */
+  readonly authSecretFile?: string | undefined;
+  /** The keyspace in which an administrator acts. Default: `default`. */
+  readonly keyspace?: string | undefined;
+};
+
+export type Access = {
+  /** The hosts of the URL, if there is one. */
+  readonly servers: string | undefined;
+  readonly credentials: Credentials;
+  /** The caller must close it. */
+  readonly pool: ConnectionPool;
+};
+
+/**
+ * Parses the URL and loads the files. Opens no connection.
+ *
+ * @throws Error that names the invalid option, and never quotes the URL.
+ */
+export function accessOf(
+  options: AccessOptions & { readonly authSecret?: (() => string) | undefined },
+): Access {
+  const { url: text, authSecret, authSecretFile, keyspace } = options;
+  const url = text === undefined ? undefined : inOption('url', () => parseUrl(text));
+  const authorization = url?.authorization;
+  const credentials = new Credentials({ authorization, authSecret, authSecretFile, keyspace });
+  const tls = mergedTls(url, options.tls);
+  const pool = inOption('tls', () => new ConnectionPool(tls && dialingFrom(tls)));
+  return { servers: url?.servers, credentials, pool };
+}
+
+function mergedTls(
+  url: ConnectionUrl | undefined,
+  given: ClientTls | undefined,
+): ClientTls | undefined {
+  if (url?.tls === undefined) return given;
+  const { folder, caFile, serverNames = url.tls.serverNames } = given ?? {};
+  // The scheme promises encryption, so there is no fallback to plaintext.
+  const trusted = folder === undefined ? { caFile: caFile ?? url.tls.caFile } : { folder, caFile };
+  return { ...trusted, serverNames, mode: 'require' };
+}
+
+function inOption<Value>(name: string, build: () => Value): Value {
+  try {
+    return build();
+  } catch (cause) {
+    throw new Error(`${name}: ${messageOf(cause)}`, { cause });
+  }
+}

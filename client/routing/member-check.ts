@@ -1,0 +1,37 @@
+import { Metadata } from '@grpc/grpc-js';
+import { hasOrigin, reportedOrigin } from '../../proto/grpc/call-metadata.ts';
+import type { ConnectionPool } from '../connection/connection-pool.ts';
+import type { AddressBook } from './address-book.ts';
+
+export type MemberCheck = {
+  readonly group: string;
+  readonly pool: ConnectionPool;
+  readonly addresses: AddressBook;
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+};
+
+/**
+ * Returns whether an advertised address leads to the member that advertises it. The call has no
+ * credentials, so that a client can check an address before it sends them there.
+ */
+export function leadsToMember(address: string, check: MemberCheck): Promise<boolean> {
+  const { group, pool, addresses, timeoutMs, signal } = check;
+  return new Promise((resolve) => {
+    let headers = new Metadata();
+    const deadline = Date.now() + timeoutMs;
+    const call = pool
+      .to(address)
+      .cli.getOrigin({ groupId: group }, new Metadata(), { deadline }, () => {
+        signal?.removeEventListener('abort', cancel);
+        resolve(hasOrigin(headers) && addresses.identifies(address, reportedOrigin(headers)));
+      });
+    const cancel = (): void => {
+      call.cancel();
+    };
+    signal?.addEventListener('abort', cancel);
+    call.on('metadata', (metadata: Metadata) => {
+      headers = metadata;
+    });
+  });
+}

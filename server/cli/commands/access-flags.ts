@@ -1,0 +1,121 @@
+// The flags with which a command finds its servers and identifies its caller.
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import type { AccessOptions } from '../../../client/connection/access.ts';
+import type { ClientTls } from '../../../client/connection/tls.ts';
+import { URL_VARIABLE, parseUrl, type ConnectionUrl } from '../../../client/connection/url.ts';
+import { messageOf } from '../../../proto/model/error.ts';
+import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import { CommandError, EXIT } from '../exit-code.ts';
+
+export type AccessFlags = {
+  readonly url?: string | undefined;
+  readonly authSecretFile: string;
+  readonly keyspace?: string;
+  readonly tlsPath: string;
+  readonly tlsCaFile: string;
+  readonly tlsServerNames: string;
+  readonly tlsMode: 'prefer' | 'require';
+};
+
+/**
+ * Declares `--url`, `--conf`, `--auth-secret-file` and the TLS flags. Before the action runs, `conf`
+ * becomes the hosts of the URL, unless the command line gives it.
+ */
+export function withAccessFlags(command: Command, defaultConf?: string): Command {
+  const url = new Option(
+    '--url <url>',
+    'atomicraft://USER:PASSWORD@HOST:PORT, or atomicrafts:// for TLS; prefer the environment, ' +
+      'because other users of the host can see arguments',
+  );
+  const conf = new Option('--conf <peers>', 'comma-separated servers of the group');
+  const secret = new Option(
+    '--auth-secret-file <file>',
+    "file with the cluster's shared secret, which identifies the administrator",
+  );
+  return withTlsFlags(command)
+    .addOption(url.env(URL_VARIABLE))
+    .addOption(conf.env('ATOMIC_CONF').default(defaultConf))
+    .addOption(secret.env('ATOMIC_AUTH_SECRET_FILE').default('', 'none'))
+    .hook('preAction', () => {
+      resolveServers(command);
+    });
+}
+
+/** Declares `--keyspace`. */
+export function withKeyspaceFlag(command: Command): Command {
+  return command.option(
+    '--keyspace <name>',
+    'the keyspace in which an administrator acts (default: default)',
+    keyspaceName,
+  );
+}
+
+/** Parses the name of a keyspace or a user. */
+export function keyspaceName(text: string): string {
+  const fault = checkKeyspaceName(text);
+  if (fault === undefined) return text;
+  throw new InvalidArgumentError(`it ${fault}.`);
+}
+
+/** Returns the options of an administrative command, which prefers the secret to a password. */
+export function accessOptionsOf(flags: AccessFlags): AccessOptions {
+  const { url, authSecretFile, keyspace } = flags;
+  return { url, authSecretFile, keyspace, tls: tlsOf(flags) };
+}
+
+/**
+ * Returns the options of a counter command. It acts as the URL's user, even in a member's pod, where
+ * the environment also has the secret. `--keyspace` selects the administrator.
+ */
+export function userAccessOptionsOf(flags: AccessFlags): AccessOptions {
+  const { url, keyspace } = flags;
+  const hasPassword = url !== undefined && checkedUrl(url).authorization !== undefined;
+  const isUser = hasPassword && keyspace === undefined;
+  return accessOptionsOf(isUser ? { ...flags, authSecretFile: '' } : flags);
+}
+
+function withTlsFlags(command: Command): Command {
+  const path = new Option('--tls-path <folder>', 'directory with tls.crt, tls.key and ca.crt');
+  const ca = new Option('--tls-ca-file <file>', 'CAs to trust, for TLS without a certificate');
+  const names = new Option(
+    '--tls-server-names <names>',
+    "names expected in the servers' certificates",
+  );
+  const mode = new Option('--tls-mode <mode>', 'prefer also accepts servers without TLS');
+  return command
+    .addOption(path.env('ATOMIC_TLS_PATH').default('', 'none'))
+    .addOption(ca.env('ATOMIC_TLS_CA_FILE').default('', 'none'))
+    .addOption(names.env('ATOMIC_TLS_SERVER_NAMES').default('', 'the hosts that are dialed'))
+    .addOption(mode.env('ATOMIC_TLS_MODE').choices(['prefer', 'require']).default('require'));
+}
+
+function resolveServers(command: Command): void {
+  const { url = '' } = command.opts<AccessFlags>();
+  const isGiven = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
+  // The password in the environment is not sent to servers that the command line has chosen.
+  if (url === '' || (isGiven('conf') && !isGiven('url'))) {
+    command.setOptionValue('url', undefined);
+    return;
+  }
+  const { servers } = checkedUrl(url);
+  if (!isGiven('conf')) command.setOptionValue('conf', servers);
+}
+
+/** Not a parser of the option, because commander would quote the value in its error. */
+function checkedUrl(url: string): ConnectionUrl {
+  try {
+    return parseUrl(url);
+  } catch (error) {
+    throw new CommandError(`--url or ${URL_VARIABLE}: ${messageOf(error)}`, EXIT.badInput);
+  }
+}
+
+/** Returns the TLS settings from the flags, or undefined for plaintext. */
+function tlsOf(flags: AccessFlags): ClientTls | undefined {
+  const { url, tlsPath, tlsCaFile, tlsServerNames, tlsMode: mode } = flags;
+  const settings = { serverNames: tlsServerNames || undefined, mode };
+  // A CA file selects TLS without a certificate, even where the environment has one.
+  if (tlsCaFile !== '') return { ...settings, caFile: tlsCaFile };
+  if (tlsPath !== '') return { ...settings, folder: tlsPath };
+  return url !== undefined && checkedUrl(url).tls !== undefined ? settings : undefined;
+}

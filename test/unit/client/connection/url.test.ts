@@ -1,0 +1,91 @@
+import { inspect } from 'node:util';
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { parseUrl } from '../../../../client/connection/url.ts';
+import { MembershipClient, connect } from '../../../../client/index.ts';
+
+const basic = (pair: string): string => `Basic ${Buffer.from(pair).toString('base64')}`;
+
+describe('parseUrl', () => {
+  it.each([
+    ['atomicraft://a:1', 'a:1', undefined],
+    [' ATOMICRAFT://a:1/\n', 'a:1', undefined],
+    ['atomicraft://shop:secret@a:1,b:2', 'a:1,b:2', 'shop:secret'],
+    ['atomicraft://shop:secret@[::1]:1,[fd00::2]:2', '[::1]:1,[fd00::2]:2', 'shop:secret'],
+    ['atomicraft://:secret@a:1', 'a:1', 'default:secret'],
+    ['atomicraft://shop:a:b@c,d+e@a:1', 'a:1', 'shop:a:b@c,d+e'],
+  ])('parses %j', (url, servers, pair) => {
+    expect(parseUrl(url)).toEqual({ servers, authorization: pair && basic(pair), tls: undefined });
+  });
+
+  it('decodes any percent-encoded password', () => {
+    fc.assert(
+      fc.property(fc.string({ unit: 'binary', minLength: 1 }), (password) => {
+        const url = `atomicraft://shop:${encodeURIComponent(password)}@a:1`;
+        expect(parseUrl(url).authorization).toBe(basic(`shop:${password}`));
+      }),
+    );
+  });
+
+  it('takes the TLS settings from the scheme and the parameters', () => {
+    expect(parseUrl('atomicrafts://a:1').tls).toEqual({});
+    expect(parseUrl('atomicrafts://a:1/?ca=/my%20ca.crt&serverNames=*.x').tls).toEqual({
+      caFile: '/my ca.crt',
+      serverNames: '*.x',
+    });
+  });
+});
+
+function thrownBy(create: () => unknown): unknown {
+  try {
+    create();
+  } catch (error) {
+    return error;
+  }
+  throw new Error('nothing was thrown');
+}
+
+describe('a password', () => {
+  const MALFORMED = [
+    ['redis://shop:hunter2@a:1', 'wrong scheme'],
+    ['shop:hunter2@a:1', 'wrong scheme'],
+    ['atomicraft://shop:hunter2', 'hosts are not valid'],
+    ['atomicraft://shop:hunter2@', 'hosts are not valid'],
+    ['atomicraft://shop:hunter2@a', 'hosts are not valid'],
+    ['atomicraft://shop:hunter2@::1:1', 'hosts are not valid'],
+    ['atomicraft://shop:hunter2@a:1/0', 'hosts are not valid'],
+    ['atomicraft://hunter2@a:1', 'no password'],
+    ['atomicraft://Hunter2:shop@a:1', 'the user is not a valid name'],
+    ['atomicraft://shop:hunter2/x@a:1', 'percent-encode'],
+    ['atomicraft://shop:hunter2%@a:1', 'percent-encode'],
+    ['atomicraft://a:1?password=hunter2', 'only atomicrafts://'],
+    ['atomicrafts://a:1?password=hunter2', 'a parameter is unknown'],
+    [`atomicraft://shop:${'hunter2'.repeat(2_000)}@a:1`, 'more than 8192'],
+  ].map(([url = '', cause = '']) => ({ url, cause }));
+
+  it.each(MALFORMED)('is not in the error for malformed URL $#', ({ url, cause }) => {
+    for (const create of [() => connect(url), () => new MembershipClient({ group: 'g', url })]) {
+      const text = inspect(thrownBy(create), { depth: Infinity, showHidden: true });
+      expect(text).toContain(cause);
+      expect(text).not.toMatch(/hunter2/i);
+    }
+  });
+
+  it.each(['atomicraft://shop:hunter2,x@a:1', 'shop:hunter2,x@a:1'])(
+    'is not in the error if %s is given as the servers',
+    (servers) => {
+      const text = inspect(thrownBy(() => connect({ servers })));
+      expect(text).toContain('not a URL');
+      expect(text).not.toContain('hunter2');
+    },
+  );
+
+  it('is not in the inspection of a client', async () => {
+    const url = 'atomicraft://shop:hunter2@a:1';
+    await using client = connect(url);
+    await using members = new MembershipClient({ group: 'g', url });
+    const text = inspect([client, members], { depth: Infinity, showHidden: true, getters: true });
+    expect(text).not.toContain('hunter2');
+    expect(text).not.toContain(basic('shop:hunter2'));
+  });
+});
