@@ -14,6 +14,7 @@ import type { ModeOptions, Outcome } from './modes/mode.ts';
 import { measureOverload } from './modes/overload.ts';
 import { measureRestart } from './modes/restart.ts';
 import { DIMENSIONS, measureScale, type Dimension } from './modes/scale.ts';
+import { measureUsers } from './modes/users.ts';
 import { svgOf } from './report/chart.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
 
@@ -33,6 +34,7 @@ type Flags = {
   readonly scale?: readonly number[];
   readonly of: Dimension;
   readonly overload?: number;
+  readonly users?: true;
   readonly goals?: true;
   readonly counters: number;
   readonly servers: number;
@@ -88,6 +90,7 @@ const MODES = [
   'requestIds',
   'snapshot',
   'scale',
+  'users',
   'overload',
 ] as const;
 /** Modes that have no equivalent for etcd. */
@@ -97,6 +100,7 @@ const OWN_MODES: readonly string[] = [
   'requestIds',
   'snapshot',
   'scale',
+  'users',
   'overload',
 ];
 /** The comparison with Valkey has a fixed workload. */
@@ -150,6 +154,10 @@ function modeOptions(): readonly Option[] {
       '--scale <list>',
       'measure throughput at each size of the --of dimension, such as 1000,1000000',
     ).argParser(numbers(COUNTERS_MAX)),
+    new Option(
+      '--users',
+      "compare authenticated with anonymous INCR, and measure one caller beside another user's flood; the first build requires Go",
+    ),
     new Option(
       '--overload <times>',
       'measure goodput when the offered load is this multiple of the peak',
@@ -263,10 +271,11 @@ function comparisonFlags(command: Command): Flags {
   return command.opts<Flags>();
 }
 
-/** Returns the measurement of key memory or the comparison that the flags select, if any. */
+/** Returns the measurement of key memory, of users or the comparison that the flags select, if any. */
 function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outcome> | undefined {
   const { peer, names, churn, requestIds } = flags;
   if (peer === 'valkey') return measureComparison({ ...options, parts: flags.only });
+  if (flags.users === true) return measureUsers(options);
   if (names !== undefined) return measureNames({ ...options, keys: names });
   if (churn !== undefined) return measureChurn({ ...options, keys: churn });
   if (requestIds === undefined) return undefined;

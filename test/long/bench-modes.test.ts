@@ -62,6 +62,25 @@ it('compares with Valkey and etcd, and fails only if a goal is missed', async ()
   expect(readFileSync(svg, 'utf8')).toContain('Valkey, 64 connections, asynchronous');
 });
 
+it('measures users, and fails only if the goal is missed', async () => {
+  const json = join(folder, 'users.json');
+  const { code, stderr } = await runProgram('test/bench/main.ts', [
+    '--users',
+    '--port=25200',
+    '--rounds=1',
+    '--slot-seconds=1',
+    '--warm-up-seconds=0',
+    `--json=${json}`,
+  ]);
+  expect(stderr).toBe('');
+  const { slots, goals } = JSON.parse(readFileSync(json, 'utf8')) as {
+    readonly slots: object;
+    readonly goals: readonly Goal[];
+  };
+  expect(Object.values(slots)).toMatchObject(Array(5).fill([{ failures: 0, discrepancy: 0 }]));
+  expect(code).toBe(goals.every(holds) ? 0 : 1);
+});
+
 /** Runs each mode at a small size and checks its JSON output. */
 it.each([
   [

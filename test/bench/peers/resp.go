@@ -39,6 +39,16 @@ var plainIncr = respWorkload{
 	readReply: func(c respConnection) error { return c.readPositive(":") },
 }
 
+func pipelinedIncr(length int) respWorkload {
+	request, prefixes := bytes.Repeat(incrCommand, length), strings.Repeat(":", length)
+	return respWorkload{
+		keys:      plainIncr.keys,
+		request:   func() []byte { return request },
+		unit:      int64(length),
+		readReply: func(c respConnection) error { return c.readPositive(prefixes) },
+	}
+}
+
 // A respPlan has the JSON fields of IncrPlan in systems/go-client.ts.
 type respPlan struct {
 	plan
@@ -48,6 +58,10 @@ type respPlan struct {
 	ScriptKeys int `json:"scriptKeys"`
 	// If positive, CL.THROTTLE on this many keys replaces INCR.
 	ThrottleKeys int `json:"throttleKeys"`
+	// If positive, each call is a pipeline of this many INCR.
+	Pipeline int `json:"pipeline"`
+	// The arguments of AUTH, if the connections log in.
+	Login []string `json:"login"`
 }
 
 // serveResp increments keys over the Redis protocol. Each caller has its own connection, and the
@@ -74,6 +88,9 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			return countingReport{}, err
 		}
 		connections[i] = respConnection{socket, bufio.NewReader(socket)}
+		if err := connections[i].logIn(p.Login); err != nil {
+			return countingReport{}, err
+		}
 	}
 	// The reads also make the server accept every connection before the measurement starts.
 	for _, connection := range connections {
@@ -87,6 +104,8 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 		workload, err = fixedWindow(connections, p.ScriptKeys)
 	} else if p.ThrottleKeys > 0 {
 		workload, err = throttle(connections[0], p.ThrottleKeys)
+	} else if p.Pipeline > 0 {
+		workload = pipelinedIncr(p.Pipeline)
 	}
 	if err != nil {
 		return countingReport{}, err
@@ -103,6 +122,20 @@ type respConnection struct {
 
 func (c respConnection) send(request []byte) error {
 	_, err := c.socket.Write(request)
+	return err
+}
+
+func (c respConnection) logIn(arguments []string) error {
+	if len(arguments) == 0 {
+		return nil
+	}
+	if err := c.send(encodeCommand(append([]string{"AUTH"}, arguments...)...)); err != nil {
+		return err
+	}
+	reply, err := c.replies.ReadString('\n')
+	if err == nil && reply != "+OK\r\n" {
+		return fmt.Errorf("unexpected reply to AUTH: %q", reply)
+	}
 	return err
 }
 

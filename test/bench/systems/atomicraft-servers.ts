@@ -10,6 +10,8 @@ export const SNAPSHOT_MAX_MS = 600_000;
 export type AtomicraftOptions = {
   readonly size: number;
   readonly firstPort: number;
+  /** Also opens the Redis port. */
+  readonly resp?: boolean;
   readonly flags?: readonly string[];
   /** More flags for the server with this number. */
   readonly flagsOf?: (number: number) => readonly string[];

@@ -16,6 +16,10 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly scriptKeys?: number;
   /** Replaces INCR with CL.THROTTLE on one of this many keys. */
   readonly throttleKeys?: number;
+  /** Each call is a pipeline of this many INCR. No other load may use the keyspace. */
+  readonly pipeline?: number;
+  /** Each connection first sends AUTH with these. */
+  readonly login?: readonly [user: string, password: string];
 };
 
 /** A closed loop of callers that each increment their own counter with unary calls. */
