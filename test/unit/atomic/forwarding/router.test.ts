@@ -1,10 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
 import { toPeerId } from '../../../../proto/model/peer-id.ts';
 import { CALL_BYTES } from '../../../../proto/session/sender.ts';
 import {
   ForwardingRouter,
+  SENDERS_MAX,
   type LeaderConnection,
   type LeaderStream,
   type RouterLimits,
@@ -41,6 +43,7 @@ const RETRY_MS = 250;
 /** A call as a member's local service receives it. */
 type Received = Pick<Call<never>, 'failed'> & {
   readonly at: PeerId;
+  readonly keyspace: string;
   readonly method: string;
   readonly batch: WriteBatch | undefined;
   readonly succeed: (sessionId?: number) => void;
@@ -59,6 +62,8 @@ class Member {
   rejection: Failure | undefined;
   candidates: PeerId[] = [];
   isBehind = false;
+  /** The keyspace of the next calls. */
+  keyspace = 'shop';
 
   constructor(limits: Partial<RouterLimits> = {}) {
     this.router = new ForwardingRouter({
@@ -67,7 +72,7 @@ class Member {
         leaderId: () => this.leader,
         origin: () => ({ clusterId: '', lineage: this.lineage, incarnation: '' }),
       },
-      local: () => this.#serviceAt(SELF),
+      local: (keyspace) => this.#serviceAt(SELF, keyspace),
       connect: (leader) => this.#connect(leader),
       availability: {
         rejection: () => this.rejection,
@@ -98,14 +103,14 @@ class Member {
     const add = { type: 'add', key: 'k', delta: 1n } as const;
     const rows = encodeRows(Array.from({ length: batch.count ?? 1 }, () => add));
     return this.call((call) => {
-      this.router.senderOf('shop').write({ ...call, batch: { rows, ...batch } });
+      this.router.senderOf(this.keyspace).write({ ...call, batch: { rows, ...batch } });
     }, timeoutMs);
   }
 
   read(): Outcome {
     const rows = encodeRows([{ type: 'get', key: 'k' }]);
     return this.call((call) => {
-      this.router.senderOf('shop').read({ ...call, rows, consistency: 'linearizable' });
+      this.router.senderOf(this.keyspace).read({ ...call, rows, consistency: 'linearizable' });
     });
   }
 
@@ -134,9 +139,13 @@ class Member {
 
   #connect(leader: PeerId): LeaderConnection {
     const open = new Map<Received['failed'], number>();
-    const stream = this.#serviceAt(leader, open);
+    const streams = new Map<string, LeaderStream>();
     return {
-      stream: () => stream,
+      stream: (keyspace) => {
+        const stream = streams.get(keyspace) ?? this.#serviceAt(leader, keyspace, open);
+        streams.set(keyspace, stream);
+        return stream;
+      },
       silentMs: () => this.clock.now() - Math.min(this.clock.now(), ...open.values()),
       close: (message) => {
         this.closedLinks.push(leader);
@@ -148,13 +157,18 @@ class Member {
   }
 
   /** @param open - receives the calls without a result, and when they were sent. */
-  #serviceAt(at: PeerId, open = new Map<Received['failed'], number>()): LeaderStream {
+  #serviceAt(
+    at: PeerId,
+    keyspace: string,
+    open = new Map<Received['failed'], number>(),
+  ): LeaderStream {
     const record =
       <Value>(method: string, valueOf: (sessionId: number) => Value) =>
       ({ succeeded, failed, batch }: Call<Value> & { batch?: WriteBatch }) => {
         open.set(failed, this.clock.now());
         this.received.push({
           at,
+          keyspace,
           method,
           batch,
           succeed: (sessionId = 0) => {
@@ -578,5 +592,88 @@ describe('a ping', () => {
     const member = new Member();
     member.leader = SELF;
     expect(ping(member).result).toBe('succeeded');
+  });
+});
+
+describe('several keyspaces', () => {
+  it.each([A, SELF])('each have their own session and link to %s', async (leader) => {
+    const member = new Member();
+    member.leader = leader;
+    for (const [sessionId, keyspace] of ['shop', 'other'].entries()) {
+      member.keyspace = keyspace;
+      member.write();
+      await member.register(sessionId);
+      const batch = { writeId: { sessionId, sequence: 1 } };
+      expect(member.next('write')).toMatchObject({ at: leader, keyspace, batch });
+    }
+  });
+
+  it('register again in a new lineage, even if they were idle when it began', async () => {
+    const member = await Member.registered();
+    await member.clock.advance(20);
+    member.lineage = 'second';
+    member.keyspace = 'other';
+    member.read();
+    member.next('read').succeed();
+    member.keyspace = 'shop';
+    member.write();
+    await member.register(8);
+    expect(member.next('write').batch?.writeId?.sessionId).toBe(8);
+  });
+
+  it.each([{ operationsMax: 10 }, { bytesMax: 10 * (CALL_BYTES + 15) }])(
+    'get an equal share of %o from one that has taken everything',
+    (limits) => {
+      const member = new Member(limits);
+      const admitted = (keyspace: string): number => {
+        member.keyspace = keyspace;
+        const reads = Array.from({ length: 20 }, () => member.read());
+        return reads.filter(({ result }) => result === undefined).length;
+      };
+      expect([admitted('flood'), admitted('shop')]).toEqual([10, 5]);
+      for (const read of member.received.splice(0, 10)) read.succeed();
+      expect(admitted('flood')).toBe(5);
+    },
+  );
+
+  it('exceed a limit by at most half, however many they are', () => {
+    const member = new Member({ operationsMax: 100 });
+    for (let number = 0; number < KEYSPACES_MAX; number++) {
+      member.keyspace = `k${number}`;
+      for (let count = 0; count < 100; count++) member.read();
+    }
+    expect(member.router.operationsInFlight).toBe(150);
+  });
+
+  it('share the memory of the operations that wait to be merged', () => {
+    const member = new Member({ bytesMax: 100_000 });
+    const operations = Array(100).fill({ type: 'get', key: 'k' });
+    const enqueue = (keyspace: string): Outcome =>
+      member.call((call) => {
+        member.router.senderOf(keyspace).enqueue({ ...call, path: 'linearizable', operations });
+      });
+    const flood = Array.from({ length: 10 }, () => enqueue('flood'));
+    expect(flood.at(-1)?.result).toMatchObject({ reason: 'EBUSY' });
+    expect(enqueue('shop').result).toBeUndefined();
+    for (let number = 0; number < KEYSPACES_MAX; number++) enqueue(`k${number}`);
+    expect(member.router.operationsInFlight).toBe(600);
+  });
+
+  it('do not accumulate idle senders, and a forgotten one still serves until the end', () => {
+    const member = new Member();
+    const { router } = member;
+    const [idle, busy] = [router.senderOf('idle'), router.senderOf('shop')];
+    member.read();
+    for (let number = 0; number < SENDERS_MAX; number++) router.senderOf(`k${number}`);
+    expect([router.senderOf('idle') === idle, router.senderOf('shop') === busy]).toEqual([
+      false,
+      true,
+    ]);
+    const closing = member.call((call) => {
+      idle.closeSession({ ...call, sessionId: 3 });
+    });
+    expect(router.operationsInFlight).toBe(2);
+    router.close();
+    expect(closing.result).toMatchObject({ code: STOPPING.code });
   });
 });
