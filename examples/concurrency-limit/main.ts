@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'atomicraft/client';
 
-const client = connect({ servers: process.env['ATOMIC_CONF'] ?? '127.0.0.1:8300' });
+const client = connect(process.env['ATOMIC_URL'] ?? 'atomicraft://127.0.0.1:8300');
 
 // The key has no TTL of its own, because its end would also forget the jobs that still run.
 const SLOT = { key: 'running:exports', amount: 1n, max: 2n };

@@ -2,46 +2,41 @@
 //
 //	go generate ./...   # requires buf
 //	go run . 127.0.0.1:8300
+//	ATOMIC_URL=atomicraft://shop:PASSWORD@HOST:PORT go run .
 package main
 
 //go:generate buf generate
-//go:generate cp ../../proto/service-config.json .
 
 import (
 	"context"
 	"crypto/rand"
-	_ "embed"
 	"fmt"
 	"log"
 	"os"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"atomicraft.dev/examples/go/connection"
 	atomicv1 "atomicraft.dev/examples/go/gen/atomic/v1"
 )
 
-//go:embed service-config.json
-var serviceConfig string
-
 func main() {
-	if len(os.Args) != 2 {
-		log.Fatal("usage: go run . HOST:PORT")
+	target := os.Getenv("ATOMIC_URL")
+	if len(os.Args) == 2 {
+		target = os.Args[1]
 	}
-	connection, err := grpc.NewClient(os.Args[1],
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultServiceConfig(serviceConfig),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-	)
+	if target == "" {
+		log.Fatal("usage: go run . HOST:PORT, or set ATOMIC_URL")
+	}
+	channel, err := connection.Open(target, grpc.WithDefaultServiceConfig(connection.ServiceConfig))
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer connection.Close()
-	counters := atomicv1.NewAtomicServiceClient(connection)
+	defer channel.Close()
+	counters := atomicv1.NewAtomicServiceClient(channel)
 	ctx := context.Background()
 
 	// The request ID makes the retries of the service config safe. Use a new one for each write.

@@ -3,12 +3,16 @@
 pip install -r requirements.txt
 python -m grpc_tools.protoc -I ../../proto --python_out=. --grpc_python_out=. atomic/v1/atomic.proto
 python main.py 127.0.0.1:8300
+ATOMIC_URL=atomicraft://shop:PASSWORD@HOST:PORT python main.py
 """
 
+import base64
+import os
 import sys
 import uuid
 from datetime import timedelta
 from pathlib import Path
+from urllib.parse import parse_qs, unquote_to_bytes, urlsplit
 
 import grpc
 
@@ -18,33 +22,50 @@ from atomic.v1.atomic_pb2_grpc import AtomicServiceStub
 SERVICE_CONFIG = Path(__file__).parent / "../../proto/service-config.json"
 
 
-def open_channel(address):
+def connect(target):
+    """Returns a channel, and the metadata that every call must carry.
+
+    The target is HOST:PORT, atomicraft://USER:PASSWORD@HOST:PORT, or, with TLS,
+    atomicrafts://USER:PASSWORD@HOST:PORT?ca=FILE.
+    """
+    url = urlsplit(target if "://" in target else f"atomicraft://{target}")
+    if url.scheme not in ("atomicraft", "atomicrafts") or "@" in url.path + url.query + url.fragment:
+        sys.exit("the URL is not valid; use atomicraft://USER:PASSWORD@HOST:PORT, percent-encoded")
+    login, _, address = url.netloc.rpartition("@")
+    encoded = base64.b64encode(unquote_to_bytes(login)).decode()
+    metadata = [("authorization", f"Basic {encoded}")] if login else []
     options = [
         ("grpc.service_config", SERVICE_CONFIG.read_text()),
         # Detect a server that stops responding. grpc.keepalive_timeout_ms has no effect on that.
         ("grpc.keepalive_time_ms", 10_000),
         ("grpc.http2.ping_timeout_ms", 5_000),
     ]
-    return grpc.insecure_channel(address, options)
+    if url.scheme == "atomicraft":
+        return grpc.insecure_channel(address, options), metadata
+    ca = parse_qs(url.query).get("ca")
+    tls = grpc.ssl_channel_credentials(Path(ca[0]).read_bytes() if ca else None)
+    return grpc.secure_channel(address, tls, options), metadata
 
 
-def main(address):
-    with open_channel(address) as channel:
+def main(target):
+    channel, metadata = connect(target)
+    with channel:
         counters = AtomicServiceStub(channel)
 
         # The request ID makes the retries of the service config safe. Use a new one for each write.
-        views = counters.Add(AddRequest(name="page-views", request_id=str(uuid.uuid4())))
-        print("page views:", views.value)
+        request = AddRequest(name="page-views", request_id=str(uuid.uuid4()))
+        print("page views:", counters.Add(request, metadata=metadata).value)
 
         # At most two logins in ten minutes.
         for _ in range(3):
             request = AddRequest(
                 name="logins/monty", max=2, ttl=timedelta(minutes=10), request_id=str(uuid.uuid4())
             )
-            print("login allowed:", counters.Add(request).applied)
+            print("login allowed:", counters.Add(request, metadata=metadata).applied)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit("usage: python main.py HOST:PORT")
-    main(sys.argv[1])
+    target = sys.argv[1] if len(sys.argv) == 2 else os.environ.get("ATOMIC_URL")
+    if not target:
+        sys.exit("usage: python main.py HOST:PORT, or set ATOMIC_URL")
+    main(target)

@@ -1,7 +1,7 @@
 // Charges a user's and a tenant's quota together. A rejected request is charged to neither.
 import { connect } from 'atomicraft/client';
 
-const client = connect({ servers: process.env['ATOMIC_CONF'] ?? '127.0.0.1:8300' });
+const client = connect(process.env['ATOMIC_URL'] ?? 'atomicraft://127.0.0.1:8300');
 
 // Each quota starts again one hour after its first charge.
 const ttlMs = 3_600_000;

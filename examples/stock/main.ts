@@ -1,7 +1,7 @@
 // Stock that cannot be oversold: ten buyers compete for three seats. A second run sells none.
 import { connect } from 'atomicraft/client';
 
-const client = connect({ servers: process.env['ATOMIC_CONF'] ?? '127.0.0.1:8300' });
+const client = connect(process.env['ATOMIC_URL'] ?? 'atomicraft://127.0.0.1:8300');
 const key = 'stock:seats';
 
 // `create` writes only if the key is absent, so every instance can call it when it starts.

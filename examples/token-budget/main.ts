@@ -2,7 +2,7 @@
 // settles the real cost. A request that fails or dies is charged nothing.
 import { connect } from 'atomicraft/client';
 
-const client = connect({ servers: process.env['ATOMIC_CONF'] ?? '127.0.0.1:8300' });
+const client = connect(process.env['ATOMIC_URL'] ?? 'atomicraft://127.0.0.1:8300');
 
 const ESTIMATE = 4_000n;
 // The month is part of each key, so the TTL only removes old keys.

@@ -23,7 +23,8 @@ export const FIRST_OUTPUTS = {
 export const SHARED_LIMIT = [200, 200, 200, 200, 200, 429, 429, 429];
 
 function environmentOf(conf: string): NodeJS.ProcessEnv {
-  return { ...process.env, NODE_OPTIONS: '', NODE_NO_WARNINGS: '1', ATOMIC_CONF: conf, PORT: '0' };
+  const ATOMIC_URL = `atomicraft://${conf}`;
+  return { ...process.env, NODE_OPTIONS: '', NODE_NO_WARNINGS: '1', ATOMIC_URL, PORT: '0' };
 }
 
 /** Runs a recipe against the servers in `conf` and returns its output. */

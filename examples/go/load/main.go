@@ -7,12 +7,10 @@
 // total equals the number of calls. Use it to check a load balancer while servers are restarted.
 package main
 
-//go:generate cp ../../../proto/service-config.json .
-
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	_ "embed"
 	"encoding/json"
 	"flag"
 	"log"
@@ -23,17 +21,13 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/keepalive"
 
+	"atomicraft.dev/examples/go/connection"
 	atomicv1 "atomicraft.dev/examples/go/gen/atomic/v1"
 )
 
-//go:embed service-config.json
-var serviceConfig string
-
 var (
-	address    = flag.String("address", "127.0.0.1:8300", "a member or a load balancer")
+	address    = flag.String("address", "", "a member or a load balancer (default $ATOMIC_URL, or 127.0.0.1:8300)")
 	name       = flag.String("name", "load/go", "the counter, which nothing else may write")
 	callers    = flag.Int("callers", 8, "concurrent calls")
 	pause      = flag.Duration("pause", 10*time.Millisecond, "pause between the calls of one caller")
@@ -85,18 +79,16 @@ func main() {
 }
 
 func connect(withServiceConfig bool) atomicv1.AtomicServiceClient {
-	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-	}
+	var options []grpc.DialOption
 	if withServiceConfig {
-		options = append(options, grpc.WithDefaultServiceConfig(serviceConfig))
+		options = append(options, grpc.WithDefaultServiceConfig(connection.ServiceConfig))
 	}
-	connection, err := grpc.NewClient(*address, options...)
+	target := cmp.Or(*address, os.Getenv("ATOMIC_URL"), "127.0.0.1:8300")
+	channel, err := connection.Open(target, options...)
 	if err != nil {
 		log.Fatal(err)
 	}
-	return atomicv1.NewAtomicServiceClient(connection)
+	return atomicv1.NewAtomicServiceClient(channel)
 }
 
 func add(counters atomicv1.AtomicServiceClient) error {
