@@ -29,8 +29,8 @@ import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../../proto/session/retry.ts';
 import { AddressBook } from '../routing/address-book.ts';
-import { leadsToMember } from '../routing/member-check.ts';
 import { leaderAmong } from './leader-reports.ts';
+import { leadsToMember } from './member-check.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 export type MembershipClientOptions = AccessOptions & {

@@ -156,6 +156,7 @@ export class ServerLink implements Disposable {
       },
       onEnd: (failure) => {
         this.#streams.delete(open);
+        this.#options.finder.recordStreamEnd(address, failure);
         if (stream.operations > 0 || !stream.isRetired) this.leave(stream);
         sender.wake();
         return failure;

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { Failure } from '../../proto/counters/failure.ts';
 import type { GroupAccess } from './server-query.ts';
-import { clientFailure } from '../errors/failure.ts';
+import { clientFailure, errorOf } from '../errors/failure.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import { ServerQueries, type QueryResult, type Server } from './server-query.ts';
 
@@ -71,6 +71,14 @@ export class ServerFinder implements Disposable {
       if (until <= now) this.#suspectedUntil.delete(one);
     }
     this.#suspectedUntil.set(address, now + SUSPICION_MS);
+  }
+
+  /** Records why a stream has ended, so that a server that denied it is not called again at once. */
+  recordStreamEnd(address: string, failure: Failure): void {
+    if (failure.code !== 'denied') return;
+    const { code, message } = errorOf(failure);
+    if (code !== 'unauthenticated' && code !== 'permissionDenied') return;
+    this.#queries.recordDenial(address, { type: 'denied', code, message });
   }
 
   /** Returns a server, or undefined if `signal` aborts first. */

@@ -9,7 +9,6 @@ import type { Credentials } from '../connection/credentials.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { addressOf, type AddressBook } from './address-book.ts';
 import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
-import { leadsToMember } from './member-check.ts';
 
 /** What a client needs to call the servers of its group. */
 export type GroupAccess = {
@@ -38,7 +37,7 @@ export type QueryResult =
   | { readonly type: 'unusable' };
 
 /** The server does not accept this client's credentials. */
-type Denial = {
+export type Denial = {
   readonly type: 'denied';
   readonly code: 'unauthenticated' | 'permissionDenied';
   readonly message: string;
@@ -92,6 +91,11 @@ export class ServerQueries implements Disposable {
     return query;
   }
 
+  /** Makes `denial` the result of the address for a while, and returns it. */
+  recordDenial(address: string, denial: Denial): QueryResult {
+    return this.#pause(address, denial, DENIAL_PAUSE_MS);
+  }
+
   [Symbol.dispose](): void {
     this.#closed.abort();
   }
@@ -100,34 +104,27 @@ export class ServerQueries implements Disposable {
     const paused = this.#pausedResult(address);
     if (paused !== undefined) return paused;
     const isGiven = this.#addresses.isGiven(address);
-    if (!isGiven && !(await this.#mayCall(address))) return this.#avoid(address);
+    if (!isGiven && !(await this.#isReachable(address))) return this.#avoid(address);
     if (this.#closed.signal.aborted) return UNUSABLE;
     const checkOrigin = this.#access.guard.beginCall(address);
-    const reply = await this.#getLeader(address);
+    const reply = await this.#getLeader(address, isGiven);
     // The guard must not learn a lineage from a server of another group.
     if (!isGiven && !this.#isMember(address, reply)) return this.#avoid(address);
     const mismatch = reply.metadata && checkOrigin(reply.metadata);
     return mismatch === undefined ? this.#resultOf(address, reply) : { type: 'mismatch', mismatch };
   }
 
-  /** Returns whether an advertised address is reachable, and may receive the credentials. */
-  async #mayCall(address: string): Promise<boolean> {
-    const { group, pool, credentials } = this.#access;
+  async #isReachable(address: string): Promise<boolean> {
     const { signal } = this.#closed;
-    const limits = { timeoutMs: QUERY_TIMEOUT_MS, signal };
-    const isReachable =
-      pool.isConnected(address) || (!signal.aborted && (await acceptsConnections(address, limits)));
-    if (!isReachable || signal.aborted) return false;
-    if (!credentials.isConfidential) return true;
-    return leadsToMember(address, { group, pool, addresses: this.#addresses, ...limits });
+    if (this.#access.pool.isConnected(address)) return true;
+    return !signal.aborted && acceptsConnections(address, { timeoutMs: QUERY_TIMEOUT_MS, signal });
   }
 
   #isMember(address: string, { error, metadata }: Reply): boolean {
     if (metadata !== undefined)
       return this.#addresses.identifies(address, reportedOrigin(metadata));
-    // The query has failed. A denial counts only if `leadsToMember` has shown who sent it.
-    const isDenied = error !== null && error.code in DENIAL_CODES;
-    return !isDenied || this.#access.credentials.isConfidential;
+    // The query has failed, which is harmless unless a denial by an unknown server ends the search.
+    return error === null || !(error.code in DENIAL_CODES);
   }
 
   #avoid(address: string): QueryResult {
@@ -146,7 +143,8 @@ export class ServerQueries implements Disposable {
     return this.#paused.get(address)?.result;
   }
 
-  #getLeader(address: string): Promise<Reply> {
+  /** An advertised address gets no credentials before this query has shown where it leads. */
+  #getLeader(address: string, isGiven: boolean): Promise<Reply> {
     const { group, pool, credentials } = this.#access;
     const { signal } = this.#closed;
     return new Promise((resolve) => {
@@ -155,7 +153,7 @@ export class ServerQueries implements Disposable {
         .to(address)
         .cli.getLeader(
           { groupId: group },
-          credentials.addTo(new Metadata()),
+          isGiven ? credentials.addTo(new Metadata()) : new Metadata(),
           { deadline: Date.now() + QUERY_TIMEOUT_MS },
           (error, response?: GetLeaderResponse) => {
             signal.removeEventListener('abort', cancel);
@@ -178,8 +176,7 @@ export class ServerQueries implements Disposable {
       const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
       const message = `${address}${noConnectionText(error) ?? `: ${error.details}`}`;
       const code = DENIAL_CODES[error.code];
-      if (code !== undefined)
-        return this.#pause(address, { type: 'denied', code, message }, DENIAL_PAUSE_MS);
+      if (code !== undefined) return this.recordDenial(address, { type: 'denied', code, message });
       if (error.code === status.NOT_FOUND) return { type: 'notFound', message };
       return { type: isSilent ? 'silent' : 'rejected', message };
     }

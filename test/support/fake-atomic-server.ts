@@ -74,9 +74,9 @@ export class FakeAtomicServer implements AsyncDisposable {
   /** Incarnations that GetLeader reports, by peer ID. That of a fake server is its address. */
   readonly incarnations = new Map<string, string>();
   backup: readonly BackupResponse[] = [];
-  /** The `authorization` metadata of every GetLeader, GetOrigin, admin and Session call. */
+  /** The `authorization` metadata of every GetLeader, admin and Session call. */
   readonly authorizations: { readonly method: string; readonly value: string | undefined }[] = [];
-  /** If set, the server ends new GetLeader and Session calls with this status. */
+  /** If set, the server ends new Session streams with this status. */
   denial: status | undefined;
   sessionsOpened = 0;
   leaderQueries = 0;
@@ -171,18 +171,9 @@ export class FakeAtomicServer implements AsyncDisposable {
     const admin = ADMIN_METHODS.map((method) => [method, this.#admin(method)] as const);
     const services: UntypedServiceImplementation = {
       ...Object.fromEntries<handleUnaryCall<unknown, unknown>>(admin),
-      getOrigin: (call: CallWithMetadata, done: sendUnaryData<object>) => {
-        this.#record('getOrigin', call);
-        this.#sendOrigin(call);
-        done(null, {});
-      },
       getLeader: (call: CallWithMetadata, done: sendUnaryData<GetLeaderResponse>) => {
         this.#record('getLeader', call);
         this.leaderQueries += 1;
-        if (this.denial !== undefined) {
-          done({ code: this.denial, details: DENIAL_TEXT });
-          return;
-        }
         this.#sendOrigin(call);
         const leaderId = this.leader();
         const members = [...this.peers()];

@@ -175,7 +175,7 @@ describe('the client', () => {
   it('does not keep a process alive for a reservation that it renews', async () => {
     const code = `
       import { connect } from './client/index.ts';
-      const client = connect({ servers: process.env.ATOMIC_CONF, timeoutMs: 60_000 });
+      const client = connect({ timeoutMs: 60_000 });
       const holds = [{ key: 'forgotten', amount: 1, max: 1 }];
       console.log((await client.reserve(holds, { ttlMs: ${HOUR_MS}, renew: true })).applied);`;
     const command = [process.execPath, '--input-type=module', '--eval', code] as const;

@@ -25,7 +25,7 @@ export const ELECTION_TIMEOUT_MS_MIN = 20;
 export type CliServiceOptions = {
   /** Returns all nodes of a group in this process. */
   readonly findNodes: (group: string) => readonly AdministeredNode[];
-  /** Rejects every call except GetLeader and GetOrigin with EACCES (braft disable_cli). */
+  /** Rejects every call except GetLeader with EACCES (braft disable_cli). */
   readonly disabled: boolean;
   readonly version: string;
   readonly logger: Logger;
@@ -36,7 +36,7 @@ export type CliServiceOptions = {
   readonly joinFresh?: (group: string, old: Incarnation) => Promise<void>;
   /** Returns the current state hash of the group's only node. */
   readonly stateHash?: (group: string) => StateHashAt | undefined;
-  /** Returns the origin metadata to send with GetLeader, GetOrigin and ListPeers responses. */
+  /** Returns the origin metadata to send with GetLeader and ListPeers responses. */
   readonly origin?: (group: string) => Metadata | undefined;
   /**
    * Shuts the server down gracefully so that it can be restarted. If absent, the client must
@@ -80,10 +80,6 @@ export function cliService(options: CliServiceOptions) {
       unaryHandler(options.logger, (request: wire.GetLeaderRequest) =>
         knownLeader(options, request),
       ),
-    ),
-    getOrigin: withOrigin(
-      options,
-      unaryHandler<wire.GetOriginRequest, wire.GetOriginResponse>(options.logger, () => ({})),
     ),
   };
 }

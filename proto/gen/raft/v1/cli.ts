@@ -120,13 +120,6 @@ export interface GetLeaderResponse {
   incarnations: string[];
 }
 
-export interface GetOriginRequest {
-  groupId: string;
-}
-
-export interface GetOriginResponse {
-}
-
 export interface TransferLeaderRequest {
   groupId: string;
   leaderId: string;
@@ -1402,104 +1395,6 @@ export const GetLeaderResponse: MessageFns<GetLeaderResponse> = {
     message.leaderId = object.leaderId ?? "";
     message.members = object.members?.map((e) => e) || [];
     message.incarnations = object.incarnations?.map((e) => e) || [];
-    return message;
-  },
-};
-
-function createBaseGetOriginRequest(): GetOriginRequest {
-  return { groupId: "" };
-}
-
-export const GetOriginRequest: MessageFns<GetOriginRequest> = {
-  encode(message: GetOriginRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.groupId !== "") {
-      writer.uint32(10).string(message.groupId);
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): GetOriginRequest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseGetOriginRequest();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.groupId = reader.string();
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-
-  create(base?: DeepPartial<GetOriginRequest>): GetOriginRequest {
-    return GetOriginRequest.fromPartial(base ?? {});
-  },
-  fromPartial(object: DeepPartial<GetOriginRequest>): GetOriginRequest {
-    const message = createBaseGetOriginRequest();
-    message.groupId = object.groupId ?? "";
-    return message;
-  },
-};
-
-function createBaseGetOriginResponse(): GetOriginResponse {
-  return {};
-}
-
-export const GetOriginResponse: MessageFns<GetOriginResponse> = {
-  encode(_: GetOriginResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): GetOriginResponse {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseGetOriginResponse();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-
-  create(base?: DeepPartial<GetOriginResponse>): GetOriginResponse {
-    return GetOriginResponse.fromPartial(base ?? {});
-  },
-  fromPartial(_: DeepPartial<GetOriginResponse>): GetOriginResponse {
-    const message = createBaseGetOriginResponse();
     return message;
   },
 };
@@ -4931,19 +4826,6 @@ export const CliServiceService = {
     responseSerialize: (value: GetLeaderResponse): Buffer => Buffer.from(GetLeaderResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetLeaderResponse => GetLeaderResponse.decode(value),
   },
-  /**
-   * Reports the server's origin in the response metadata, such as `atomic-incarnation`. It needs no
-   * credentials, so that a client can check an advertised address before it sends them there.
-   */
-  getOrigin: {
-    path: "/raft.v1.CliService/GetOrigin" as const,
-    requestStream: false as const,
-    responseStream: false as const,
-    requestSerialize: (value: GetOriginRequest): Buffer => Buffer.from(GetOriginRequest.encode(value).finish()),
-    requestDeserialize: (value: Buffer): GetOriginRequest => GetOriginRequest.decode(value),
-    responseSerialize: (value: GetOriginResponse): Buffer => Buffer.from(GetOriginResponse.encode(value).finish()),
-    responseDeserialize: (value: Buffer): GetOriginResponse => GetOriginResponse.decode(value),
-  },
   /** Returns when the transfer has started. It may still time out. */
   transferLeader: {
     path: "/raft.v1.CliService/TransferLeader" as const,
@@ -5141,11 +5023,6 @@ export interface CliServiceServer extends UntypedServiceImplementation {
   resetPeer: handleUnaryCall<ResetPeerRequest, ResetPeerResponse>;
   snapshot: handleUnaryCall<SnapshotRequest, SnapshotResponse>;
   getLeader: handleUnaryCall<GetLeaderRequest, GetLeaderResponse>;
-  /**
-   * Reports the server's origin in the response metadata, such as `atomic-incarnation`. It needs no
-   * credentials, so that a client can check an advertised address before it sends them there.
-   */
-  getOrigin: handleUnaryCall<GetOriginRequest, GetOriginResponse>;
   /** Returns when the transfer has started. It may still time out. */
   transferLeader: handleUnaryCall<TransferLeaderRequest, TransferLeaderResponse>;
   /** Returns the members, as the leader knows them. */
@@ -5283,25 +5160,6 @@ export interface CliServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetLeaderResponse) => void,
-  ): ClientUnaryCall;
-  /**
-   * Reports the server's origin in the response metadata, such as `atomic-incarnation`. It needs no
-   * credentials, so that a client can check an advertised address before it sends them there.
-   */
-  getOrigin(
-    request: GetOriginRequest,
-    callback: (error: ServiceError | null, response: GetOriginResponse) => void,
-  ): ClientUnaryCall;
-  getOrigin(
-    request: GetOriginRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: GetOriginResponse) => void,
-  ): ClientUnaryCall;
-  getOrigin(
-    request: GetOriginRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: GetOriginResponse) => void,
   ): ClientUnaryCall;
   /** Returns when the transfer has started. It may still time out. */
   transferLeader(

@@ -50,12 +50,7 @@ export const METHOD_RULES = {
       },
     }),
   // Clients need GetLeader and ListPeers to find the leader.
-  cli: rules(ADMIN, {
-    getLeader: CLIENT,
-    getOrigin: CLIENT,
-    listPeers: CLIENT,
-    getStatus: ADMIN_QUERY,
-  }),
+  cli: rules(ADMIN, { getLeader: CLIENT, listPeers: CLIENT, getStatus: ADMIN_QUERY }),
   monitoring: rules(ADMIN_QUERY),
   maintenance: rules(ADMIN_QUERY, { backup: ADMIN, deleteKeyspace: ADMIN }),
   raft: rules(PEER, { streamFrames: PEER_STREAM }),

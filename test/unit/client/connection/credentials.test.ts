@@ -55,10 +55,9 @@ describe('the credentials', () => {
     const { leader, follower } = await followerAndLeader();
     const client = clientOf(follower);
     await until(async () => (await client.add('a')).applied && client.server === leader.address);
-    expect(leader.authorizations.slice(0, 2)).toEqual([
-      { method: 'getOrigin', value: undefined },
-      { method: 'getLeader', value: AUTHORIZATION },
-    ]);
+    await client.add('a');
+    expect(leader.authorizations[0]).toEqual({ method: 'getLeader', value: undefined });
+    expect(leader.authorizations).toContainEqual({ method: 'session', value: AUTHORIZATION });
   });
 
   it('are not sent to an advertised address that leads to another server', async () => {
@@ -76,13 +75,17 @@ describe('a denial', () => {
     const server = await serve();
     server.denial = status.UNAUTHENTICATED;
     const client = clientOf({ address: `127.0.0.1:${nextPort()}` }, server);
-    expect(await errorOf(client.get('a'))).toMatchObject({ code: 'unauthenticated' });
+    for (const key of ['first', 'second']) {
+      expect(await errorOf(client.get(key))).toMatchObject({ code: 'unauthenticated' });
+    }
   });
 
-  it('does not fail a call that another member accepts', async () => {
+  it('makes the client try another member', async () => {
     const [behind, current] = [await serve(), await serve()];
     behind.denial = status.UNAUTHENTICATED;
-    expect(await clientOf(behind, current).add('a')).toMatchObject({ value: 1n });
+    const client = clientOf(behind, current);
+    await client.get('a').catch(() => undefined);
+    expect(await client.add('a')).toMatchObject({ value: 1n });
   });
 
   it('is not requested again for each call, and ends when the server accepts the user', async () => {
@@ -91,7 +94,8 @@ describe('a denial', () => {
     const client = clientOf(server);
     const calls = 10;
     for (let call = 0; call < calls; call++) await errorOf(client.get('a'));
-    expect(server.leaderQueries).toBeLessThan(calls);
+    const streams = server.authorizations.filter(({ method }) => method === 'session');
+    expect(streams.length).toBeLessThan(calls);
     server.denial = undefined;
     await until(() =>
       client.get('a').then(
@@ -105,12 +109,8 @@ describe('a denial', () => {
     [status.UNAUTHENTICATED, 'unauthenticated'],
     [status.PERMISSION_DENIED, 'permissionDenied'],
   ])('of a new stream with the status %i is %s', async (denial, code) => {
-    const server: FakeAtomicServer = await serve({
-      leader: () => {
-        server.denial = denial;
-        return server.peerId;
-      },
-    });
+    const server = await serve();
+    server.denial = denial;
     expect(await errorOf(clientOf(server).add('a'))).toMatchObject({
       code,
       outcome: 'notProposed',

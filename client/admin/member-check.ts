@@ -1,14 +1,13 @@
 import { Metadata } from '@grpc/grpc-js';
 import { hasOrigin, reportedOrigin } from '../../proto/grpc/call-metadata.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
-import type { AddressBook } from './address-book.ts';
+import type { AddressBook } from '../routing/address-book.ts';
 
-export type MemberCheck = {
+type MemberCheck = {
   readonly group: string;
   readonly pool: ConnectionPool;
   readonly addresses: AddressBook;
   readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
 };
 
 /**
@@ -16,20 +15,15 @@ export type MemberCheck = {
  * credentials, so that a client can check an address before it sends them there.
  */
 export function leadsToMember(address: string, check: MemberCheck): Promise<boolean> {
-  const { group, pool, addresses, timeoutMs, signal } = check;
+  const { group, pool, addresses, timeoutMs } = check;
   return new Promise((resolve) => {
     let headers = new Metadata();
     const deadline = Date.now() + timeoutMs;
     const call = pool
       .to(address)
-      .cli.getOrigin({ groupId: group }, new Metadata(), { deadline }, () => {
-        signal?.removeEventListener('abort', cancel);
+      .cli.getLeader({ groupId: group }, new Metadata(), { deadline }, () => {
         resolve(hasOrigin(headers) && addresses.identifies(address, reportedOrigin(headers)));
       });
-    const cancel = (): void => {
-      call.cancel();
-    };
-    signal?.addEventListener('abort', cancel);
     call.on('metadata', (metadata: Metadata) => {
       headers = metadata;
     });
