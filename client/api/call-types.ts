@@ -10,8 +10,8 @@ export type { ThrottleResult } from '../../proto/counters/operations/throttle.ts
 export type { Hold } from '../../proto/counters/reservations.ts';
 
 /**
- * A counter's name (1 to 512 bytes of UTF-8) or its numeric ID. There is one key space: `'7'` and
- * `7n` are the same counter.
+ * A counter's name (1 to 512 bytes of UTF-8) or its numeric ID. `'7'` and `7n` are the same
+ * counter.
  */
 export type Key = string | bigint;
 
