@@ -13,7 +13,7 @@ import { connectToLeader, type PeerAccess } from './ports/grpc/counters/leader-c
 import type { Proposal } from './atomic/proposal.ts';
 import { NEWEST_FORMAT } from './atomic/service/format-check.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
-import type { Settings } from './atomic/state/settings.ts';
+import type { MemberSettings } from './atomic/state/settings.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
 import { SnapshotFormatError } from './atomic/snapshot/format.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
@@ -59,7 +59,7 @@ export type GroupServer = {
   readonly availability: Availability;
   readonly leadershipTransfer: LeadershipTransfer;
   readonly activity: ActivityLog;
-  readonly desiredSettings: Settings;
+  readonly desiredSettings: MemberSettings;
   readonly clockSkews: ClockSkews;
   readonly scripts: ScriptCaches;
   /** Shared with the node, which lists them in its status. */

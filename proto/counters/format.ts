@@ -1,2 +1,2 @@
-/** The first format version of the counters' data. Development builds used 1 to 3. */
-export const FIRST_FORMAT = 4;
+/** The first format version of the counters' data. Development builds used 1 to 4. */
+export const FIRST_FORMAT = 5;

@@ -9,7 +9,7 @@ export const DONE = 1;
 export const NOT_APPLIED = 2;
 /** The sum does not fit in an int64. */
 export const OVERFLOW = 3;
-/** The key is new and does not fit in the memory budget. */
+/** The key is new and does not fit in its keyspace's memory. */
 export const MEMORY_FULL = 4;
 /** Another operation of the transaction failed. */
 export const CANCELLED = 5;
@@ -31,6 +31,8 @@ export const SEQUENCE_REUSED = 9;
 export const WINDOW_EXCEEDED = 10;
 /** A key may hold amounts of expired reservations that have not been returned yet. */
 export const RELEASE_PENDING = 12;
+/** The keyspace is new, and the group already has the most keyspaces. */
+export const KEYSPACES_FULL = 13;
 
 /** Values of the `ttls` column that are not a remaining time. They are those of Redis's PTTL. */
 export const NO_TTL = -1;

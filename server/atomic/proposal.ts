@@ -1,3 +1,4 @@
+import type { RegistrationResult } from './state/atomic-state.ts';
 import type { Results } from './state/results.ts';
 
 /**
@@ -13,6 +14,8 @@ export type Proposal = {
   executed?: number;
   /** Set by a tick: the number of expired keys and request IDs that it removed. */
   reclaimed?: number;
-  /** Set by a registration: whether another session already had its ID. */
-  isRejected?: boolean;
+  /** Set by the registration of a session. */
+  registration?: RegistrationResult;
+  /** Set by the deletion of a keyspace. */
+  existed?: boolean;
 };

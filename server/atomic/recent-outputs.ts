@@ -1,10 +1,11 @@
 import type { WriteId } from '../../proto/counters/write-id.ts';
+import type { EvaluatedWrites } from './state/command.ts';
 
 /** A member has few batches pending, so only the sessions of stopped members reach these limits. */
 const BATCHES_MAX = 256;
 const BYTES_MAX = 8 << 20;
 
-type Entry = { readonly writeId: WriteId; readonly outputs: Uint8Array };
+type Entry = Omit<EvaluatedWrites, 'rows'>;
 
 /**
  * The outputs of applied procedures whose batches may still be resent. Every member takes them from
@@ -16,12 +17,14 @@ export class RecentOutputs {
   #entries: Entry[] = [];
 
   /** Stores a copy of a batch's packed outputs, and drops those that its sender has received. */
-  add(writeId: WriteId, outputs: Uint8Array): void {
+  add({ keyspace, writeId, outputs }: Entry): void {
     const entries = this.#entries.filter(
-      ({ writeId: { sessionId, sequence } }) =>
-        sessionId !== writeId.sessionId || sequence >= writeId.lowestPending,
+      (entry) =>
+        entry.keyspace !== keyspace ||
+        entry.writeId.sessionId !== writeId.sessionId ||
+        entry.writeId.sequence >= writeId.lowestPending,
     );
-    entries.push({ writeId, outputs: new Uint8Array(outputs) });
+    entries.push({ keyspace, writeId, outputs: new Uint8Array(outputs) });
     let bytes = entries.reduce((sum, entry) => sum + entry.outputs.length, 0);
     while (bytes > BYTES_MAX || entries.length > BATCHES_MAX) {
       bytes -= entries.shift()?.outputs.length ?? 0;
@@ -29,9 +32,12 @@ export class RecentOutputs {
     this.#entries = entries;
   }
 
-  get({ sessionId, sequence }: WriteId): Uint8Array | undefined {
+  get(keyspace: string, { sessionId, sequence }: WriteId): Uint8Array | undefined {
     return this.#entries.find(
-      ({ writeId }) => writeId.sessionId === sessionId && writeId.sequence === sequence,
+      (entry) =>
+        entry.keyspace === keyspace &&
+        entry.writeId.sessionId === sessionId &&
+        entry.writeId.sequence === sequence,
     )?.outputs;
   }
 }

@@ -246,8 +246,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   get #isSlowToConfigure(): boolean {
-    const { settings, counters } = this.#state;
-    return settings === undefined && counters.size > REHASH_AT_ONCE_MAX;
+    return this.#state.settings === undefined && this.#state.usage().keys > REHASH_AT_ONCE_MAX;
   }
 
   /** Decodes the current entry. If it cannot be applied, stops the node and returns undefined. */
@@ -313,7 +312,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         this.#register(command, index, proposal);
         break;
       case 'closeSession':
-        state.sessions.close(command.sessionId);
+        state.keyspaces.view(command.keyspace).sessions.close(command.sessionId);
+        break;
+      case 'deleteKeyspace':
+        this.#deleteKeyspace(command.keyspace, proposal);
         break;
     }
     if (state.timeMs < timeMs) fail(`entry ${index} set the time ${timeMs} to ${state.timeMs}`);
@@ -322,8 +324,13 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   #register(command: CommandOf<'registerSession'>, index: number, proposal?: Proposal): void {
-    const isRegistered = this.#state.sessions.register(command, index);
-    if (proposal !== undefined) proposal.isRejected = !isRegistered;
+    const result = this.#state.register(command.keyspace, command, index);
+    if (proposal !== undefined) proposal.registration = result;
+  }
+
+  #deleteKeyspace(name: string, proposal: Proposal | undefined): void {
+    const existed = this.#state.keyspaces.delete(name);
+    if (proposal !== undefined) proposal.existed = existed;
   }
 
   #applyVerdict(verdict: CommandOf<'verdict'>, verdictIndex: number): string | undefined {
@@ -333,7 +340,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   #applyTick({ stampMs, sweep }: CommandOf<'tick'>, proposal: Proposal | undefined): void {
     this.#state.applyStamp(stampMs);
-    const reclaimed = this.#state.sweep(sweep);
+    const reclaimed = this.#state.keyspaces.sweep(sweep);
     if (proposal !== undefined) proposal.reclaimed = reclaimed;
   }
 
@@ -351,10 +358,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       return;
     }
     for (const [at, batch] of batches.entries()) {
-      const written = executeEvaluated(this.#state, { batch, index, results, at });
+      const written = executeEvaluated(this.#state.keyspaces, { batch, index, results, at });
       if (written === undefined) return;
       if (proposal !== undefined) proposal.executed = at + 1;
-      this.outputs.add(batch.writeId, batch.outputs);
+      this.outputs.add(batch);
       this.#appliedOperations += batch.rows.count;
       if (this.#logAppliedTask)
         logWrites(this.#logger, { batches: [batch], index, results: written });

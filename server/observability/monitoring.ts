@@ -140,7 +140,7 @@ function activityOf(
     memoryBytes: process.memoryUsage.rss(),
     httpAddress: statusPageAddress(options),
     appliedOperations: stateMachine.appliedOperations,
-    counters: stateMachine.state.counters.size,
+    counters: stateMachine.state.usage().keys,
     keyBytes: stateMachine.state.usage().keyBytes,
     memoryBudgetBytes: stateMachine.state.settings?.memoryBudgetBytes ?? 0,
     samples: activity.samples(samplesMax),

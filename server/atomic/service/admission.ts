@@ -5,9 +5,10 @@ import {
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
+import { KEYSPACE_NAME_BYTES_MAX } from '../../../proto/model/keyspace.ts';
 
-/** The most that an entry's header and a batch's header with a write ID and a fingerprint take together. */
-const BATCH_HEADER_BYTES = 51;
+/** The most that an entry's header and a batch's header, with all but a request ID, take together. */
+const BATCH_HEADER_BYTES = 52 + KEYSPACE_NAME_BYTES_MAX;
 
 /** The capacity that a write holds until it completes. */
 export type AdmittedLoad = { readonly operations: number; readonly bytes: number };
@@ -24,9 +25,9 @@ export type ServiceLimits = {
   readonly inFlightOperationsMax: number;
   /** Bytes of writes admitted and not yet completed. */
   readonly inFlightBytesMax: number;
-  /** Sessions of clients. A further one evicts the least recently used. */
+  /** Sessions of clients in one keyspace. A further one evicts the least recently used. */
   readonly clientSessionsMax: number;
-  /** Sessions of members, including those that stopped processes have left behind. */
+  /** Sessions of members in one keyspace, including those that stopped processes have left. */
   readonly memberSessionsMax: number;
 };
 

@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os';
 import process from 'node:process';
-import type { Settings } from '../state/settings.ts';
+import type { MemberSettings, Settings } from '../state/settings.ts';
 
 export const MIB = 1 << 20;
 const SECOND_MS = 1_000;
@@ -31,6 +31,7 @@ export const DEFAULT_SETTINGS: Settings = {
   memoryBudgetBytes: 1024 * MIB,
   requestWindowMs: 120 * SECOND_MS,
   requestBytesMax: 256 * MIB,
+  keyspaceLimits: new Map(),
 };
 
 /** Returns the container's memory limit in bytes, or half of the machine's memory without one. */
@@ -43,7 +44,7 @@ export function memoryLimitBytes(): number {
 export function desiredSettings(
   flags: SettingsFlags,
   server: { readonly memoryBytes: number; readonly groups: number },
-): Settings {
+): MemberSettings {
   const shareBytes = (server.memoryBytes - RESERVE_BYTES) / server.groups;
   const derivedMib = Math.floor(shareBytes / MEMORY_PER_BUDGET_BYTE / MIB);
   const memoryBudgetBytes = (flags.memoryBudgetMib || Math.max(BUDGET_MIB_MIN, derivedMib)) * MIB;

@@ -7,7 +7,7 @@ import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { Counters } from '../state/counters.ts';
-import type { KeyVersions } from '../state/key-versions.ts';
+import { KeyVersions } from '../state/key-versions.ts';
 import { dueReservations } from '../state/reservations.ts';
 import { Results } from '../state/results.ts';
 import { TableOverlay } from '../state/table-overlay.ts';
@@ -38,13 +38,13 @@ export class ReleasePending extends Error {
 }
 
 /**
- * The counters at one instant, with changes that are not in the log yet. It is valid only within
+ * The counters of one keyspace at one instant, with changes that are not in the log yet. It is valid only within
  * the event loop turn that created it.
  */
 export class Draft implements DraftTime {
   readonly timeMs: number;
   readonly wallTimeMs: number;
-  /** Whether an operation has exceeded the memory budget. */
+  /** Whether an operation has exceeded the keyspace's quota. */
   wasFull = false;
   /** Whether `ReleasePending` was thrown. */
   wasBlocked = false;
@@ -56,18 +56,23 @@ export class Draft implements DraftTime {
   readonly #writes: Write[] = [];
   #results = new Results(1);
 
-  constructor(state: Pick<AtomicState, 'counters' | 'settings' | 'timeMs'>, time: DraftTime) {
+  constructor(state: Pick<AtomicState, 'keyspaces' | 'timeMs'>, name: string, time: DraftTime) {
     const { timeMs, wallTimeMs } = time;
-    const { table, reservationTable, versions } = state.counters;
+    const { keyspaces } = state;
+    const keyspace = keyspaces.view(name);
+    const { table, reservationTable, versions } = keyspace.counters;
+    KeyVersions.limit(keyspaces.all.map(({ counters }) => counters.versions));
     this.timeMs = timeMs;
     this.wallTimeMs = wallTimeMs;
     this.#appliedTimeMs = state.timeMs;
     this.#versions = versions;
     const counters = new TableOverlay(table, timeMs);
     const reservations = new TableOverlay(reservationTable, timeMs);
-    this.#counters = new Counters({ counters, reservations }, { timeMs, settings: state.settings });
+    const quota = keyspaces.refreshQuota(keyspace);
+    this.#counters = new Counters({ counters, reservations }, { timeMs, quota });
     // The stamp of the round's entry will end the same reservations.
-    const { records, isComplete } = dueReservations(reservationTable, timeMs);
+    const holdsMax = keyspaces.holdsMaxAt(timeMs);
+    const { records, isComplete } = dueReservations(reservationTable, timeMs, holdsMax);
     if (isComplete) this.#counters.expireReservations(records);
     counters.forgetLookups();
     reservations.forgetLookups();

@@ -3,7 +3,6 @@ import { DEFERRED, packParts, unpackParts } from '../../../proto/counters/proced
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { EvaluateCall } from '../../../proto/counters/service.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { Load } from '../../../proto/session/lane.ts';
 import type { Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
@@ -83,8 +82,8 @@ export class Evaluations {
   }
 
   /** Queues an admitted call. */
-  add(call: EvaluateCall, load: AdmittedLoad): void {
-    this.#waiting.push(new PendingWrite(call, load, this.#deps));
+  add(keyspace: string, call: EvaluateCall, load: AdmittedLoad): void {
+    this.#waiting.push(new PendingWrite(keyspace, call, load, this.#deps));
   }
 
   /**
@@ -95,16 +94,17 @@ export class Evaluations {
     const { stateMachine, groupClock, clock, leader } = this.#deps;
     const term = stateMachine.leaderTerm;
     const candidates = this.#takeCandidates();
-    if (term === undefined || candidates.length === 0) {
+    const keyspace = candidates[0]?.keyspace;
+    if (term === undefined || keyspace === undefined) {
       for (const pending of candidates) pending.fail(notLeader(leader()));
       return undefined;
     }
     const startedAt = clock.now();
-    const draft = new Draft(stateMachine.state, {
+    const draft = new Draft(stateMachine.state, keyspace, {
       wallTimeMs: Date.now(),
       timeMs: groupClock.now(),
     });
-    const batches = this.#evaluate(candidates, draft);
+    const batches = this.#evaluate(candidates, draft, keyspace);
     const durationMs = clock.now() - startedAt;
     if (durationMs >= SLOW_ROUND_MS) this.#rest(durationMs);
     else if (draft.wasBlocked) this.#rest(BLOCKED_REST_MS);
@@ -122,12 +122,14 @@ export class Evaluations {
     return { load, isWriting, done };
   }
 
+  /** Takes batches of one keyspace, because a draft has only one. */
   #takeCandidates(): PendingBatch[] {
     const candidates: PendingBatch[] = [];
     let bytes = 0;
     while (bytes < ROUND_BYTES_MAX) {
-      const pending = this.#waiting.shift();
-      if (pending === undefined) break;
+      const [pending] = this.#waiting;
+      if (pending === undefined || pending.keyspace !== (candidates[0] ?? pending).keyspace) break;
+      this.#waiting.shift();
       if (pending.hasExpired) {
         pending.fail(RESULT_LOST);
         continue;
@@ -139,9 +141,11 @@ export class Evaluations {
   }
 
   /** Returns the batches that the evaluator has started. The others wait for the next round. */
-  #evaluate(candidates: readonly PendingBatch[], draft: Draft): EvaluatedBatch[] {
+  #evaluate(candidates: readonly PendingBatch[], draft: Draft, keyspace: string): EvaluatedBatch[] {
+    // A deleted keyspace keeps no versions for WATCH, and only the log tells a sender to register again.
+    const isDeleted = this.#deps.stateMachine.state.keyspaces.get(keyspace) === undefined;
     const procedures = candidates.flatMap(({ request }) => request.procedures);
-    const evaluated = this.#evaluator(procedures, draft, DEFAULT_KEYSPACE);
+    const evaluated = this.#evaluator(procedures, draft, keyspace);
     const batches: EvaluatedBatch[] = [];
     let at = 0;
     let from = 0;
@@ -151,7 +155,7 @@ export class Evaluations {
       const to = started.at(-1)?.mark;
       if (to === undefined) break;
       // Another copy of a resent batch may have been applied, or may still be. The log decides.
-      const rows = to > from || isResent ? draft.writesBetween(from, to) : undefined;
+      const rows = to > from || isResent || isDeleted ? draft.writesBetween(from, to) : undefined;
       batches.push({ pending, rows, outputs: own.map((_, n) => started[n]?.output ?? DEFERRED) });
       from = to;
     }
@@ -187,7 +191,7 @@ export class Evaluations {
   async #commit(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
     const { node, expiry, clock, leader, onLatency } = this.#deps;
     const logged = batches.flatMap(({ pending, rows, outputs }) =>
-      rows ? [{ writeId: pending.request.writeId, rows, outputs: packParts(outputs) }] : [],
+      rows ? [{ keyspace: pending.keyspace, writeId: pending.request.writeId, rows, outputs: packParts(outputs) }] : [],
     );
     const operations = logged.reduce((sum, { rows }) => sum + rows.count, 0);
     const proposal = { results: new Results(logged.length), applied: false, executed: 0 };
@@ -223,7 +227,7 @@ export class Evaluations {
         this.#waiting.unshift(...repeated.map((batch) => batch.pending));
         return;
       }
-      if (rows !== undefined) counts.record(rows, new Uint8Array(rows.count).fill(DONE));
+      if (rows !== undefined) counts.record(pending.keyspace, rows, new Uint8Array(rows.count).fill(DONE));
       pending.succeed(outputs, position);
     }
   }
@@ -231,7 +235,7 @@ export class Evaluations {
   /** Responds to a duplicate or to a batch that its session rejects. Returns false for any other. */
   #settleSkipped(pending: PendingBatch, status: number | undefined): boolean {
     const { node, stateMachine } = this.#deps;
-    const packed = stateMachine.outputs.get(pending.request.writeId);
+    const packed = stateMachine.outputs.get(pending.keyspace, pending.request.writeId);
     const outputs = packed && unpackParts(packed);
     const failure = status === DONE ? RESULT_LOST : BATCH_FAILURES.get(status);
     if (status === DONE && outputs !== undefined) pending.succeed(outputs, node.commitPosition());

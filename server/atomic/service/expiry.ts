@@ -165,12 +165,14 @@ export class Expiry {
   }
 
   #isNearlyFull(): boolean {
-    const { state } = this.#deps.stateMachine;
-    if (state.settings === undefined) return false;
-    const { keyBytes, requestBytes } = state.usage();
-    return (
-      keyBytes >= NEARLY_FULL * state.settings.memoryBudgetBytes ||
-      requestBytes >= NEARLY_FULL * state.settings.requestBytesMax
-    );
+    const { keyspaces, settings } = this.#deps.stateMachine.state;
+    if (settings === undefined) return false;
+    return keyspaces.all.some((keyspace) => {
+      const { keyBytesMax, requestBytesMax } = keyspaces.refreshQuota(keyspace);
+      return (
+        keyspace.keyBytes >= NEARLY_FULL * keyBytesMax ||
+        keyspace.requestBytes >= NEARLY_FULL * requestBytesMax
+      );
+    });
   }
 }

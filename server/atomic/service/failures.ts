@@ -1,8 +1,10 @@
 // The failures that the counter service reports.
 import { exhausted, invalid, notProposed, type Failure } from '../../../proto/counters/failure.ts';
 import * as status from '../../../proto/counters/results.ts';
+import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import { CLIENT_WINDOW } from '../../../proto/session/window.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
+import type { RegistrationResult } from '../state/atomic-state.ts';
 
 /**
  * Returns a failure that redirects the client to `leader`, or asks it to retry if no leader is
@@ -25,11 +27,22 @@ export const SESSION_EXPIRED: Failure = notProposed({
     'new session',
 });
 
-export const SESSION_ID_TAKEN: Failure = notProposed({
+const SESSION_ID_TAKEN: Failure = notProposed({
   code: 'unavailable',
   reason: 'EAGAIN',
   message: 'the random ID for the new session is already in use; try again',
 });
+
+const KEYSPACES_FULL: Failure = exhausted(
+  'ENOSPC',
+  `the keyspace is new, and the group already has ${KEYSPACES_MAX} keyspaces; an administrator can ` +
+    'delete an unused one with `atomic admin delete_keyspace`',
+);
+
+export const REGISTRATION_FAILURES: ReadonlyMap<RegistrationResult | undefined, Failure> = new Map([
+  ['idTaken', SESSION_ID_TAKEN],
+  ['keyspacesFull', KEYSPACES_FULL],
+]);
 
 const SEQUENCE_REUSED: Failure = invalid(
   'write_id: the session has used these sequence numbers for other arguments; resend a batch ' +
@@ -52,14 +65,14 @@ const REQUEST_ID_REUSED: Failure = notProposed({
 
 const REQUEST_TABLE_FULL: Failure = exhausted(
   'ENOSPC',
-  'request_id: the request table is full; retry later, or raise request_capacity_mib or lower ' +
-    'request_window_s at the servers',
+  'request_id: the request table is full; retry later, or lower request_window_s at the ' +
+    "servers, or raise the keyspace's memory limit (request_capacity_mib if it has none)",
 );
 
 export const RELEASE_PENDING: Failure = notProposed({
   code: 'unavailable',
   reason: 'EAGAIN',
-  message: 'the group is still returning the amounts of many expired reservations; try again',
+  message: 'the keyspace is still returning the amounts of many expired reservations; try again',
 });
 
 /** The failures for the statuses that apply to a whole batch. */
@@ -70,6 +83,7 @@ export const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map(
   [status.REQUEST_ID_REUSED, REQUEST_ID_REUSED],
   [status.RELEASE_PENDING, RELEASE_PENDING],
   [status.REQUEST_TABLE_FULL, REQUEST_TABLE_FULL],
+  [status.KEYSPACES_FULL, KEYSPACES_FULL],
 ]);
 
 export const WRITE_TIMED_OUT: Failure = {

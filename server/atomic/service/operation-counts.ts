@@ -2,6 +2,7 @@ import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
 import {
   CANCELLED,
   DONE,
+  KEYSPACES_FULL,
   MEMORY_FULL,
   MISMATCH,
   NOT_APPLIED,
@@ -16,6 +17,7 @@ import {
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
+import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 
 const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [DONE, 'done'],
@@ -30,41 +32,77 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [WINDOW_EXCEEDED, 'window_exceeded'],
   [REQUEST_ID_REUSED, 'request_id_reused'],
   [REQUEST_TABLE_FULL, 'request_table_full'],
+  [KEYSPACES_FULL, 'keyspaces_full'],
 ]);
 
 /** Statuses are below this number. */
 const STATUSES = 16;
 const CODE_MAX = Math.max(...LAYOUTS.map(({ code }) => code));
 
+/** Callers can name keyspaces that do not exist. Beyond this number, their counts are dropped. */
+const COUNTED_KEYSPACES_MAX = 2 * KEYSPACES_MAX;
+
+type KeyspaceCounts = {
+  readonly cells: Float64Array;
+  readonly rejections: Map<Failure['reason'], number>;
+};
+
+type ResultCount = readonly [keyspace: string, kind: string, status: string, count: number];
+type RejectionCount = readonly [keyspace: string, reason: Failure['reason'], count: number];
+
 /** Counts the results and the rejections of one member's service since the process started. */
 export class OperationCounts {
-  readonly #counts = new Float64Array(cellOf(CODE_MAX + 1, 0));
-  readonly #rejections = new Map<Failure['reason'], number>();
+  readonly #keyspaces = new Map<string, KeyspaceCounts>();
+  readonly #exists: (keyspace: string) => boolean;
 
-  /** Batches that were rejected without being proposed, by reason. */
-  get rejections(): ReadonlyMap<Failure['reason'], number> {
-    return this.#rejections;
+  constructor(exists: (keyspace: string) => boolean) {
+    this.#exists = exists;
   }
 
-  record({ bytes }: Rows, statuses: Uint8Array): void {
+  record(keyspace: string, { bytes }: Rows, statuses: Uint8Array): void {
+    const { cells } = this.#countsOf(keyspace);
     for (let row = new RowReader(bytes), at = 0; row.next(); at++) {
       const cell = cellOf(row.layout.code, statuses[at] ?? 0);
-      this.#counts[cell] = (this.#counts[cell] ?? 0) + 1;
+      cells[cell] = (cells[cell] ?? 0) + 1;
     }
   }
 
-  recordRejection({ reason }: Failure, batches = 1): void {
-    this.#rejections.set(reason, (this.#rejections.get(reason) ?? 0) + batches);
+  recordRejection(keyspace: string, { reason }: Failure): void {
+    const { rejections } = this.#countsOf(keyspace);
+    rejections.set(reason, (rejections.get(reason) ?? 0) + 1);
   }
 
-  /** Returns the number of operations for every kind and status. */
-  results(): readonly { readonly kind: string; readonly status: string; readonly count: number }[] {
-    return LAYOUTS.filter(({ isPart }) => !isPart).flatMap(({ type, code }) =>
-      [...STATUS_NAMES].map(([statusCode, status]) => {
-        const count = this.#counts[cellOf(code, statusCode)] ?? 0;
-        return { kind: wordsOf(type, '_'), status, count };
-      }),
+  /** Returns the numbers of operations. It omits zeros, which would be 20,000 series at most. */
+  results(): readonly ResultCount[] {
+    const kinds = LAYOUTS.filter(({ isPart }) => !isPart);
+    return [...this.#keyspaces].flatMap(([keyspace, { cells }]) =>
+      kinds.flatMap(({ type, code }) =>
+        [...STATUS_NAMES].flatMap(([statusCode, status]): ResultCount[] => {
+          const count = cells[cellOf(code, statusCode)] ?? 0;
+          return count === 0 ? [] : [[keyspace, wordsOf(type, '_'), status, count]];
+        }),
+      ),
     );
+  }
+
+  /** Returns the numbers of batches that were rejected without being proposed. */
+  rejections(): readonly RejectionCount[] {
+    return [...this.#keyspaces].flatMap(([keyspace, { rejections }]) =>
+      Array.from(rejections, ([reason, count]) => [keyspace, reason, count] as const),
+    );
+  }
+
+  #countsOf(keyspace: string): KeyspaceCounts {
+    const found = this.#keyspaces.get(keyspace);
+    if (found !== undefined) return found;
+    if (this.#keyspaces.size >= COUNTED_KEYSPACES_MAX) {
+      for (const name of this.#keyspaces.keys()) {
+        if (!this.#exists(name)) this.#keyspaces.delete(name);
+      }
+    }
+    const counts = { cells: new Float64Array(cellOf(CODE_MAX + 1, 0)), rejections: new Map() };
+    this.#keyspaces.set(keyspace, counts);
+    return counts;
   }
 }
 

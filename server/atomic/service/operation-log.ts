@@ -2,10 +2,11 @@ import type { RowOperation } from '../../../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS, isOperationType } from '../../../proto/counters/operations/table.ts';
 import { DONE, resultAt } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { Logger } from '../../raft/index.ts';
 import { BATCH_FAILURES } from './failures.ts';
 import type { Results } from '../state/results.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { LoggedBatch } from '../state/fingerprint.ts';
 
 /**
  * Logs the operations of an applied entry, one line each, in the form that braft's example uses
@@ -14,14 +15,14 @@ import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 export function logWrites(
   logger: Logger,
   applied: {
-    readonly batches: readonly WriteBatch[];
+    readonly batches: readonly LoggedBatch[];
     readonly index: number;
     readonly results: Results;
   },
 ): void {
   const { batches, index, results } = applied;
-  const operations = batches.flatMap(({ rows }) => decodeRows(rows));
-  for (const [at, operation] of operations.entries()) {
+  const operations = batches.flatMap(({ keyspace, rows }) => decodeRows(rows).map((operation) => ({ keyspace, operation })));
+  for (const [at, { keyspace, operation }] of operations.entries()) {
     const { status, value } = resultAt(results, at);
     if (BATCH_FAILURES.has(status) || operation.type === 'settlement') continue;
     const { type } = operation;
@@ -32,7 +33,8 @@ export function logWrites(
         : [value, value];
     logger.info(
       `Handled operation ${name} on ${subjectOf(operation)} at log_index=${index} ` +
-        `success=${Number(status === DONE)} old_value=${oldValue} new_value=${newValue}`,
+        `success=${Number(status === DONE)} old_value=${oldValue} new_value=${newValue}` +
+        (keyspace === DEFAULT_KEYSPACE ? '' : ` keyspace=${keyspace}`),
     );
   }
 }

@@ -14,13 +14,15 @@ type Dependencies = Pick<BatcherDependencies, 'admission' | 'deadlines'>;
  * after its deadline.
  */
 export class PendingWrite<Value, Request extends Call<Value>> implements Waiting {
+  readonly keyspace: string;
   readonly request: Request;
   readonly load: AdmittedLoad;
   hasExpired = false;
   readonly #deps: Dependencies;
   readonly #deadlineLink: Link<Waiting>;
 
-  constructor(request: Request, load: AdmittedLoad, deps: Dependencies) {
+  constructor(keyspace: string, request: Request, load: AdmittedLoad, deps: Dependencies) {
+    this.keyspace = keyspace;
     this.request = request;
     this.load = load;
     this.#deps = deps;

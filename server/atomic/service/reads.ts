@@ -1,5 +1,5 @@
 import type { CommitPosition, ReadConsistency, Term } from '../../raft/index.ts';
-import type { AtomicState } from '../state/atomic-state.ts';
+import type { Keyspace } from '../state/keyspace.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { Call, ListQuery, ReadCall } from '../../../proto/counters/service.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
@@ -16,7 +16,7 @@ type PositionQuery = Call<void>;
 /** A call for one page of a list. `respond` reads the page and completes the call. */
 export type PageRequest = Omit<Call<never>, 'succeeded'> &
   Pick<ListQuery, 'signal'> & {
-    readonly respond: (state: AtomicState, position: CommitPosition | undefined) => void;
+    readonly respond: (keyspace: Keyspace, position: CommitPosition | undefined) => void;
   };
 
 type ReadRequest = ReadCall | PageRequest | PositionQuery;
@@ -42,13 +42,13 @@ export class ReadBatcher {
   }
 
   /** Queues an admitted request. */
-  add(request: ReadRequest, consistency: ReadConsistency): void {
+  add(keyspace: string, request: ReadRequest, consistency: ReadConsistency): void {
     if (this.#turn[consistency].length === 0) {
       this.#deps.clock.afterPendingInput(() => {
         void this.#confirm(consistency);
       });
     }
-    this.#turn[consistency].push(new PendingRead(request, this.#deps));
+    this.#turn[consistency].push(new PendingRead(keyspace, request, this.#deps));
   }
 
   async #confirm(consistency: ReadConsistency): Promise<void> {
@@ -85,7 +85,7 @@ export class ReadBatcher {
     const { request } = read;
     const lost = this.#deps.positions.checkConfirmed(request.seen);
     if (lost !== undefined) {
-      this.#deps.counts.recordRejection(lost);
+      this.#deps.counts.recordRejection(read.keyspace, lost);
       read.fail(lost);
     } else if ('rows' in request) {
       return this.#serveRows(read, request, nowMs);
@@ -102,7 +102,8 @@ export class ReadBatcher {
   #serveRows(read: PendingRead, request: ReadCall, nowMs: number | undefined): 'served' | 'due' {
     const { node, stateMachine, counts, leader } = this.#deps;
     const { state, leaderTerm } = stateMachine;
-    const { results, hasTtl, isDue } = state.read(request.rows, nowMs ?? state.timeMs);
+    const keyspace = state.keyspaces.view(read.keyspace);
+    const { results, hasTtl, isDue } = keyspace.read(request.rows, nowMs ?? state.timeMs);
     if (hasTtl && leaderTerm === undefined) {
       // Only the leader knows the current group time.
       read.fail(notLeader(leader()));
@@ -110,7 +111,7 @@ export class ReadBatcher {
     }
     if (isDue && nowMs !== undefined) return 'due';
     read.finish();
-    counts.record(request.rows, results.statuses);
+    counts.record(read.keyspace, request.rows, results.statuses);
     request.succeeded(results, node.commitPosition());
     return 'served';
   }
@@ -126,7 +127,7 @@ export class ReadBatcher {
       if (read.isFinished) continue;
       read.finish();
       const { node, stateMachine } = this.#deps;
-      request.respond(stateMachine.state, node.commitPosition());
+      request.respond(stateMachine.state.keyspaces.view(read.keyspace), node.commitPosition());
       break;
     }
     if (this.#lists.size > 0) this.#deps.clock.afterPendingInput(this.#serveList);
@@ -157,12 +158,14 @@ export class ReadBatcher {
 
 /** An in-flight read request. */
 class PendingRead implements Waiting {
+  readonly keyspace: string;
   readonly request: ReadRequest;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
   readonly #deadlineLink: Link<Waiting>;
   #isFinished = false;
 
-  constructor(request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
+  constructor(keyspace: string, request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
+    this.keyspace = keyspace;
     this.request = request;
     this.#deps = deps;
     this.#deadlineLink = deps.deadlines.add(this);

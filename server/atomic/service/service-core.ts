@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import {
+  RaftError,
+  fail,
   silentLogger,
   type Clock,
   type CommitPosition,
@@ -7,8 +9,10 @@ import {
   type PeerId,
   type Problems,
 } from '../../raft/index.ts';
-import { encodeCloseSession, encodeRegisterSession } from '../state/command.ts';
-import type { Settings } from '../state/settings.ts';
+import { encodeCloseSession, encodeDeleteKeyspace, encodeRegisterSession } from '../state/command.ts';
+import type { KeyspaceSummary } from '../state/keyspaces.ts';
+import type { KeyspaceLimits, MemberSettings } from '../state/settings.ts';
+import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
 import type { Proposal } from '../proposal.ts';
 import {
   Admission,
@@ -20,12 +24,12 @@ import {
   type ServiceLimits,
 } from './admission.ts';
 import { Backpressure } from './backpressure.ts';
+import { BoundService, type GroupService } from './bound-service.ts';
 import type {
   Call,
   CloseCall,
   EvaluateCall,
   KeyspaceService,
-  LinkService,
   ListCall,
   ListQuery,
   ReadCall,
@@ -45,8 +49,8 @@ import {
   type Failure,
 } from '../../../proto/counters/failure.ts';
 import {
+  REGISTRATION_FAILURES,
   RESULT_LOST,
-  SESSION_ID_TAKEN,
   WRITE_TIMED_OUT,
   failureOfWrite,
   notLeader,
@@ -71,9 +75,11 @@ export type AtomicServiceOptions = {
   readonly checkTerm?: boolean; // true
   readonly limits?: Partial<ServiceLimits>;
   /** The settings that this member desires. */
-  readonly settings?: Settings;
+  readonly settings?: MemberSettings;
+  /** Returns the limits that this member's users have now. The leader replicates its own. */
+  readonly keyspaceLimits?: () => KeyspaceLimits;
   /** Fetches the settings that another member desires. If absent, the leader's own apply. */
-  readonly fetchSettings?: (peer: PeerId) => Promise<Settings>;
+  readonly fetchSettings?: (peer: PeerId) => Promise<MemberSettings>;
   /** 8 bytes that seed the group's key hash if this member is its first leader. Default: random. */
   readonly hashSeed?: Uint8Array;
   /** Returns the ID for a new session, from 1 to 2^53 - 1. Default: unpredictable. */
@@ -107,8 +113,10 @@ const POLL_MS = 250;
  * arrive in one event loop turn into one log entry or one read round, and returns the results.
  * At the leader, it also proposes the settings and the ticks. It must be closed.
  */
-export class AtomicServiceCore implements LinkService {
-  readonly counts = new OperationCounts();
+export class AtomicServiceCore implements GroupService {
+  readonly counts = new OperationCounts(
+    (keyspace) => this.#options.stateMachine.state.keyspaces.get(keyspace) !== undefined,
+  );
   readonly #options: AtomicServiceOptions;
   readonly #limits: ServiceLimits;
   readonly #formats: FormatCheck;
@@ -172,8 +180,34 @@ export class AtomicServiceCore implements LinkService {
   }
 
   /** Returns the service of a keyspace, which need not exist yet. The name must be valid. */
-  serviceOf(_keyspace: string): KeyspaceService {
-    return this;
+  serviceOf(keyspace: string): KeyspaceService {
+    const problem = checkKeyspaceName(keyspace);
+    if (problem !== undefined) fail(`cannot serve a keyspace that ${problem}`);
+    return new BoundService(this, keyspace);
+  }
+
+  /**
+   * Describes the keyspaces, as of a state that has every acknowledged write.
+   *
+   * @throws RaftError if this member cannot confirm that it is up to date.
+   */
+  async listKeyspaces(): Promise<readonly KeyspaceSummary[]> {
+    const { node, stateMachine } = this.#options;
+    await node.readIndex({ consistency: 'member' });
+    return stateMachine.state.keyspaces.summaries();
+  }
+
+  /**
+   * Deletes a keyspace, and resolves to whether it existed.
+   *
+   * @throws RaftError EINVAL for an invalid name, EPERM at a follower, or that of a failed proposal.
+   */
+  async deleteKeyspace(keyspace: string): Promise<boolean> {
+    const problem = checkKeyspaceName(keyspace);
+    if (problem !== undefined) throw new RaftError('EINVAL', `keyspace: ${problem}`);
+    const proposal: Proposal = { applied: false };
+    await this.#writes.propose({ data: encodeDeleteKeyspace(keyspace), context: proposal });
+    return proposal.existed === true;
   }
 
   commitPosition(): CommitPosition | undefined {
@@ -205,15 +239,15 @@ export class AtomicServiceCore implements LinkService {
    * Proposes the writes with all others of this event loop turn. A rejection is reported
    * synchronously.
    */
-  write(call: WriteCall): void {
+  write(keyspace: string, call: WriteCall): void {
     if (this.#lacksSeen(call))
-      this.#confirmSeen(call, () => {
-        this.#write(call);
+      this.#confirmSeen(keyspace, call, () => {
+        this.#write(keyspace, call);
       });
-    else this.#write(call);
+    else this.#write(keyspace, call);
   }
 
-  #write(call: WriteCall): void {
+  #write(keyspace: string, call: WriteCall): void {
     const { batch } = call;
     const load = { operations: batch.rows.count, bytes: batchBytes(batch) };
     const rejection =
@@ -221,12 +255,12 @@ export class AtomicServiceCore implements LinkService {
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
       checkBatch(batch) ??
       this.#admission.admit(load.operations, load.bytes);
-    if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#writes.add(call, load);
+    if (rejection !== undefined) this.#reject(keyspace, call, rejection);
+    else this.#writes.add(keyspace, call, load);
   }
 
   /** Evaluates a member's procedures once the earlier writes are applied, and logs their writes. */
-  evaluate(call: EvaluateCall): void {
+  evaluate(keyspace: string, call: EvaluateCall): void {
     const { procedures, writeId } = call;
     const load = { operations: procedures.length, bytes: packedBytes(procedures) };
     const rejection =
@@ -234,48 +268,48 @@ export class AtomicServiceCore implements LinkService {
       (this.#options.evaluator ? undefined : invalid('this server evaluates no procedures')) ??
       checkWriteId(writeId, load.operations) ??
       this.#admission.admit(load.operations, load.bytes);
-    if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#writes.addProcedures(call, load);
+    if (rejection !== undefined) this.#reject(keyspace, call, rejection);
+    else this.#writes.addProcedures(keyspace, call, load);
   }
 
   /**
    * Reads once the state is confirmed to be recent enough. A follower redirects a read of a key
    * with a TTL.
    */
-  read(call: ReadCall): void {
+  read(keyspace: string, call: ReadCall): void {
     const isLeader = this.#options.node.isLeader();
     const canServe = isLeader || call.leaderOnly !== true;
     const rejection =
       this.#checkAvailable(call.deadline) ??
       (canServe ? this.#admission.admit(call.rows.count) : notLeader(this.leader()));
-    if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#reads.add(call, isLeader ? call.consistency : 'member');
+    if (rejection !== undefined) this.#reject(keyspace, call, rejection);
+    else this.#reads.add(keyspace, call, isLeader ? call.consistency : 'member');
   }
 
   /** Lists at any member. Expiry and remaining TTLs follow the last applied stamp. */
-  list(call: ListCall): void {
-    this.#readPage({
+  list(keyspace: string, call: ListCall): void {
+    this.#readPage(keyspace, {
       ...call,
-      respond: (state, position) => {
-        call.succeeded(state.list(call), position);
+      respond: (view, position) => {
+        call.succeeded(view.list(call), position);
       },
     });
   }
 
   /** As `list`. */
-  listReservations(call: Call<ReservationPage> & ListQuery): void {
-    this.#readPage({
+  listReservations(keyspace: string, call: Call<ReservationPage> & ListQuery): void {
+    this.#readPage(keyspace, {
       ...call,
-      respond: (state, position) => {
-        call.succeeded(state.listReservations(call), position);
+      respond: (view, position) => {
+        call.succeeded(view.listReservations(call), position);
       },
     });
   }
 
-  #readPage(call: PageRequest): void {
+  #readPage(keyspace: string, call: PageRequest): void {
     const rejection = this.#checkAvailable(call.deadline) ?? this.#admission.admit(1);
-    if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#reads.add(call, 'member');
+    if (rejection !== undefined) this.#reject(keyspace, call, rejection);
+    else this.#reads.add(keyspace, call, 'member');
   }
 
   /** Calls `resume` when a stream that had `operations` rejected as busy should be read again. */
@@ -284,19 +318,20 @@ export class AtomicServiceCore implements LinkService {
     else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
   }
 
-  registerSession(call: RegisterCall): void {
+  registerSession(keyspace: string, call: RegisterCall): void {
     const { deadline, seen, failed, isMember = false } = call;
     const sessionId = (this.#options.drawSessionId ?? randomSessionId)();
     const sessionsMax = isMember ? this.#limits.memberSessionsMax : this.#limits.clientSessionsMax;
     const succeeded: Call<void>['succeeded'] = (_nothing, position) => {
       call.succeeded(sessionId, position);
     };
-    const data = encodeRegisterSession({ sessionId, isMember, sessionsMax });
-    this.#propose({ deadline, seen, succeeded, failed }, data);
+    const data = encodeRegisterSession(keyspace, { sessionId, isMember, sessionsMax });
+    this.#propose(keyspace, { deadline, seen, succeeded, failed }, data);
   }
 
-  closeSession(call: CloseCall): void {
-    if (isUnsigned(call.sessionId)) this.#propose(call, encodeCloseSession(call.sessionId));
+  closeSession(keyspace: string, call: CloseCall): void {
+    const { sessionId } = call;
+    if (isUnsigned(sessionId)) this.#propose(keyspace, call, encodeCloseSession(keyspace, sessionId));
     else call.failed(invalid('session_id: use the ID from RegisterSession'));
   }
 
@@ -342,27 +377,27 @@ export class AtomicServiceCore implements LinkService {
    * Runs `proceed` if the group has the caller's position, and otherwise fails the call. A deposed
    * leader also lacks positions, so a quorum must first confirm this one.
    */
-  #confirmSeen(call: Call<never>, proceed: () => void): void {
+  #confirmSeen(keyspace: string, call: Call<never>, proceed: () => void): void {
     const { deadline, seen, failed } = call;
     const rejection = this.#checkLeader(deadline) ?? this.#admission.admit(1);
-    if (rejection !== undefined) this.#reject(call, rejection);
-    else this.#reads.add({ deadline, seen, succeeded: proceed, failed }, 'linearizable');
+    if (rejection !== undefined) this.#reject(keyspace, call, rejection);
+    else this.#reads.add(keyspace, { deadline, seen, succeeded: proceed, failed }, 'linearizable');
   }
 
   /** Proposes an entry of its own for a call. */
-  #propose(call: Call<void>, data: Uint8Array): void {
+  #propose(keyspace: string, call: Call<void>, data: Uint8Array): void {
     if (this.#lacksSeen(call))
-      this.#confirmSeen(call, () => {
-        this.#proposeNow(call, data);
+      this.#confirmSeen(keyspace, call, () => {
+        this.#proposeNow(keyspace, call, data);
       });
-    else this.#proposeNow(call, data);
+    else this.#proposeNow(keyspace, call, data);
   }
 
-  #proposeNow(call: Call<void>, data: Uint8Array): void {
+  #proposeNow(keyspace: string, call: Call<void>, data: Uint8Array): void {
     const { node } = this.#options;
     const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(1);
     if (rejection !== undefined) {
-      this.#reject(call, rejection);
+      this.#reject(keyspace, call, rejection);
       return;
     }
     let hasExpired = false;
@@ -381,8 +416,7 @@ export class AtomicServiceCore implements LinkService {
     const proposal: Proposal = { applied: false };
     this.#apply({ data, context: proposal }).then(
       () => {
-        if (proposal.isRejected === true) finish(SESSION_ID_TAKEN);
-        else finish(proposal.applied ? undefined : RESULT_LOST);
+        finish(proposal.applied ? REGISTRATION_FAILURES.get(proposal.registration) : RESULT_LOST);
       },
       (error: unknown) => {
         finish(failureOfWrite(error, this.leader()));
@@ -390,8 +424,8 @@ export class AtomicServiceCore implements LinkService {
     );
   }
 
-  #reject(call: Pick<Call<never>, 'failed'>, rejection: Failure): void {
-    this.counts.recordRejection(rejection);
+  #reject(keyspace: string, call: Pick<Call<never>, 'failed'>, rejection: Failure): void {
+    this.counts.recordRejection(keyspace, rejection);
     call.failed(rejection);
   }
 
@@ -419,6 +453,7 @@ function settingsSyncOf(options: AtomicServiceOptions): SettingsSync {
     clock,
     logger,
     desired: options.settings ?? DEFAULT_SETTINGS,
+    keyspaceLimits: options.keyspaceLimits ?? (() => DEFAULT_SETTINGS.keyspaceLimits),
     fetchDesired: options.fetchSettings,
     hashSeed: options.hashSeed ?? randomBytes(HASH_SEED_BYTES),
   });

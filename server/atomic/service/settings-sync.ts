@@ -1,8 +1,9 @@
+import { isDeepStrictEqual } from 'node:util';
 import { RaftError, asRaftError, messageOf } from '../../../proto/model/error.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeConfigure } from '../state/command.ts';
-import type { Settings } from '../state/settings.ts';
+import type { KeyspaceLimits, MemberSettings, Settings } from '../state/settings.ts';
 import { BUDGET_MIB_MIN, MIB } from './desired-settings.ts';
 import type { ServiceNode } from './service-node.ts';
 
@@ -11,8 +12,9 @@ export type SettingsSyncDependencies = {
   readonly stateMachine: AtomicStateMachine;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly desired: Settings;
-  readonly fetchDesired: ((peer: PeerId) => Promise<Settings>) | undefined;
+  readonly desired: MemberSettings;
+  readonly keyspaceLimits: () => KeyspaceLimits;
+  readonly fetchDesired: ((peer: PeerId) => Promise<MemberSettings>) | undefined;
   readonly hashSeed: Uint8Array;
 };
 
@@ -20,11 +22,12 @@ const REFRESH_INTERVAL_MS = 5_000;
 
 /**
  * Commits the group's hash seed and first settings, and then keeps the settings in line with the
- * members' flags and memory limits. The result does not depend on which member is the leader.
+ * members' flags and memory limits. The result does not depend on which member is the leader. Only
+ * the limits of keyspaces are the leader's own: all members have the same users, except briefly.
  */
 export class SettingsSync {
   readonly #deps: SettingsSyncDependencies;
-  /** The term and members of the last refresh. A change starts the next one at once. */
+  /** The term, members and limits of the last refresh. A change starts the next one at once. */
   #refreshedFor = '';
   #dueAt = -Infinity;
   #isRunning = false;
@@ -55,11 +58,11 @@ export class SettingsSync {
 
   /** Starts a refresh if this member is the leader and one is due. */
   poll(): void {
-    const { node, stateMachine, clock } = this.#deps;
+    const { node, stateMachine, clock, keyspaceLimits } = this.#deps;
     const term = stateMachine.leaderTerm;
     if (term === undefined || this.#isRunning) return;
     const { others } = node.formatStatus();
-    const subject = [term, ...others].join();
+    const subject = [term, ...others, ...keyspaceLimits()].join();
     if (subject === this.#refreshedFor && clock.now() < this.#dueAt) return;
     this.#refreshedFor = subject;
     void this.#refresh(term);
@@ -103,20 +106,33 @@ export class SettingsSync {
 
   async #update(term: Term, current: Settings): Promise<void> {
     const agreed = await this.#agreedSettings(current);
-    if (!areEqual(agreed, current)) await this.#configure(term, agreed);
+    if (!isDeepStrictEqual(this.#withLimits(agreed), current)) await this.#configure(term, agreed);
   }
 
-  async #configure(term: Term, settings: Settings): Promise<void> {
+  async #configure(term: Term, agreed: MemberSettings): Promise<void> {
     const { node, logger, hashSeed } = this.#deps;
+    const settings = this.#withLimits(agreed);
     await node.apply({ data: encodeConfigure(hashSeed, settings), expectedTerm: term });
-    logger.info('the group uses these settings', settings);
+    const { keyspaceLimits, ...sizes } = settings;
+    const limitsBytes = [...keyspaceLimits.values()].reduce((sum, bytes) => sum + bytes, 0);
+    logger.info('the group uses these settings', { ...sizes, limitsBytes });
+    if (limitsBytes <= settings.memoryBudgetBytes) return;
+    logger.warn(
+      `the memory limits of the keyspaces (${limitsBytes} bytes) exceed the memory budget ` +
+        `(${settings.memoryBudgetBytes} bytes), so all are reduced in proportion, and keyspaces ` +
+        'without a limit accept no new keys: lower the limits or give the members more memory',
+    );
+  }
+
+  #withLimits(agreed: MemberSettings): Settings {
+    return { ...agreed, keyspaceLimits: new Map(this.#deps.keyspaceLimits()) };
   }
 
   /**
    * Returns the smallest sizes and the longest window that any member desires. A member that does
    * not respond may be the one that needs the current settings, so it counts as desiring them.
    */
-  async #agreedSettings(current: Settings): Promise<Settings> {
+  async #agreedSettings(current: MemberSettings): Promise<MemberSettings> {
     const { node, desired, fetchDesired } = this.#deps;
     if (fetchDesired === undefined) return desired;
     const { others, unbound } = node.formatStatus();
@@ -132,12 +148,4 @@ export class SettingsSync {
       requestBytesMax: Math.min(...all.map((each) => each.requestBytesMax)),
     };
   }
-}
-
-function areEqual(first: Settings, second: Settings): boolean {
-  return (
-    first.memoryBudgetBytes === second.memoryBudgetBytes &&
-    first.requestWindowMs === second.requestWindowMs &&
-    first.requestBytesMax === second.requestBytesMax
-  );
 }

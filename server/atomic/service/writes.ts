@@ -54,17 +54,28 @@ export class WriteBatcher {
   }
 
   /** Queues an admitted request. */
-  add(request: WriteCall, load: AdmittedLoad): void {
+  add(keyspace: string, request: WriteCall, load: AdmittedLoad): void {
     if (this.#waiting.length === 0) this.#waitingTerm = this.#deps.stateMachine.leaderTerm;
-    this.#waiting.push(new PendingWrite(request, load, this.#deps));
+    this.#waiting.push(new PendingWrite(keyspace, request, load, this.#deps));
     this.#operationsWaiting += load.operations;
     this.#schedule();
   }
 
   /** Queues admitted procedures. */
-  addProcedures(request: EvaluateCall, load: AdmittedLoad): void {
-    this.#evaluations.add(request, load);
+  addProcedures(keyspace: string, request: EvaluateCall, load: AdmittedLoad): void {
+    this.#evaluations.add(keyspace, request, load);
     this.#schedule();
+  }
+
+  /** Proposes an entry that changes counters without a batch. Procedures wait for it too. */
+  async propose(task: Parameters<ServiceNode['apply']>[0]): Promise<void> {
+    const load = { requests: 1, operations: 1 };
+    this.#started(load, 1);
+    try {
+      await this.#deps.apply(task);
+    } finally {
+      this.#finished(load, 1);
+    }
   }
 
   readonly #schedule = (): void => {
@@ -154,8 +165,8 @@ export class WriteBatcher {
       await applying;
     } catch (error) {
       const failure = failureOfWrite(error, leader());
-      if (failure.outcome === 'notProposed')
-        this.#deps.counts.recordRejection(failure, writes.length);
+      const rejected = failure.outcome === 'notProposed' ? writes : [];
+      for (const { keyspace } of rejected) this.#deps.counts.recordRejection(keyspace, failure);
       failAll(writes, failure);
       return;
     } finally {
@@ -174,10 +185,12 @@ export class WriteBatcher {
     const wallTimeMs = Date.now();
     return encodeWrites(
       this.#deps.groupClock.now(),
-      writes.map(({ request: { batch } }) => {
+      writes.map(({ keyspace, request: { batch } }) => {
+        const { transaction, writeId, requestId } = batch;
         const rows = withRelativeTimes(batch.rows, wallTimeMs);
         // A resent batch gets other TTLs, so its session must compare the rows that were sent.
-        return rows === batch.rows ? batch : { ...batch, rows, fingerprint: fingerprintOf(batch) };
+        const fingerprint = rows === batch.rows ? undefined : fingerprintOf(batch);
+        return { keyspace, rows, transaction, writeId, requestId, fingerprint };
       }),
     );
   }
@@ -190,7 +203,7 @@ export class WriteBatcher {
     for (const write of writes) {
       const columns = results.columns(at, write.load.operations);
       const { statuses } = columns;
-      counts.record(write.request.batch.rows, statuses);
+      counts.record(write.keyspace, write.request.batch.rows, statuses);
       if (statuses[0] === REQUEST_TABLE_FULL || statuses.includes(MEMORY_FULL)) expiry.hurry();
       const failure = BATCH_FAILURES.get(statuses[0]);
       if (failure === undefined) write.succeed(columns, position);

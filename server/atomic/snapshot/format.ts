@@ -3,7 +3,7 @@ import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { DEVELOPMENT_DATA } from '../../../proto/model/development-data.ts';
 import { crc32c } from '../../raft/index.ts';
 import type { StateScalars } from '../state/digest.ts';
-import { FieldReader, FieldWriter, SETTINGS_BYTES } from '../state/fields.ts';
+import { FieldReader, FieldWriter, keyspaceBytes, settingsBytes } from '../state/fields.ts';
 import { SEED_BYTES } from '../state/hashing.ts';
 import { WORD_BYTES } from '../state/record.ts';
 import { RESULT_WORDS, type SessionImage } from '../state/session.ts';
@@ -11,8 +11,9 @@ import { RESULT_WORDS, type SessionImage } from '../state/session.ts';
 // A snapshot file is a sequence of blocks. A block is: type (1 byte), payload length (4), CRC32C of
 // type, length and payload (4), payload. All numbers are little-endian. The order of the blocks is:
 //
-//   header, one per session, keys, reservations, requests, end
+//   header, (keyspace, one per session, keys, reservations, requests) for each keyspace, end
 //
+// The keyspaces are sorted by name.
 // Key, reservation and request blocks hold records (state/record.ts), in hash order. Types 3 and 5 are retired.
 
 export const HEADER_BLOCK = 1;
@@ -21,6 +22,7 @@ export const END_BLOCK = 4;
 export const KEYS_BLOCK = 6;
 export const REQUESTS_BLOCK = 7;
 export const RESERVATIONS_BLOCK = 8;
+export const KEYSPACE_BLOCK = 9;
 
 export const BLOCK_HEADER_BYTES = 9;
 /** A block ends with the record that reaches this size, so equal states produce identical files. */
@@ -31,7 +33,7 @@ const PAYLOAD_BYTES_MAX = 1 << 28;
 /** "ATOMICR". The format version follows it. */
 const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52);
 /** The size of a header without settings. */
-const HEADER_BYTES = MAGIC.length + 2 + 4 * FIELD_BYTES + SEED_BYTES;
+const HEADER_BYTES = MAGIC.length + 2 + 2 * FIELD_BYTES + SEED_BYTES;
 const SESSION_HEADER_BYTES = 3 * FIELD_BYTES + 1;
 
 /** The snapshot file is corrupt, truncated or of an unsupported version. */
@@ -40,11 +42,16 @@ export class SnapshotFormatError extends Error {
 }
 
 export type SnapshotHeader = StateScalars & {
+  /** Hash of the whole state, verified after loading. */
+  readonly hash: bigint;
+};
+
+/** The start of a keyspace's blocks. */
+export type KeyspaceHeader = {
+  readonly name: string;
   readonly counters: number;
   /** Total size of the counters' records. */
   readonly counterBytes: number;
-  /** Hash of the whole state, verified after loading. */
-  readonly hash: bigint;
 };
 
 /** Encodes a block with its checksum. `payload` is copied. */
@@ -80,9 +87,11 @@ export function decodeBlock(
 }
 
 export function encodeHeader(header: SnapshotHeader): Uint8Array {
-  const { counters, counterBytes, hash, seed, timeMs, settings } = header;
-  const writer = new FieldWriter(HEADER_BYTES + (settings === undefined ? 0 : SETTINGS_BYTES));
-  writer.bytes(MAGIC).byte(FIRST_FORMAT).number(counters).number(counterBytes).uint64(hash);
+  const { hash, seed, timeMs, settings } = header;
+  const writer = new FieldWriter(
+    HEADER_BYTES + (settings === undefined ? 0 : settingsBytes(settings)),
+  );
+  writer.bytes(MAGIC).byte(FIRST_FORMAT).uint64(hash);
   writer.word(seed.low).word(seed.high).number(timeMs);
   if (settings === undefined) writer.byte(0);
   else writer.byte(1).settings(settings);
@@ -101,12 +110,30 @@ export function decodeHeader(payload: Uint8Array): SnapshotHeader {
     throw new SnapshotFormatError(`the snapshot has format version ${version}: ${cause}`);
   }
   const header = {
-    counters: reader.number(),
-    counterBytes: reader.number(),
     hash: reader.uint64(),
     seed: reader.seed(),
     timeMs: reader.number(),
     settings: reader.byte() === 0 ? undefined : reader.settings(),
+  };
+  reader.end();
+  return header;
+}
+
+export function encodeKeyspace({ name, counters, counterBytes }: KeyspaceHeader): Uint8Array {
+  const writer = new FieldWriter(keyspaceBytes(name) + 2 * FIELD_BYTES);
+  return encodeBlock(
+    KEYSPACE_BLOCK,
+    writer.keyspace(name).number(counters).number(counterBytes).data,
+  );
+}
+
+/** @throws SnapshotFormatError if the payload is malformed. */
+export function decodeKeyspace(payload: Uint8Array): KeyspaceHeader {
+  const reader = new FieldReader(payload, SnapshotFormatError);
+  const header = {
+    name: reader.keyspace(),
+    counters: reader.number(),
+    counterBytes: reader.number(),
   };
   reader.end();
   return header;

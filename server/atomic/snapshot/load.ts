@@ -1,14 +1,16 @@
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { AtomicState } from '../state/atomic-state.ts';
 import { KeyedHashing } from '../state/hashing.ts';
 import { KeyTable } from '../state/key-table.ts';
 import { WORD_BYTES } from '../state/record.ts';
 import type { TurnBudget } from '../turn-budget.ts';
-import type { SnapshotHeader } from './format.ts';
-import { parseBraftText, parseSnapshot, type FileChunks } from './parse.ts';
+import type { KeyspaceHeader, SnapshotHeader } from './format.ts';
+import { parseBraftText, parseSnapshot, type FileChunks, type KeyspaceSink } from './parse.ts';
 
 // These cap the preallocation, so that a corrupt header cannot exhaust memory.
 const CAPACITY_HINT_MAX = 1 << 24;
 const WORDS_HINT_MAX = 1 << 27;
+const RECORD_WORDS_HINT_MAX = 256;
 
 /**
  * Reads a snapshot file in this server's format.
@@ -20,10 +22,7 @@ export async function loadSnapshot(chunks: FileChunks, budget: TurnBudget): Prom
     const state = emptyState(header);
     return {
       state,
-      counters: state.counters.table,
-      reservations: state.counters.reservationTable,
-      requests: state.requests.table,
-      sessions: state.sessions,
+      addKeyspace: (keyspace) => addKeyspace(state, keyspace),
       hash: () => state.hash(),
     };
   });
@@ -31,27 +30,37 @@ export async function loadSnapshot(chunks: FileChunks, budget: TurnBudget): Prom
 }
 
 /**
- * Reads the text format of braft's example: one line `<id> <value>` per counter.
+ * Reads the text format of braft's example: one line `<id> <value>` per counter of the default keyspace.
  *
  * @throws SnapshotFormatError on an invalid line.
  */
 export async function loadBraftText(chunks: FileChunks, budget: TurnBudget): Promise<AtomicState> {
   const state = new AtomicState();
   await parseBraftText(chunks, budget, (id, value) => {
-    state.counters.set(id, value);
+    state.keyspaces.open(DEFAULT_KEYSPACE)?.counters.set(id, value);
   });
   return state;
 }
 
-function emptyState(header: SnapshotHeader): AtomicState {
-  const capacity = Math.min(header.counters, CAPACITY_HINT_MAX);
-  const { seed, settings, timeMs, counterBytes } = header;
+function emptyState({ seed, settings, timeMs }: SnapshotHeader): AtomicState {
   const state = new AtomicState();
-  // Chunks of the final size need no rebuilding, which would leave garbage of that size behind.
-  const words = Math.min(counterBytes / WORD_BYTES, WORDS_HINT_MAX);
-  const recordWords = capacity === 0 ? 0 : words / capacity;
-  state.setSeed(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
+  state.setSeed(seed);
   if (settings !== undefined) state.setSettings(settings);
   state.advanceTime(timeMs);
   return state;
+}
+
+function addKeyspace(state: AtomicState, header: KeyspaceHeader): KeyspaceSink {
+  const capacity = Math.min(header.counters, CAPACITY_HINT_MAX);
+  // Chunks of the final size need no rebuilding, which would leave garbage of that size behind.
+  const words = Math.min(header.counterBytes / WORD_BYTES, WORDS_HINT_MAX);
+  const recordWords = capacity === 0 ? 0 : Math.min(words / capacity, RECORD_WORDS_HINT_MAX);
+  const table = new KeyTable(new KeyedHashing(state.seed), capacity, recordWords);
+  const { counters, requests, sessions } = state.keyspaces.add(header.name, table);
+  return {
+    counters: table,
+    reservations: counters.reservationTable,
+    requests: requests.table,
+    sessions,
+  };
 }

@@ -1,10 +1,12 @@
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { readWord } from '../../../proto/counters/words.ts';
+import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import { WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { SessionImage } from '../state/session.ts';
 import {
   END_BLOCK,
   HEADER_BLOCK,
+  KEYSPACE_BLOCK,
   KEYS_BLOCK,
   RECORDS_BLOCK_BYTES,
   REQUESTS_BLOCK,
@@ -13,7 +15,9 @@ import {
   SnapshotFormatError,
   decodeBlock,
   decodeHeader,
+  decodeKeyspace,
   decodeSession,
+  type KeyspaceHeader,
   type SnapshotHeader,
 } from './format.ts';
 import type { TurnBudget } from '../turn-budget.ts';
@@ -25,12 +29,17 @@ export type FileChunks = AsyncIterable<Uint8Array>;
 export type RecordSink = { readonly size: number; set(words: Int32Array, at: number): void };
 export type SessionSink = { restore(session: SessionImage): void };
 
-/** Receives the content of a snapshot file. */
-export type SnapshotSink = {
+/** Receives the content of one keyspace. */
+export type KeyspaceSink = {
   readonly counters: RecordSink;
   readonly reservations: RecordSink;
   readonly requests: RecordSink;
   readonly sessions: SessionSink;
+};
+
+/** Receives the content of a snapshot file. */
+export type SnapshotSink = {
+  addKeyspace(header: KeyspaceHeader): KeyspaceSink;
   /** Returns the state hash of everything that was received. */
   hash(): bigint;
 };
@@ -91,6 +100,8 @@ export async function parseBraftText(
 class BlockParser<Sink extends SnapshotSink> {
   readonly #createSink: (header: SnapshotHeader) => Sink;
   #started: { readonly header: SnapshotHeader; readonly sink: Sink } | undefined;
+  #keyspace: { readonly header: KeyspaceHeader; readonly sink: KeyspaceSink } | undefined;
+  #keyspaces = 0;
   #ended = false;
 
   constructor(createSink: (header: SnapshotHeader) => Sink) {
@@ -107,7 +118,9 @@ class BlockParser<Sink extends SnapshotSink> {
     }
     if (this.#started === undefined) throw new SnapshotFormatError('the header is missing');
     if (type === END_BLOCK) this.#ended = true;
-    else restoreBlock(this.#started.sink, type, payload);
+    else if (type === KEYSPACE_BLOCK) this.#startKeyspace(this.#started.sink, payload);
+    else if (this.#keyspace !== undefined) restoreBlock(this.#keyspace.sink, type, payload);
+    else throw new SnapshotFormatError(`a block of type ${type} is outside of a keyspace`);
   }
 
   finish(): Sink {
@@ -115,14 +128,37 @@ class BlockParser<Sink extends SnapshotSink> {
       throw new SnapshotFormatError('the file is truncated');
     }
     const { header, sink } = this.#started;
-    if (sink.counters.size !== header.counters || sink.hash() !== header.hash) {
+    this.#checkKeyspace();
+    if (sink.hash() !== header.hash) {
       throw new SnapshotFormatError('the content does not match the hash in the header');
     }
     return sink;
   }
+
+  #startKeyspace(sink: Sink, payload: Uint8Array): void {
+    this.#checkKeyspace();
+    const header = decodeKeyspace(payload);
+    if (header.name <= (this.#keyspace?.header.name ?? '')) {
+      throw new SnapshotFormatError('a keyspace is duplicated or out of order');
+    }
+    if (++this.#keyspaces > KEYSPACES_MAX) {
+      throw new SnapshotFormatError(`there are more than ${KEYSPACES_MAX} keyspaces`);
+    }
+    this.#keyspace = { header, sink: sink.addKeyspace(header) };
+  }
+
+  /** Checks a keyspace that has ended, before the next one can preallocate memory. */
+  #checkKeyspace(): void {
+    if (this.#keyspace === undefined) return;
+    const { header, sink } = this.#keyspace;
+    if (sink.counters.size === header.counters) return;
+    throw new SnapshotFormatError(
+      `the keyspace ${header.name} has ${sink.counters.size} counters instead of ${header.counters}`,
+    );
+  }
 }
 
-function restoreBlock(sink: SnapshotSink, type: number, payload: Uint8Array): void {
+function restoreBlock(sink: KeyspaceSink, type: number, payload: Uint8Array): void {
   if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
   else if (type === KEYS_BLOCK) storeRecords(sink.counters, payload);
   else if (type === RESERVATIONS_BLOCK) storeRecords(sink.reservations, payload);

@@ -1,11 +1,14 @@
 import { writeWord } from '../../../proto/counters/words.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import type { FrozenTable } from '../state/key-table.ts';
+import type { Keyspace } from '../state/keyspace.ts';
 import { WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { SessionImage } from '../state/session.ts';
 import {
   StateVerifier,
+  expectedKeyspace,
   expectedState,
+  type ExpectedKeyspace,
   type ExpectedState,
   type TableVerifier,
 } from '../state/verifier.ts';
@@ -19,7 +22,9 @@ import {
   SESSION_BLOCK,
   encodeBlock,
   encodeHeader,
+  encodeKeyspace,
   encodeSession,
+  type KeyspaceHeader,
 } from './format.ts';
 
 /** A point-in-time view of the state. Release it after writing the snapshot. */
@@ -27,44 +32,61 @@ export type FrozenState = {
   /** The encoded header block. */
   readonly header: Uint8Array;
   readonly expected: ExpectedState;
+  readonly keyspaces: readonly FrozenKeyspace[];
+  release(): void;
+};
+
+type FrozenKeyspace = {
+  readonly header: KeyspaceHeader;
+  readonly expected: ExpectedKeyspace;
   readonly sessions: readonly SessionImage[];
   readonly counters: FrozenTable;
   readonly reservations: FrozenTable;
   readonly requests: FrozenTable;
-  release(): void;
 };
+
+/** The tables of a keyspace and the types of their blocks, in the order of a snapshot. */
+const TABLES = [
+  ['counters', KEYS_BLOCK],
+  ['reservations', RESERVATIONS_BLOCK],
+  ['requests', REQUESTS_BLOCK],
+] as const;
 
 /** Captures the state for a snapshot. Later writes do not affect the result. */
 export function freezeState(state: AtomicState): FrozenState {
-  const header = encodeHeader({
-    ...state.scalars(),
-    counters: state.counters.size,
-    counterBytes: state.counters.table.recordBytes,
-    hash: state.hash(),
-  });
-  const counters = state.counters.table.freeze();
-  const reservations = state.counters.reservationTable.freeze();
-  const requests = state.requests.table.freeze();
+  const expected = expectedState(state);
+  const header = encodeHeader({ ...expected.scalars, hash: expected.hash });
+  const keyspaces = state.keyspaces.all.map(freezeKeyspace);
   return {
     header,
-    expected: expectedState(state),
-    sessions: state.sessions.freeze(),
-    counters,
-    reservations,
-    requests,
+    expected,
+    keyspaces,
     release: () => {
-      counters.release();
-      reservations.release();
-      requests.release();
+      for (const keyspace of keyspaces) for (const [table] of TABLES) keyspace[table].release();
     },
   };
 }
 
+function freezeKeyspace(keyspace: Keyspace): FrozenKeyspace {
+  const { name, counters, requests, sessions } = keyspace;
+  return {
+    header: { name, counters: counters.size, counterBytes: counters.table.recordBytes },
+    expected: expectedKeyspace(keyspace.digests()),
+    sessions: sessions.freeze(),
+    counters: counters.table.freeze(),
+    reservations: counters.reservationTable.freeze(),
+    requests: requests.table.freeze(),
+  };
+}
+
 /** Returns the approximate size of the snapshot file. Sessions are not counted. */
-export function snapshotBytes({ counters, requests }: AtomicState): number {
-  return (
-    counters.table.recordBytes + counters.reservationTable.recordBytes + requests.table.recordBytes
-  );
+export function snapshotBytes({ keyspaces }: AtomicState): number {
+  let bytes = 0;
+  for (const { counters, requests } of keyspaces.all) {
+    bytes += counters.table.recordBytes + counters.reservationTable.recordBytes;
+    bytes += requests.table.recordBytes;
+  }
+  return bytes;
 }
 
 /**
@@ -84,14 +106,17 @@ export async function verifyState(
 
 function* verificationSteps(frozen: FrozenState): Generator<void, void> {
   const verifier = new StateVerifier(frozen.expected);
-  for (const session of frozen.sessions) {
-    verifier.sessions.count(session, 1);
-    yield;
-  }
-  for (const table of ['counters', 'reservations', 'requests'] as const) {
-    for (const chunk of frozen[table].chunks) {
-      verifier[table].addChunk(chunk);
+  for (const keyspace of frozen.keyspaces) {
+    const parts = verifier.addKeyspace(keyspace.expected);
+    for (const session of keyspace.sessions) {
+      parts.sessions.count(session, 1);
       yield;
+    }
+    for (const [table] of TABLES) {
+      for (const chunk of keyspace[table].chunks) {
+        parts[table].addChunk(chunk);
+        yield;
+      }
     }
   }
   verifier.finish();
@@ -109,14 +134,18 @@ export async function* snapshotBlocks(
 ): AsyncGenerator<Uint8Array> {
   const verifier = new StateVerifier(frozen.expected);
   yield frozen.header;
-  for (const session of frozen.sessions) {
-    verifier.sessions.count(session, 1);
-    yield encodeBlock(SESSION_BLOCK, encodeSession(session));
-    if (budget.spent) await budget.pause();
+  for (const keyspace of frozen.keyspaces) {
+    const parts = verifier.addKeyspace(keyspace.expected);
+    yield encodeKeyspace(keyspace.header);
+    for (const session of keyspace.sessions) {
+      parts.sessions.count(session, 1);
+      yield encodeBlock(SESSION_BLOCK, encodeSession(session));
+      if (budget.spent) await budget.pause();
+    }
+    for (const [table, type] of TABLES) {
+      yield* recordBlocks(keyspace[table], parts[table], type, budget);
+    }
   }
-  yield* recordBlocks(frozen.counters, verifier.counters, KEYS_BLOCK, budget);
-  yield* recordBlocks(frozen.reservations, verifier.reservations, RESERVATIONS_BLOCK, budget);
-  yield* recordBlocks(frozen.requests, verifier.requests, REQUESTS_BLOCK, budget);
   verifier.finish();
   yield encodeBlock(END_BLOCK, new Uint8Array(0));
 }

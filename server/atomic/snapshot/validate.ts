@@ -1,42 +1,48 @@
-import { TableDigest, combinedHash } from '../state/digest.ts';
+import { TableDigest, combinedHash, type KeyspaceDigests } from '../state/digest.ts';
 import { KeyedHashing, type Hashing } from '../state/hashing.ts';
 import { KEY_AT, compareKeys, valueAt } from '../state/record.ts';
 import { SessionDigest, type SessionImage } from '../state/session.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import { SnapshotFormatError } from './format.ts';
-import { parseSnapshot, type FileChunks, type RecordSink, type SessionSink } from './parse.ts';
+import {
+  parseSnapshot,
+  type FileChunks,
+  type KeyspaceSink,
+  type RecordSink,
+  type SessionSink,
+} from './parse.ts';
 
 /** Words of a record's header and the longest key that the header can describe. */
 const KEY_WORDS_MAX = KEY_AT + 256;
 
 /**
  * Checks that a file in this server's format can be loaded and matches its state hash. It holds
- * one block and the session IDs in memory, and builds no state. Returns the number of counters.
+ * one block and the session IDs in memory, and builds no state. Returns the number of counters
+ * in all keyspaces.
  *
  * @throws SnapshotFormatError if the file is corrupt or incomplete.
  */
 export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<number> {
-  const sink = await parseSnapshot(chunks, budget, (header) => {
-    const hashing = new KeyedHashing(header.seed);
-    const counters = new RecordValidator(hashing);
-    const reservations = new RecordValidator(hashing);
-    const requests = new RecordValidator(hashing);
-    const sessions = new SessionValidator();
-    const digests = {
-      counters: counters.digest,
-      reservations: reservations.digest,
-      requests: requests.digest,
-      sessions: sessions.digest,
-    };
-    return {
-      counters,
-      reservations,
-      requests,
-      sessions,
-      hash: () => combinedHash(digests, header),
-    };
-  });
-  return sink.counters.size;
+  const keyspaces: KeyspaceDigests[] = [];
+  await parseSnapshot(chunks, budget, (header) => ({
+    addKeyspace: ({ name }): KeyspaceSink => {
+      const hashing = new KeyedHashing(header.seed);
+      const counters = new RecordValidator(hashing);
+      const reservations = new RecordValidator(hashing);
+      const requests = new RecordValidator(hashing);
+      const sessions = new SessionValidator();
+      keyspaces.push({
+        name,
+        counters: counters.digest,
+        reservations: reservations.digest,
+        requests: requests.digest,
+        sessions: sessions.digest,
+      });
+      return { counters, reservations, requests, sessions };
+    },
+    hash: () => combinedHash(keyspaces, header),
+  }));
+  return keyspaces.reduce((total, { counters }) => total + counters.size, 0);
 }
 
 /** Requires strictly ascending keys, which rules out duplicates without remembering the keys. */

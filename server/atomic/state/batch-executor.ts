@@ -1,18 +1,16 @@
-import { CANCELLED, DONE, MEMORY_FULL, RELEASE_PENDING } from '../../../proto/counters/results.ts';
+import {
+  CANCELLED,
+  DONE,
+  KEYSPACES_FULL,
+  MEMORY_FULL,
+  RELEASE_PENDING,
+} from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { EvaluatedWrites } from './command.ts';
-import type { Counters } from './counters.ts';
 import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
-import type { Requests } from './requests.ts';
+import type { Keyspace } from './keyspace.ts';
+import type { Keyspaces } from './keyspaces.ts';
 import { Results } from './results.ts';
-import type { Sessions } from './sessions.ts';
-
-type Tables = {
-  readonly counters: Counters;
-  readonly requests: Requests;
-  readonly sessions: Sessions;
-  readonly hasReleasesPending: boolean;
-};
 
 /** A batch, the index of its log entry, and the position of its first result in `results`. */
 export type Execution = {
@@ -23,51 +21,65 @@ export type Execution = {
 };
 
 /** Executes a batch unless its sequence numbers or its request ID show that it is a duplicate. */
-export function executeBatch(tables: Tables, execution: Execution): void {
+export function executeBatch(keyspaces: Keyspaces, execution: Execution): void {
   const { batch, index, results, at } = execution;
   const { writeId, rows } = batch;
+  // A numbered batch cannot create a keyspace: an absent one has no session, and rejects it.
+  const keyspace =
+    writeId === undefined ? keyspaces.open(batch.keyspace) : keyspaces.view(batch.keyspace);
+  if (keyspace === undefined) {
+    results.reject(at, rows.count, KEYSPACES_FULL);
+    return;
+  }
   // No session or request ID records this, so the sender's next attempt is executed.
-  if (tables.hasReleasesPending && tables.counters.touchesHolds(rows)) {
+  if (keyspace.hasReleasesPending && keyspace.counters.touchesHolds(rows)) {
     results.reject(at, rows.count, RELEASE_PENDING);
     return;
   }
   if (writeId === undefined) {
-    executeRequest(tables, execution);
+    executeRequest(keyspaces, keyspace, execution);
     return;
   }
   const fingerprint = batch.fingerprint ?? fingerprintOf(batch);
   const numbered = { sequence: writeId.sequence, count: rows.count, fingerprint, results, at };
-  const session = tables.sessions.admit(writeId, numbered, index);
+  const session = keyspace.sessions.admit(writeId, numbered, index);
   if (session === undefined) return;
-  executeRequest(tables, execution);
-  tables.sessions.record(session, numbered);
+  executeRequest(keyspaces, keyspace, execution);
+  keyspace.sessions.record(session, numbered);
+  keyspaces.limitSessions(keyspace, session.isMember);
 }
 
 /**
  * Executes the writes of a batch of procedures, all or nothing, and stores one result for the batch.
  * Returns the results of the writes, or undefined if the batch is a duplicate (DONE), its session
- * rejects it, or its keys no longer fit in the memory budget (CANCELLED).
+ * rejects it, or its keys no longer fit in the quota (CANCELLED).
  */
 export function executeEvaluated(
-  { counters, sessions }: Tables,
+  keyspaces: Keyspaces,
   { batch, index, results, at }: Omit<Execution, 'batch'> & { readonly batch: EvaluatedWrites },
 ): Results | undefined {
   const { writeId, rows } = batch;
+  const keyspace = keyspaces.view(batch.keyspace);
+  const { counters, sessions } = keyspace;
   // The writes of a resent batch can differ, and only members send these, so none is compared.
   const numbered = { sequence: writeId.sequence, count: 1, fingerprint: 0, results, at };
   const session = sessions.admit(writeId, numbered, index);
   if (session === undefined) return undefined;
+  keyspaces.refreshQuota(keyspace);
   const written = new Results(rows.count);
   const isDone = counters.executeAtomically(rows, written, 0, 'atMemoryFull');
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;
   sessions.record(session, numbered);
+  keyspaces.limitSessions(keyspace, session.isMember);
   return written;
 }
 
-function executeRequest({ counters, requests }: Tables, execution: Execution): void {
+function executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Execution): void {
+  const { counters, requests } = keyspace;
   const { batch, results, at } = execution;
   const { requestId, rows } = batch;
+  keyspaces.refreshQuota(keyspace);
   if (requestId !== undefined && !requests.admit(requestId, batch, results, at)) return;
   const { changes } = counters;
   if (batch.transaction === true) counters.executeAtomically(rows, results, at, 'atAnyFailure');

@@ -11,7 +11,14 @@ import {
 } from '../../../proto/gen/example/atomic.ts';
 import { DEVELOPMENT_DATA } from '../../../proto/model/development-data.ts';
 import { messageOf } from '../../../proto/model/error.ts';
-import { FieldReader, FieldWriter, SETTINGS_BYTES, WRITE_ID_BYTES } from './fields.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import {
+  FieldReader,
+  FieldWriter,
+  WRITE_ID_BYTES,
+  keyspaceBytes,
+  settingsBytes,
+} from './fields.ts';
 import type { LoggedBatch } from './fingerprint.ts';
 import { SEED_BYTES, type Seed } from './hashing.ts';
 import { POSITIONS, type PositionRange } from './key-table.ts';
@@ -23,15 +30,16 @@ import type { Registration } from './sessions.ts';
 const GET = 1;
 const EXCHANGE = 2;
 const COMPARE_EXCHANGE = 3;
-const DEVELOPMENT_TYPES = { first: 16, last: 24 };
-const CONFIGURE = 32;
-const WRITES = 33;
-const TICK = 34;
-const CHECKPOINT = 35;
-const VERDICT = 36;
-const REGISTER_SESSION = 37;
-const CLOSE_SESSION = 38;
-const EVALUATED = 39;
+const DEVELOPMENT_TYPES = { first: 16, last: 39 };
+const CONFIGURE = 48;
+const WRITES = 49;
+const TICK = 50;
+const CHECKPOINT = 51;
+const VERDICT = 52;
+const REGISTER_SESSION = 53;
+const CLOSE_SESSION = 54;
+const EVALUATED = 55;
+const DELETE_KEYSPACE = 56;
 
 // The flags of a batch.
 const HAS_WRITE_ID = 1;
@@ -47,6 +55,7 @@ const BATCH_HEADER_BYTES = 5;
 
 /** What the leader has made of a batch of procedures. */
 export type EvaluatedWrites = {
+  readonly keyspace: string;
   readonly writeId: WriteId;
   /** The operations that have changed the draft, which may be none. */
   readonly rows: Rows;
@@ -67,19 +76,20 @@ export type Command =
       readonly stampMs: number;
       readonly batches: readonly EvaluatedWrites[];
     }
-  | ({ readonly type: 'registerSession' } & Registration)
+  | ({ readonly type: 'registerSession'; readonly keyspace: string } & Registration)
   | { readonly type: 'checkpoint' }
   | { readonly type: 'verdict'; readonly index: number; readonly hash: bigint }
   | { readonly type: 'configure'; readonly seed: Seed; readonly settings: Settings }
   | { readonly type: 'tick'; readonly stampMs: number; readonly sweep: PositionRange }
-  | { readonly type: 'closeSession'; readonly sessionId: number };
+  | { readonly type: 'closeSession'; readonly keyspace: string; readonly sessionId: number }
+  | { readonly type: 'deleteKeyspace'; readonly keyspace: string };
 
 /** The data is not a valid command: it is corrupt or was written by another program or version. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
-/** Returns the size in bytes of a batch within an entry. */
+/** Returns the size in bytes of a batch within an entry, without its keyspace. */
 function batchBytes({ rows, writeId, fingerprint, requestId }: LoggedBatch): number {
   let bytes = BATCH_HEADER_BYTES + rows.bytes.length;
   if (writeId !== undefined) bytes += WRITE_ID_BYTES;
@@ -88,14 +98,25 @@ function batchBytes({ rows, writeId, fingerprint, requestId }: LoggedBatch): num
   return bytes;
 }
 
+function namesBytes(batches: readonly { readonly keyspace: string }[]): number {
+  let bytes = 0;
+  let previous: string | undefined;
+  for (const { keyspace } of batches) {
+    bytes += keyspaceBytes(keyspace, previous);
+    previous = keyspace;
+  }
+  return bytes;
+}
+
 /** Encodes valid batches, in the given order, with the group time at which they are executed. */
 export function encodeWrites(stampMs: number, batches: readonly LoggedBatch[]): Uint8Array {
   let bytes = TYPE_BYTES + FIELD_BYTES + COUNT_BYTES;
   for (const batch of batches) bytes += batchBytes(batch);
+  bytes += namesBytes(batches);
   const writer = new FieldWriter(bytes).byte(WRITES).number(stampMs).word(batches.length);
   for (const batch of batches) {
     const { rows, writeId, fingerprint, requestId } = batch;
-    writer.word(rows.bytes.length).byte(flagsOf(batch));
+    writer.keyspace(batch.keyspace).word(rows.bytes.length).byte(flagsOf(batch));
     if (writeId !== undefined) writer.writeId(writeId);
     if (fingerprint !== undefined) writer.number(fingerprint);
     if (requestId !== undefined) {
@@ -109,13 +130,13 @@ export function encodeWrites(stampMs: number, batches: readonly LoggedBatch[]): 
 
 /** Encodes the writes of procedures that were evaluated in order, at the group time `stampMs`. */
 export function encodeEvaluated(stampMs: number, batches: readonly EvaluatedWrites[]): Uint8Array {
-  let bytes = TYPE_BYTES + FIELD_BYTES + COUNT_BYTES;
+  let bytes = TYPE_BYTES + FIELD_BYTES + COUNT_BYTES + namesBytes(batches);
   for (const { rows, outputs } of batches) {
     bytes += WRITE_ID_BYTES + 2 * COUNT_BYTES + rows.bytes.length + outputs.length;
   }
   const writer = new FieldWriter(bytes).byte(EVALUATED).number(stampMs).word(batches.length);
-  for (const { writeId, rows, outputs } of batches) {
-    writer.writeId(writeId).word(rows.bytes.length).bytes(rows.bytes);
+  for (const { keyspace, writeId, rows, outputs } of batches) {
+    writer.keyspace(keyspace).writeId(writeId).word(rows.bytes.length).bytes(rows.bytes);
     writer.word(outputs.length).bytes(outputs);
   }
   return writer.data;
@@ -128,7 +149,7 @@ export function encodeEvaluated(stampMs: number, batches: readonly EvaluatedWrit
  */
 export function encodeConfigure(seed: Uint8Array, settings: Settings): Uint8Array {
   if (seed.length !== SEED_BYTES) throw new RangeError(`the seed must have ${SEED_BYTES} bytes`);
-  const writer = new FieldWriter(TYPE_BYTES + SEED_BYTES + SETTINGS_BYTES);
+  const writer = new FieldWriter(TYPE_BYTES + SEED_BYTES + settingsBytes(settings));
   return writer.byte(CONFIGURE).bytes(seed).settings(settings).data;
 }
 
@@ -138,19 +159,27 @@ export function encodeTick(stampMs: number, sweep: PositionRange): Uint8Array {
   return writer.byte(TICK).number(stampMs).number(sweep.from).number(sweep.to).data;
 }
 
-/** Encodes the registration of a session. It has no effect if a session has that ID. */
-export function encodeRegisterSession({
-  sessionId,
-  isMember,
-  sessionsMax,
-}: Registration): Uint8Array {
-  const writer = new FieldWriter(TYPE_BYTES + FIELD_BYTES + 1 + COUNT_BYTES).byte(REGISTER_SESSION);
+/** Encodes the registration of a session. It has no effect if one in the keyspace has that ID. */
+export function encodeRegisterSession(keyspace: string, registration: Registration): Uint8Array {
+  const { sessionId, isMember, sessionsMax } = registration;
+  const writer = startCommand(REGISTER_SESSION, keyspace, FIELD_BYTES + 1 + COUNT_BYTES);
   return writer.number(sessionId).byte(Number(isMember)).word(sessionsMax).data;
 }
 
-/** Encodes the release of a session. An unknown session is ignored. */
-export function encodeCloseSession(sessionId: number): Uint8Array {
-  return new FieldWriter(TYPE_BYTES + FIELD_BYTES).byte(CLOSE_SESSION).number(sessionId).data;
+/** Encodes the release of a session. One that the keyspace does not have is ignored. */
+export function encodeCloseSession(keyspace: string, sessionId: number): Uint8Array {
+  return startCommand(CLOSE_SESSION, keyspace, FIELD_BYTES).number(sessionId).data;
+}
+
+/** Encodes the deletion of a keyspace; see `Keyspace.clear`. */
+export function encodeDeleteKeyspace(keyspace: string): Uint8Array {
+  return startCommand(DELETE_KEYSPACE, keyspace, 0).data;
+}
+
+/** Writes the type and the keyspace of a command that has `restBytes` more. */
+function startCommand(type: number, keyspace: string, restBytes: number): FieldWriter {
+  const writer = new FieldWriter(TYPE_BYTES + keyspaceBytes(keyspace) + restBytes);
+  return writer.byte(type).keyspace(keyspace);
 }
 
 /** Encodes a checkpoint, at which every member records its state hash. */
@@ -171,7 +200,7 @@ export function decodeCommand(data: Uint8Array): Command {
   const type = data[0];
   if (type === GET || type === EXCHANGE || type === COMPARE_EXCHANGE) {
     const rows = encodeRows([decodeBraftOperation(type, data.subarray(1))]);
-    return { type: 'writes', stampMs: 0, batches: [{ rows }] };
+    return { type: 'writes', stampMs: 0, batches: [{ keyspace: DEFAULT_KEYSPACE, rows }] };
   }
   if (type === undefined) throw new CommandError('the entry is empty');
   const reader = new FieldReader(data, CommandError);
@@ -190,6 +219,7 @@ function readCommand(reader: FieldReader): Command {
     case REGISTER_SESSION:
       return {
         type: 'registerSession',
+        keyspace: reader.keyspace(),
         sessionId: reader.number(),
         isMember: reader.byte() !== 0,
         sessionsMax: reader.word(),
@@ -203,7 +233,9 @@ function readCommand(reader: FieldReader): Command {
     case TICK:
       return { type: 'tick', stampMs: reader.number(), sweep: readRange(reader) };
     case CLOSE_SESSION:
-      return { type: 'closeSession', sessionId: reader.number() };
+      return { type: 'closeSession', keyspace: reader.keyspace(), sessionId: reader.number() };
+    case DELETE_KEYSPACE:
+      return { type: 'deleteKeyspace', keyspace: reader.keyspace() };
     default:
       throw unknownCommand(type);
   }
@@ -242,6 +274,7 @@ function readBatches(reader: FieldReader): LoggedBatch[] {
 }
 
 function readBatch(reader: FieldReader): LoggedBatch {
+  const keyspace = reader.keyspace();
   const length = reader.word();
   const flags = reader.byte();
   if ((flags & ~ALL_FLAGS) !== 0) throw new CommandError(`a batch has unknown flags ${flags}`);
@@ -250,15 +283,17 @@ function readBatch(reader: FieldReader): LoggedBatch {
   const requestId =
     (flags & HAS_REQUEST_ID) === 0 ? undefined : reader.text(checkedIdLength(reader.byte()));
   const transaction = (flags & IS_TRANSACTION) !== 0;
-  return { rows: checkedRows(reader.bytes(length)), transaction, writeId, fingerprint, requestId };
+  const rows = checkedRows(reader.bytes(length));
+  return { keyspace, rows, transaction, writeId, fingerprint, requestId };
 }
 
 function readEvaluated(reader: FieldReader): EvaluatedWrites[] {
   const batches: EvaluatedWrites[] = [];
   for (let left = reader.word(); left > 0; left--) {
+    const keyspace = reader.keyspace();
     const writeId = reader.writeId();
     const rows = checkedRows(reader.bytes(reader.word()));
-    batches.push({ writeId, rows, outputs: reader.bytes(reader.word()) });
+    batches.push({ keyspace, writeId, rows, outputs: reader.bytes(reader.word()) });
   }
   return batches;
 }

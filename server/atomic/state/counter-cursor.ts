@@ -23,16 +23,17 @@ import {
   setRowKey,
   valueAt,
 } from './record.ts';
+import type { Quota } from './quota.ts';
 import type { Results } from './results.ts';
 import type { UndoLog } from './undo-log.ts';
 
 /** The parts of the replicated state that operations depend on, besides the tables. */
 export type Environment = {
   readonly timeMs: number;
-  readonly settings: { readonly memoryBudgetBytes: number } | undefined;
+  readonly quota: Readonly<Pick<Quota, 'keyBytesMax'>>;
 };
 
-/** The tables that the memory budget limits together. */
+/** The tables that `keyBytesMax` limits together. */
 export type Tables<Table extends RecordTable = RecordTable> = {
   readonly counters: Table;
   readonly reservations: Table;
@@ -83,11 +84,10 @@ export class CounterCursor {
     this.high = Number(value >> 32n);
   }
 
-  /** The part of the memory budget that is not used. It is negative after the budget was lowered. */
+  /** The part of the quota that is not used. It is negative after the quota was lowered. */
   get freeBytes(): number {
     const { counters, reservations } = this.#tables;
-    const budget = this.#environment.settings?.memoryBudgetBytes ?? Infinity;
-    return budget - counters.logicalBytes - reservations.logicalBytes;
+    return this.#environment.quota.keyBytesMax - counters.logicalBytes - reservations.logicalBytes;
   }
 
   /** Makes the row's key the current one. */
@@ -122,7 +122,7 @@ export class CounterCursor {
 
   /**
    * Stores the current key, once after each `find`. Returns false if it needs a new record that
-   * exceeds the budget.
+   * exceeds the quota.
    */
   store(low: number, high: number, expiresAt: number): boolean {
     if (expiresAt === PAST) {

@@ -8,6 +8,7 @@ import { StateHash } from './state-hash.ts';
 
 const TABLE_HASH_SEED = 1;
 const COMBINED_HASH_SEED = 4;
+const KEYSPACE_HASH_SEED = 5;
 
 /** The hash and the totals of a set of records. */
 export class TableDigest {
@@ -38,7 +39,8 @@ export class TableDigest {
   }
 }
 
-export type StateDigests = {
+export type KeyspaceDigests = {
+  readonly name: string;
   readonly counters: TableDigest;
   readonly reservations: TableDigest;
   readonly requests: TableDigest;
@@ -54,27 +56,40 @@ export type StateScalars = {
 };
 
 /** Returns the 64-bit hash of a whole state. Snapshots contain it, so it must never change. */
-export function combinedHash(digests: StateDigests, scalars: StateScalars): bigint {
+export function combinedHash(keyspaces: readonly KeyspaceDigests[], scalars: StateScalars): bigint {
   const { seed, settings, timeMs } = scalars;
-  const { counters, reservations, requests } = digests;
-  const { sessionHash, resultHash, clients, members } = digests.sessions;
   const combined = new StateHash(COMBINED_HASH_SEED);
-  // The last word of each item identifies the part of the state.
-  combined.add(counters.hash.low, counters.hash.high, counters.size, 0);
-  combined.add(sessionHash.low, sessionHash.high, clients.sessions, 1);
-  combined.add(resultHash.low, resultHash.high, clients.results, 2);
-  combined.add(members.sessions, members.results, 0, 3);
-  combined.add(requests.hash.low, requests.hash.high, requests.size, 4);
-  combined.add(seed.low, seed.high, 0, 5);
-  if (reservations.size > 0) {
-    combined.add(reservations.hash.low, reservations.hash.high, reservations.size, -1);
-  }
-  const numbers = [timeMs];
+  // The first word of each item identifies the part of the state.
+  const add = (words: readonly number[], name = ''): void => {
+    const item = Int32Array.from([...words, ...Array.from(name, (each) => each.charCodeAt(0))]);
+    combined.countWords(item, 0, item.length, 1);
+  };
+  add([0, seed.low, seed.high, ...wordsOf(timeMs)]);
   if (settings !== undefined) {
-    numbers.push(settings.memoryBudgetBytes, settings.requestWindowMs, settings.requestBytesMax);
+    const { memoryBudgetBytes, requestWindowMs, requestBytesMax, keyspaceLimits } = settings;
+    add([1, ...[memoryBudgetBytes, requestWindowMs, requestBytesMax].flatMap(wordsOf)]);
+    for (const [name, limitBytes] of keyspaceLimits) add([2, ...wordsOf(limitBytes)], name);
   }
-  for (const [at, number] of numbers.entries()) {
-    combined.add(number | 0, Math.floor(number / 2 ** 32), 0, 6 + at);
+  for (const keyspace of keyspaces) {
+    const { low, high } = keyspaceHash(keyspace);
+    add([3, low, high], keyspace.name);
   }
   return combined.value();
+}
+
+function keyspaceHash({ counters, reservations, requests, sessions }: KeyspaceDigests): StateHash {
+  const { sessionHash, resultHash, clients, members } = sessions;
+  const hash = new StateHash(KEYSPACE_HASH_SEED);
+  // The last word of each item identifies the part of the keyspace.
+  hash.add(counters.hash.low, counters.hash.high, counters.size, 0);
+  hash.add(sessionHash.low, sessionHash.high, clients.sessions, 1);
+  hash.add(resultHash.low, resultHash.high, clients.results, 2);
+  hash.add(members.sessions, members.results, 0, 3);
+  hash.add(requests.hash.low, requests.hash.high, requests.size, 4);
+  hash.add(reservations.hash.low, reservations.hash.high, reservations.size, 5);
+  return hash;
+}
+
+function wordsOf(number: number): [low: number, high: number] {
+  return [number | 0, Math.floor(number / 2 ** 32)];
 }

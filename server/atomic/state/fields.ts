@@ -1,18 +1,30 @@
 import { Buffer } from 'node:buffer';
 import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
+import { KEYSPACES_MAX, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
 import type { Seed } from './hashing.ts';
 import type { Settings } from './settings.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 
 // Sequential access to the little-endian fields of log entries and snapshot blocks.
 
-export const SETTINGS_BYTES = 24;
 export const WRITE_ID_BYTES = 24;
+
+/** Returns the size of a keyspace's name, given the one that the same data has named before. */
+export function keyspaceBytes(name: string, previous?: string): number {
+  return name === previous ? 1 : 1 + name.length;
+}
+
+export function settingsBytes({ keyspaceLimits }: Settings): number {
+  let bytes = 3 * 8 + 1;
+  for (const name of keyspaceLimits.keys()) bytes += keyspaceBytes(name) + 8;
+  return bytes;
+}
 
 /** Fills a new array of a known length. */
 export class FieldWriter {
   readonly data: Uint8Array;
   #at = 0;
+  #keyspace: string | undefined;
 
   constructor(length: number) {
     this.data = new Uint8Array(length);
@@ -51,8 +63,29 @@ export class FieldWriter {
     return this;
   }
 
-  settings({ memoryBudgetBytes, requestWindowMs, requestBytesMax }: Settings): this {
-    return this.number(memoryBudgetBytes).number(requestWindowMs).number(requestBytesMax);
+  /** Writes a name after its length, or only 0 if it repeats the previous one. */
+  keyspace(name: string): this {
+    if (name === this.#keyspace) return this.byte(0);
+    const problem = checkKeyspaceName(name);
+    if (problem !== undefined) throw new RangeError(`cannot encode a keyspace that ${problem}`);
+    this.#keyspace = name;
+    this.byte(name.length);
+    for (let at = 0; at < name.length; at++) this.byte(name.charCodeAt(at));
+    return this;
+  }
+
+  settings(settings: Settings): this {
+    const { memoryBudgetBytes, requestWindowMs, requestBytesMax, keyspaceLimits } = settings;
+    const { size } = keyspaceLimits;
+    if (size > KEYSPACES_MAX) {
+      throw new RangeError(`cannot encode ${size} limits: expected at most ${KEYSPACES_MAX}`);
+    }
+    this.number(memoryBudgetBytes).number(requestWindowMs).number(requestBytesMax).byte(size);
+    // Equal settings must produce identical snapshots.
+    for (const name of [...keyspaceLimits.keys()].sort()) {
+      this.keyspace(name).number(keyspaceLimits.get(name) ?? 0);
+    }
+    return this;
   }
 
   writeId({ sessionId, sequence, lowestPending }: WriteId): this {
@@ -65,6 +98,7 @@ export class FieldReader {
   readonly #data: Uint8Array;
   readonly #Failure: new (message: string) => Error;
   #at = 0;
+  #keyspace: string | undefined;
 
   constructor(data: Uint8Array, Failure: new (message: string) => Error) {
     this.#data = data;
@@ -105,11 +139,22 @@ export class FieldReader {
     return { low: this.word() | 0, high: this.word() | 0 };
   }
 
+  keyspace(): string {
+    const length = this.byte();
+    if (length === 0 && this.#keyspace !== undefined) return this.#keyspace;
+    const name = this.text(length);
+    const problem = checkKeyspaceName(name);
+    if (problem !== undefined) throw new this.#Failure(`the name of a keyspace ${problem}`);
+    this.#keyspace = name;
+    return name;
+  }
+
   settings(): Settings {
     return {
       memoryBudgetBytes: this.number(),
       requestWindowMs: this.number(),
       requestBytesMax: this.number(),
+      keyspaceLimits: this.#keyspaceLimits(),
     };
   }
 
@@ -121,6 +166,12 @@ export class FieldReader {
   end(): void {
     const { length } = this.#data;
     if (this.#at !== length) throw new this.#Failure(`${length} bytes instead of ${this.#at}`);
+  }
+
+  #keyspaceLimits(): Map<string, number> {
+    const size = this.byte();
+    if (size > KEYSPACES_MAX) throw new this.#Failure(`the settings have ${size} limits`);
+    return new Map(Array.from({ length: size }, () => [this.keyspace(), this.number()]));
   }
 
   #advance(length: number): number {

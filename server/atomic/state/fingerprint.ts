@@ -3,6 +3,7 @@ import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
 /** A batch as a log entry holds it. */
 export type LoggedBatch = WriteBatch & {
+  readonly keyspace: string;
   /** The fingerprint of the batch that was sent, if the leader has changed its rows. */
   readonly fingerprint?: number | undefined;
 };

@@ -195,6 +195,7 @@ export class KeyTable {
 
   /** Whether a record is expired at `timeMs`. */
   hasExpired(timeMs: number): boolean {
+    if (timeMs < this.#earliestExpiry) return false;
     for (const chunk of this.#chunksExpiringBy(timeMs)) {
       if (chunk.expiredSlots(timeMs).next().done !== true) return true;
     }

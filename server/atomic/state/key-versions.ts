@@ -10,6 +10,16 @@ export class KeyVersions {
   /** Oldest first. */
   readonly #versions = new Map<number, string>();
 
+  /** Keeps the versions of all keyspaces within the limit, at the cost of those that have the most. */
+  static limit(all: readonly KeyVersions[]): void {
+    while (all.reduce((keys, each) => keys + each.#versions.size, 0) > KEYS_MAX) {
+      const largest = all.reduce((found, each) =>
+        each.#versions.size > found.#versions.size ? each : found,
+      );
+      largest.#evictOlderHalf();
+    }
+  }
+
   /** Returns the same version as before, or `unused` if the key has been written since. */
   versionAt(position: number, unused: string): string {
     const version = this.#versions.get(position);
@@ -25,7 +35,7 @@ export class KeyVersions {
   }
 
   #evictOlderHalf(): void {
-    for (const position of [...this.#versions.keys()].slice(0, KEYS_MAX / 2)) {
+    for (const position of [...this.#versions.keys()].slice(0, this.#versions.size / 2)) {
       this.#versions.delete(position);
     }
   }

@@ -1,7 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { REQUEST_ID_REUSED, REQUEST_TABLE_FULL } from '../../../proto/counters/results.ts';
-import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
+import { FIELD_BYTES, type Rows } from '../../../proto/counters/rows.ts';
 import { readWord, writeWord } from '../../../proto/counters/words.ts';
 import { KeyedHashing, halfSipHash, type Seed } from './hashing.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
@@ -17,8 +18,8 @@ import {
   setKey,
   valueAt,
 } from './record.ts';
+import type { Quota } from './quota.ts';
 import type { Results } from './results.ts';
-import type { Settings } from './settings.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 
 // The value of a request's record is its fingerprint and then, for each operation, the status
@@ -31,7 +32,17 @@ const RESULT_WORDS = 5;
 const SLICE_RECORDS_BITS = 8;
 const SLICES_MAX = 16;
 
-type Environment = { readonly timeMs: number; readonly settings: Settings | undefined };
+/** The rows that need no memory, and by which a caller makes room. */
+const FREEING: ReadonlySet<string> = new Set(['delete', 'settle', 'settlement']);
+
+/** The rows of the current batch, packed like a key. All keyspaces share it. */
+let packedRows = new Int32Array(0);
+
+type Environment = {
+  readonly timeMs: number;
+  readonly requestWindowMs: number;
+  readonly quota: Readonly<Quota>;
+};
 
 /** Remembers the results of batches by their request ID, for a window of group time. */
 export class Requests {
@@ -43,8 +54,6 @@ export class Requests {
   readonly #idBytes = Buffer.alloc(NAME_BYTES_MAX);
   /** The record of the current batch. */
   #record = new Int32Array(0);
-  /** The rows of the current batch, packed like a key. */
-  #rows = new Int32Array(0);
 
   constructor(seed: Seed, environment: Environment) {
     this.table = new KeyTable(new KeyedHashing(seed));
@@ -68,14 +77,16 @@ export class Requests {
       return false;
     }
     table.remove();
-    if (this.#fits() || this.#makeRoom(table.position)) return true;
+    const { quota } = this.#environment;
+    if (this.#fits(quota.requestBytesMax) || this.#makeRoom(table.position)) return true;
+    if (this.#fits(quota.freeingRequestBytesMax) && onlyFrees(batch.rows)) return true;
     results.reject(at, count, REQUEST_TABLE_FULL);
     return false;
   }
 
   /** Stores the results of the batch that was admitted last. */
   record({ statuses, values, ttls }: Results, first: number): void {
-    const { timeMs, settings } = this.#environment;
+    const { timeMs, requestWindowMs } = this.#environment;
     const record = this.#record;
     const end = recordEnd(record, 0);
     let to = valueAt(record, 0) + FINGERPRINT_WORDS;
@@ -88,7 +99,7 @@ export class Requests {
       record[to + 4] = readWord(ttls, at + 4);
     }
     // An expiry time of 0 would mean that the record never expires.
-    setExpiry(record, 0, Math.max(1, timeMs + (settings?.requestWindowMs ?? 0)));
+    setExpiry(record, 0, Math.max(1, timeMs + requestWindowMs));
     this.table.set(record);
   }
 
@@ -103,14 +114,14 @@ export class Requests {
 
     const { length } = rows.bytes;
     const rowWords = KEY_AT + Math.ceil(length / WORD_BYTES);
-    if (this.#rows.length < rowWords) this.#rows = new Int32Array(rowWords);
+    if (packedRows.length < rowWords) packedRows = new Int32Array(rowWords);
     // The fingerprint covers one word for `transaction`, followed by the rows.
     const start = KEY_AT - 1;
-    this.#rows[start] = transaction === true ? 1 : 0;
-    setKey(this.#rows, rows.bytes, 0, length);
+    packedRows[start] = transaction === true ? 1 : 0;
+    setKey(packedRows, rows.bytes, 0, length);
     const to = valueAt(this.#record, 0);
-    this.#record[to] = halfSipHash(this.#lowSeed, this.#rows, start, WORD_BYTES + length);
-    this.#record[to + 1] = halfSipHash(this.#highSeed, this.#rows, start, WORD_BYTES + length);
+    this.#record[to] = halfSipHash(this.#lowSeed, packedRows, start, WORD_BYTES + length);
+    this.#record[to + 1] = halfSipHash(this.#highSeed, packedRows, start, WORD_BYTES + length);
   }
 
   #isSameRequest(found: number): boolean {
@@ -136,9 +147,9 @@ export class Requests {
     }
   }
 
-  #fits(): boolean {
+  #fits(bytesMax: number): boolean {
     const bytes = this.table.logicalBytes + logicalBytes(1, recordEnd(this.#record, 0));
-    return bytes <= (this.#environment.settings?.requestBytesMax ?? 0);
+    return bytes <= bytesMax;
   }
 
   /**
@@ -151,8 +162,15 @@ export class Requests {
     for (let slice = 0; slice < SLICES_MAX; slice++) {
       const from = (position - (position % width) + slice * width) % POSITIONS;
       this.table.sweep({ from, to: from + width }, this.#environment.timeMs);
-      if (this.#fits()) return true;
+      if (this.#fits(this.#environment.quota.requestBytesMax)) return true;
     }
     return false;
   }
+}
+
+function onlyFrees({ bytes }: Rows): boolean {
+  for (const row = new RowReader(bytes); row.next();) {
+    if (!FREEING.has(row.layout.type)) return false;
+  }
+  return true;
 }

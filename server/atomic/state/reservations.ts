@@ -70,11 +70,16 @@ export type DueReservations = {
   readonly isComplete: boolean;
 };
 
-export function dueReservations(table: KeyTable, timeMs: number): DueReservations {
+/** @param holdsMax - the table's part of `ENTRY_HOLDS_MAX`. */
+export function dueReservations(
+  table: KeyTable,
+  timeMs: number,
+  holdsMax: number,
+): DueReservations {
   const records: Int32Array[] = [];
   let holds = 0;
   for (const record of table.expired(timeMs)) {
-    if (holds >= ENTRY_HOLDS_MAX) return { records, isComplete: false };
+    if (holds >= holdsMax) return { records, isComplete: false };
     records.push(record);
     holds += holdsOf(record).length;
   }

@@ -14,15 +14,6 @@ import {
   type SessionImage,
 } from './session.ts';
 
-// All members must evict the same sessions, so these sizes are part of the data format.
-
-/** The logical size of all clients' sessions. It holds 43 full windows. */
-export const CLIENT_BYTES_MAX = 12 << 20;
-/**
- * The logical size of all members' sessions. It holds eight full windows, for seven members and one
- * process that has just been replaced, besides the highest number of small sessions.
- */
-export const MEMBER_BYTES_MAX = 19 << 20;
 /** Evicting a session with at most this many results frees too little to be worth it. */
 const SMALL_SESSION_RESULTS = 32;
 
@@ -37,9 +28,9 @@ export type Registration = {
 };
 
 /**
- * The exactly-once session table (Raft paper §8, dissertation §6.3). It stores each session's
+ * One keyspace's exactly-once session table (Raft paper §8, dissertation §6.3). It stores each session's
  * results from its lowest pending sequence number up, so that a retry gets the stored result.
- * Clients and members have separate quotas, and a session only evicts others of its own kind.
+ * Clients and members have separate quotas (quota.ts), and a session only evicts others of its own kind.
  * Eviction is least recently used first and never depends on a clock.
  */
 export class Sessions {
@@ -64,7 +55,6 @@ export class Sessions {
     this.restore({ id, isMember, lowestPending: 1, lastIndex: index, results: NO_RESULTS });
     const totals = isMember ? this.digest.members : this.digest.clients;
     while (totals.sessions > sessionsMax) this.#evictOldest(isMember, 0);
-    this.#evictBeyondQuota(isMember);
     return true;
   }
 
@@ -101,7 +91,7 @@ export class Sessions {
     return undefined;
   }
 
-  /** Stores the results of a batch that was just admitted and executed. It may evict sessions. */
+  /** Stores the results of a batch that was just admitted and executed. */
   record(session: Session, batch: NumberedBatch): void {
     session.record(batch, this.digest);
     if (session.size > Math.max(windowOf(session), batch.count)) {
@@ -110,7 +100,18 @@ export class Sessions {
           `but its window is ${windowOf(session)}`,
       );
     }
-    this.#evictBeyondQuota(session.isMember);
+  }
+
+  /** Returns the logical size of the sessions of members, or of clients. */
+  bytesOf(isMember: boolean): number {
+    return sessionBytes(isMember ? this.digest.members : this.digest.clients);
+  }
+
+  /** Spares small sessions, so that senders which store many results only evict each other. */
+  evictBeyond(bytesMax: number, isMember: boolean): void {
+    while (this.bytesOf(isMember) > bytesMax) {
+      this.#evictOldest(isMember, SMALL_SESSION_RESULTS + 1);
+    }
   }
 
   #use(session: Session, lowestPending: number, index: number): void {
@@ -120,14 +121,6 @@ export class Sessions {
     session.lastIndex = index;
     session.acknowledge(lowestPending, this.digest);
     this.digest.countHeader(session, 1);
-  }
-
-  /** Spares small sessions, so that senders which store many results only evict each other. */
-  #evictBeyondQuota(isMember: boolean): void {
-    const totals = isMember ? this.digest.members : this.digest.clients;
-    while (sessionBytes(totals) > (isMember ? MEMBER_BYTES_MAX : CLIENT_BYTES_MAX)) {
-      this.#evictOldest(isMember, SMALL_SESSION_RESULTS + 1);
-    }
   }
 
   /** Evicts the oldest session of a kind that has `resultsMin` results, or else the oldest. */

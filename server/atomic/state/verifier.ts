@@ -1,5 +1,5 @@
 import type { AtomicState } from './atomic-state.ts';
-import { TableDigest, combinedHash, type StateScalars } from './digest.ts';
+import { TableDigest, combinedHash, type KeyspaceDigests, type StateScalars } from './digest.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { POSITIONS } from './key-table.ts';
 import { recordEnd } from './record.ts';
@@ -17,20 +17,30 @@ export type ExpectedState = {
   readonly hash: bigint;
   readonly scalars: StateScalars;
   readonly hasIntactScalars: boolean;
+};
+
+/** What the tables of a keyspace must add up to. Later writes do not affect it. */
+export type ExpectedKeyspace = {
+  readonly name: string;
   readonly counters: ExpectedTable;
   readonly reservations: ExpectedTable;
   readonly requests: ExpectedTable;
 };
 
 export function expectedState(state: AtomicState): ExpectedState {
-  const { counters, reservations, requests } = state.digests();
   return {
     hash: state.hash(),
     scalars: state.scalars(),
     hasIntactScalars: state.hasIntactScalars(),
-    counters: copyOf(counters),
-    reservations: copyOf(reservations),
-    requests: copyOf(requests),
+  };
+}
+
+export function expectedKeyspace(digests: KeyspaceDigests): ExpectedKeyspace {
+  return {
+    name: digests.name,
+    counters: copyOf(digests.counters),
+    reservations: copyOf(digests.reservations),
+    requests: copyOf(digests.requests),
   };
 }
 
@@ -40,21 +50,27 @@ function copyOf({ hashing, words, expiring, indexSum }: TableDigest): ExpectedTa
 
 /**
  * Recomputes the state hash from the data. The running hash alone cannot reveal a flipped bit,
- * because it is only updated by writes. Add every session, and every chunk, then call
- * `finish`. The methods throw CorruptStateError.
+ * because it is only updated by writes. Add every keyspace, with every session and every chunk,
+ * then call `finish`. The methods throw CorruptStateError.
  */
 export class StateVerifier {
-  readonly sessions = new SessionDigest();
-  readonly counters: TableVerifier;
-  readonly reservations: TableVerifier;
-  readonly requests: TableVerifier;
   readonly #expected: ExpectedState;
+  readonly #keyspaces: KeyspaceVerifier[] = [];
 
   constructor(expected: ExpectedState) {
     this.#expected = expected;
-    this.counters = new TableVerifier('counters', expected.counters);
-    this.reservations = new TableVerifier('reservations', expected.reservations);
-    this.requests = new TableVerifier('request IDs', expected.requests);
+  }
+
+  addKeyspace({ name, counters, reservations, requests }: ExpectedKeyspace): KeyspaceVerifier {
+    const verifier = {
+      name,
+      sessions: new SessionDigest(),
+      counters: new TableVerifier(`counters of the keyspace ${name}`, counters),
+      reservations: new TableVerifier(`reservations of the keyspace ${name}`, reservations),
+      requests: new TableVerifier(`request IDs of the keyspace ${name}`, requests),
+    };
+    this.#keyspaces.push(verifier);
+    return verifier;
   }
 
   finish(): void {
@@ -62,15 +78,26 @@ export class StateVerifier {
     if (!hasIntactScalars) {
       throw new CorruptStateError('the group time or a setting differs from its copy');
     }
-    const { sessions } = this;
-    const counters = this.counters.finish();
-    const reservations = this.reservations.finish();
-    const requests = this.requests.finish();
-    const actual = combinedHash({ counters, reservations, requests, sessions }, scalars);
+    const digests = this.#keyspaces.map(({ name, sessions, counters, reservations, requests }) => ({
+      name,
+      sessions,
+      counters: counters.finish(),
+      reservations: reservations.finish(),
+      requests: requests.finish(),
+    }));
+    const actual = combinedHash(digests, scalars);
     if (actual === hash) return;
     throw new CorruptStateError(`its hash is ${actual.toString(16)}, not ${hash.toString(16)}`);
   }
 }
+
+type KeyspaceVerifier = {
+  readonly name: string;
+  readonly sessions: SessionDigest;
+  readonly counters: TableVerifier;
+  readonly reservations: TableVerifier;
+  readonly requests: TableVerifier;
+};
 
 /** Also checks the index and the totals of a table, which could hide or duplicate a key. */
 export class TableVerifier {

@@ -7,7 +7,7 @@ import type { ScrapedMetric } from './scraped-metrics.ts';
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {
   readonly group: string;
-  readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage' | 'expiredReservations'>;
+  readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage' | 'keyspaces' | 'expiredReservations'>;
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
   readonly appliedOperations: number;
@@ -73,23 +73,34 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
     'Logical size of the sessions of clients and members, with their results.',
     (state) => state.usage().sessionBytes,
   ],
+  [
+    'atomic_keyspace_used_bytes',
+    "Logical size of a keyspace's keys, reservations, request IDs and client sessions.",
+    ({ keyspaces }) => keyspaces.summaries().map(({ name, usedBytes }) => [name, usedBytes] as const),
+    ['keyspace'],
+  ],
+  [
+    'atomic_keyspace_limit_bytes',
+    'Active memory limit of a keyspace. Absent if it shares the remainder of the budget.',
+    ({ keyspaces }) => keyspaces.plan.limits,
+    ['keyspace'],
+  ],
   ['atomic_group_time_seconds', 'Last applied group time.', (state) => state.timeMs / 1_000],
 ];
 
 export const SERVICE_METRICS: readonly ScrapedMetric<CounterMeasurements>[] = [
   ['atomic_applied_operations_total', 'Operations applied.', (group) => group.appliedOperations],
   [
-    'atomic_operations_total',
+    'atomic_keyspace_operations_total',
     'Results of the writes that this member proposed and of the reads that it served.',
-    ({ counts }) =>
-      Array.from(counts.results(), ({ kind, status, count }) => [kind, status, count] as const),
-    ['kind', 'status'],
+    ({ counts }) => counts.results(),
+    ['keyspace', 'kind', 'status'],
   ],
   [
-    'atomic_rejected_batches_total',
+    'atomic_keyspace_rejections_total',
     'Attempts that this member rejected without proposing them, including retried ones.',
-    ({ counts }) => counts.rejections,
-    ['reason'],
+    ({ counts }) => counts.rejections(),
+    ['keyspace', 'reason'],
   ],
   [
     'atomic_forwarded_calls_total',

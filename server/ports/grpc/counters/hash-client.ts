@@ -7,7 +7,7 @@ import { ChannelPool, MEMBER_QUERY_OPTIONS } from '../../../../proto/grpc/channe
 import { unaryCall, type UnaryMethod } from '../../../../proto/grpc/unary-call.ts';
 import { peerAddress, type PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
-import type { Settings } from '../../../atomic/state/settings.ts';
+import type { MemberSettings } from '../../../atomic/state/settings.ts';
 
 const TIMEOUT_MS = 2_000;
 
@@ -50,7 +50,7 @@ export class HashClient implements Disposable {
    * Resolves to the settings that the member desires, and records the skew of its clock. Rejects if
    * it does not respond.
    */
-  async fetchSettings(peer: PeerId): Promise<Settings> {
+  async fetchSettings(peer: PeerId): Promise<MemberSettings> {
     const sentMs = Date.now();
     const response = await this.#call(peer, METHODS.getDesiredSettings, { group: this.#group });
     const { wallTimeMs: peerMs, ...settings } = response;

@@ -20,16 +20,19 @@ import {
   type NodeApi,
   type SnapshotReader,
 } from '../../../raft/index.ts';
+import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import type { Proposal } from '../../../atomic/proposal.ts';
+import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
-import type { Settings } from '../../../atomic/state/settings.ts';
+import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import { messageOf } from '../../../../proto/model/error.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
   readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex' | 'status'>;
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
-  readonly desiredSettings: Settings;
+  readonly desiredSettings: MemberSettings;
+  readonly service: Pick<AtomicServiceCore, 'listKeyspaces' | 'deleteKeyspace'>;
   /** Opens the newest snapshot on disk. The service closes the reader. */
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
 };
@@ -51,6 +54,25 @@ export function createMaintenanceService(
   groups: ReadonlyMap<string, MaintainedGroup>,
 ): MaintenanceServiceServer {
   let backups = 0;
+  const unary =
+    <Request extends { readonly group: string }, Response>(
+      serve: (group: MaintainedGroup, request: Request) => Promise<Response>,
+    ) =>
+    ({ request }: ServerUnaryCall<Request, Response>, done: sendUnaryData<Response>): void => {
+      const group = groups.get(request.group);
+      if (group === undefined) {
+        done(unknownGroup(request.group));
+        return;
+      }
+      serve(group, request).then(
+        (response) => {
+          done(null, response);
+        },
+        (error: unknown) => {
+          done(grpcErrorOf(error));
+        },
+      );
+    };
   return {
     getStateHash: (
       call: ServerUnaryCall<GetStateHashRequest, GetStateHashResponse>,
@@ -70,12 +92,13 @@ export function createMaintenanceService(
       if (group === undefined) done(unknownGroup(request.group));
       else done(null, { ...group.desiredSettings, wallTimeMs: Date.now() });
     },
-    listKeyspaces: (_call, done) => {
-      done({ code: status.UNIMPLEMENTED });
-    },
-    deleteKeyspace: (_call, done) => {
-      done({ code: status.UNIMPLEMENTED });
-    },
+    listKeyspaces: unary(async ({ service }) => {
+      const keyspaces = await service.listKeyspaces();
+      return { keyspaces: keyspaces.map((each) => ({ ...each, limitBytes: each.limitBytes ?? 0 })) };
+    }),
+    deleteKeyspace: unary(async ({ service }, { keyspace }) => ({
+      existed: await service.deleteKeyspace(keyspace),
+    })),
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);
       if (group === undefined) {

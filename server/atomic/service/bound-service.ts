@@ -1,0 +1,59 @@
+import type {
+  Call,
+  CloseCall,
+  EvaluateCall,
+  KeyspaceService,
+  ListCall,
+  ListQuery,
+  ReadCall,
+  RegisterCall,
+  ReservationPage,
+  WriteCall,
+} from '../../../proto/counters/service.ts';
+
+/** The calls of `KeyspaceService`, each after the name of its keyspace. */
+export type GroupService = {
+  [Method in keyof KeyspaceService]: (
+    keyspace: string,
+    call: Parameters<KeyspaceService[Method]>[0],
+  ) => void;
+};
+
+/** Passes every call to a group's service with one keyspace, which its callers cannot change. */
+export class BoundService implements KeyspaceService {
+  readonly #group: GroupService;
+  readonly #keyspace: string;
+
+  constructor(group: GroupService, keyspace: string) {
+    this.#group = group;
+    this.#keyspace = keyspace;
+  }
+
+  write(call: WriteCall): void {
+    this.#group.write(this.#keyspace, call);
+  }
+
+  evaluate(call: EvaluateCall): void {
+    this.#group.evaluate(this.#keyspace, call);
+  }
+
+  read(call: ReadCall): void {
+    this.#group.read(this.#keyspace, call);
+  }
+
+  list(call: ListCall): void {
+    this.#group.list(this.#keyspace, call);
+  }
+
+  listReservations(call: Call<ReservationPage> & ListQuery): void {
+    this.#group.listReservations(this.#keyspace, call);
+  }
+
+  registerSession(call: RegisterCall): void {
+    this.#group.registerSession(this.#keyspace, call);
+  }
+
+  closeSession(call: CloseCall): void {
+    this.#group.closeSession(this.#keyspace, call);
+  }
+}

@@ -1,0 +1,145 @@
+import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
+import { fail } from '../../raft/index.ts';
+import type { StateScalars } from './digest.ts';
+import { KeyedHashing } from './hashing.ts';
+import { KeyTable, type PositionRange } from './key-table.ts';
+import { Keyspace } from './keyspace.ts';
+import { MemoryPlan, evictMemberSessions, type Quota } from './quota.ts';
+import { ENTRY_HOLDS_MAX } from './reservations.ts';
+
+/** A keyspace as an administrator sees it. */
+export type KeyspaceSummary = {
+  readonly name: string;
+  readonly keys: number;
+  readonly reservations: number;
+  readonly usedBytes: number;
+  /** The active limit, or undefined if the keyspace shares the remainder of the budget. */
+  readonly limitBytes: number | undefined;
+};
+
+/** The keyspaces of one group, and their parts of its memory and of the work of an entry. */
+export class Keyspaces {
+  readonly #group: StateScalars;
+  readonly #capacity: number;
+  readonly #byName = new Map<string, Keyspace>();
+  #all: readonly Keyspace[] = [];
+  #plan = new MemoryPlan(undefined);
+  /** Stands for every keyspace that does not exist. */
+  readonly #absent: Keyspace;
+
+  /** @param capacity - number of counters to preallocate memory for in the default keyspace. */
+  constructor(group: StateScalars, capacity: number) {
+    this.#group = group;
+    this.#capacity = capacity;
+    this.#absent = new Keyspace('', group);
+  }
+
+  /** Sorted by name, so that all members visit them in the same order. */
+  get all(): readonly Keyspace[] {
+    return this.#all;
+  }
+
+  get plan(): MemoryPlan {
+    return this.#plan;
+  }
+
+  get(name: string): Keyspace | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Returns a keyspace for reading. One that does not exist is empty. */
+  view(name: string): Keyspace {
+    return this.#byName.get(name) ?? this.#absent;
+  }
+
+  /** Returns a keyspace for writing, which it may create. Returns undefined if there are too many. */
+  open(name: string): Keyspace | undefined {
+    const found = this.#byName.get(name);
+    if (found !== undefined || this.#all.length >= KEYSPACES_MAX) return found;
+    return this.add(name, new KeyTable(new KeyedHashing(this.#group.seed), this.capacityOf(name)));
+  }
+
+  /** Creates a keyspace. `table` holds its counters, and is keyed with the group's seed. */
+  add(name: string, table: KeyTable): Keyspace {
+    if (this.#byName.has(name)) fail(`cannot create the keyspace ${name} again`);
+    const keyspace = new Keyspace(name, this.#group, table);
+    this.#byName.set(name, keyspace);
+    this.#reassign();
+    return keyspace;
+  }
+
+  /** Empties a keyspace; see `Keyspace.clear`. Returns false if it does not exist. */
+  delete(name: string): boolean {
+    const keyspace = this.#byName.get(name);
+    if (keyspace === undefined) return false;
+    keyspace.clear();
+    this.#removeIfEmpty(keyspace);
+    return true;
+  }
+
+  /** Returns the number of counters to preallocate memory for. */
+  capacityOf(name: string): number {
+    return name === DEFAULT_KEYSPACE ? this.#capacity : 0;
+  }
+
+  /** Follows a change of the group's settings. */
+  applySettings(): void {
+    this.#plan = new MemoryPlan(this.#group.settings);
+    this.#reassign();
+  }
+
+  /** Updates a keyspace's quota and returns it. Call it before each batch of writes. */
+  refreshQuota(keyspace: Keyspace): Readonly<Quota> {
+    this.#plan.refresh(keyspace, this.#all);
+    return keyspace.quota;
+  }
+
+  /** Evicts sessions after those of one kind have grown in `keyspace`. */
+  limitSessions(keyspace: Keyspace, isMember: boolean): void {
+    if (isMember) evictMemberSessions(this.#all);
+    else keyspace.sessions.evictBeyond(keyspace.quota.clientSessionBytesMax, false);
+  }
+
+  /** Returns how many holds an entry with this stamp ends in each keyspace that has expired ones. */
+  holdsMaxAt(timeMs: number): number {
+    let due = 0;
+    for (const { counters } of this.#all) if (counters.reservationTable.hasExpired(timeMs)) due++;
+    return Math.floor(ENTRY_HOLDS_MAX / Math.max(1, due));
+  }
+
+  /**
+   * Removes the expired keys and request IDs in a range, and returns their number. A keyspace that
+   * loses its last data is removed too.
+   */
+  sweep(range: PositionRange): number {
+    let total = 0;
+    for (const keyspace of this.#all) {
+      const removed = keyspace.sweep(range);
+      if (removed > 0) this.#removeIfEmpty(keyspace);
+      total += removed;
+    }
+    return total;
+  }
+
+  /** Describes the keyspaces that exist or have a limit, sorted by name. */
+  summaries(): KeyspaceSummary[] {
+    const { limits } = this.#plan;
+    return [...new Set([...this.#byName.keys(), ...limits.keys()])].sort().map((name) => {
+      const { keys, reservations, usedBytes } = this.view(name).usage();
+      return { name, keys, reservations, usedBytes, limitBytes: limits.get(name) };
+    });
+  }
+
+  #removeIfEmpty(keyspace: Keyspace): void {
+    if (!keyspace.isEmpty) return;
+    this.#byName.delete(keyspace.name);
+    this.#reassign();
+  }
+
+  #reassign(): void {
+    this.#all = [...this.#byName.values()].sort((first, second) =>
+      first.name < second.name ? -1 : 1,
+    );
+    this.#plan.assign(this.#all);
+  }
+}

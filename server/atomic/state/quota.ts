@@ -1,0 +1,134 @@
+// How keyspaces divide a group's memory; see docs/design/keyspaces.md. All members must admit and
+// evict the same data, so these rules and sizes are part of the data format.
+import type { Sessions } from './sessions.ts';
+import type { Settings } from './settings.ts';
+
+/** The logical size of the client sessions of all keyspaces without a limit: 43 full windows. */
+export const CLIENT_BYTES_MAX = 12 << 20;
+/**
+ * The logical size of the members' sessions in all keyspaces. It holds eight full windows, for seven
+ * members and one process that has just been replaced, besides hundreds of small sessions.
+ */
+export const MEMBER_BYTES_MAX = 19 << 20;
+
+/** A reserve is an eighth of a capacity, and at least this. */
+const RESERVE_BYTES_MIN = 32 << 10;
+const CAPACITY_PER_RESERVE_BYTE = 8;
+
+/** The logical sizes, in bytes, up to which one keyspace may grow. They can be below its usage. */
+export class Quota {
+  /** Undefined if the keyspace shares the remainder of the budget. */
+  limitBytes: number | undefined = undefined;
+  clientSessionBytesMax = CLIENT_BYTES_MAX;
+  // The other fields depend on what all keyspaces hold, so only `refresh` makes them valid.
+  /** For the keys and reservations. */
+  keyBytesMax = Infinity;
+  requestBytesMax = 0;
+  /** Replaces `requestBytesMax` for a batch that only deletes and settles. */
+  freeingRequestBytesMax = 0;
+}
+
+/** A keyspace, as far as its memory is concerned. */
+type Tenant = {
+  readonly name: string;
+  readonly quota: Quota;
+  readonly keyBytes: number;
+  readonly requestBytes: number;
+  readonly sessions: Sessions;
+};
+
+/** The division of the memory that follows from one version of the settings. */
+export class MemoryPlan {
+  /** The active limits. If those of the settings exceed the budget, all are reduced in proportion. */
+  readonly limits: ReadonlyMap<string, number>;
+  readonly #budgetBytes: number;
+  /** The part of the budget for the keyspaces without a limit. */
+  readonly remainderBytes: number;
+  /** The same part of the capacity for request IDs. */
+  readonly sharedRequestBytes: number;
+
+  constructor(settings: Settings | undefined) {
+    const budget = settings?.memoryBudgetBytes ?? Infinity;
+    const desired = [...(settings?.keyspaceLimits ?? [])];
+    const sum = desired.reduce((bytes, [, limit]) => bytes + BigInt(limit), 0n);
+    const activeOf = (limit: number): number =>
+      sum > budget ? Number((BigInt(limit) * BigInt(budget)) / sum) : limit;
+    this.limits = new Map(desired.map(([name, limit]) => [name, activeOf(limit)]));
+    this.#budgetBytes = budget;
+    this.remainderBytes = Math.max(0, budget - Number(sum));
+    const share = sum === 0n ? 1 : this.remainderBytes / Math.max(1, budget);
+    this.sharedRequestBytes = Math.floor((settings?.requestBytesMax ?? 0) * share);
+  }
+
+  /** Sets the quotas that depend only on which keyspaces exist, and evicts the sessions beyond them. */
+  assign(tenants: readonly Tenant[]): void {
+    const sharing = tenants.filter(({ name }) => !this.limits.has(name)).length;
+    for (const { name, quota, sessions } of tenants) {
+      const limit = this.limits.get(name);
+      quota.limitBytes = limit;
+      quota.clientSessionBytesMax =
+        limit === undefined
+          ? Math.floor(CLIENT_BYTES_MAX / sharing)
+          : Math.min(CLIENT_BYTES_MAX, reserveOf(limit));
+      sessions.evictBeyond(quota.clientSessionBytesMax, false);
+    }
+  }
+
+  /** Updates the quota of one of `tenants` from what they hold now. It allocates nothing. */
+  refresh(tenant: Tenant, tenants: readonly Tenant[]): void {
+    let sharedKeyBytes = 0;
+    let sharedRequestBytes = 0;
+    let limitedBytes = 0;
+    for (const other of tenants) {
+      if (other === tenant) continue;
+      const { keyBytes, requestBytes } = other;
+      const { limitBytes } = other.quota;
+      if (limitBytes === undefined) {
+        sharedKeyBytes += keyBytes;
+        sharedRequestBytes += requestBytes;
+      } else {
+        // Request IDs beyond the limit are in the reserve, which is not part of the budget.
+        limitedBytes += Math.max(keyBytes, Math.min(limitBytes, keyBytes + requestBytes));
+      }
+    }
+    // It is below the keyspace's own part only while another still holds more than a lowered limit.
+    const unusedBytes = this.#budgetBytes - sharedKeyBytes - limitedBytes;
+    const { quota } = tenant;
+    if (quota.limitBytes === undefined) {
+      quota.keyBytesMax = Math.min(unusedBytes, this.remainderBytes - sharedKeyBytes);
+      quota.requestBytesMax = this.sharedRequestBytes - sharedRequestBytes;
+      const withReserve = quota.requestBytesMax + reserveOf(this.sharedRequestBytes);
+      quota.freeingRequestBytesMax = Math.max(RESERVE_BYTES_MIN, withReserve);
+      return;
+    }
+    const bytes = Math.min(unusedBytes, quota.limitBytes);
+    const sessionBytes = tenant.sessions.bytesOf(false);
+    quota.keyBytesMax = bytes - tenant.requestBytes - sessionBytes;
+    quota.requestBytesMax = bytes - tenant.keyBytes - sessionBytes;
+    quota.freeingRequestBytesMax =
+      Math.max(0, bytes - tenant.keyBytes) + reserveOf(quota.limitBytes);
+  }
+}
+
+/**
+ * Evicts members' sessions beyond their quota, each from the keyspace that then holds the most. Equal
+ * parts would be too small for one busy keyspace among many idle ones.
+ */
+export function evictMemberSessions(tenants: readonly Tenant[]): void {
+  for (;;) {
+    let totalBytes = 0;
+    let largest: Sessions | undefined;
+    for (const { sessions } of tenants) {
+      totalBytes += sessions.bytesOf(true);
+      if (largest === undefined || sessions.bytesOf(true) > largest.bytesOf(true)) {
+        largest = sessions;
+      }
+    }
+    if (largest === undefined || totalBytes <= MEMBER_BYTES_MAX) return;
+    largest.evictBeyond(largest.bytesOf(true) - 1, true);
+  }
+}
+
+function reserveOf(capacityBytes: number): number {
+  return Math.max(RESERVE_BYTES_MIN, Math.floor(capacityBytes / CAPACITY_PER_RESERVE_BYTE));
+}
