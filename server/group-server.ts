@@ -238,7 +238,7 @@ function serve(
   const { credentials, access } = deps;
   const router = new ForwardingRouter({
     node,
-    local: () => service,
+    local: (keyspace) => service.serviceOf(keyspace),
     connect: (leader, origin) =>
       connectToLeader(leader, origin, { group, clock, credentials, access }),
     clock,

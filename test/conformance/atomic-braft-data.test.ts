@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { applyData } from '../support/atomic-node.ts';
 import { SnapshotFolder } from '../support/snapshot-folder.ts';
+import { defaultOf } from '../support/default-keyspace.ts';
 
 const FIXTURES = join(import.meta.dirname, '../fixtures/braft-data');
 const HEADER_BYTES = 24;
@@ -59,7 +60,7 @@ describe("data directories of braft's example", () => {
     const lines = expected.trim().split('\n');
     const found = lines.map((line) => {
       const [id = ''] = line.split(' ');
-      return `${id} ${machine.state.counters.get(BigInt(id)) ?? 0n}`;
+      return `${id} ${defaultOf(machine.state).counters.get(BigInt(id)) ?? 0n}`;
     });
     expect(found).toEqual(lines);
   });

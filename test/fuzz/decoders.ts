@@ -9,6 +9,7 @@ import {
   CommandError,
   decodeCommand,
   encodeCloseSession,
+  encodeDeleteKeyspace,
   encodeRegisterSession,
   encodeTick,
   encodeVerdict,
@@ -31,6 +32,8 @@ import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 import { encodeBraftCommand } from '../support/braft-command.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { inDefault } from '../support/default-keyspace.ts';
 
 /** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -95,17 +98,18 @@ function logCommands(): Decoder {
       encodeBraftCommand({ type: 'get', id: 1n }),
       encodeBraftCommand({ type: 'exchange', id: 1n, value: -1n }),
       encodeBraftCommand({ type: 'compareExchange', id: 1n, expectedValue: 2n, newValue: 3n }),
-      encodeRegisterSession({ sessionId: 2, isMember: false, sessionsMax: 4 }),
+      encodeRegisterSession(DEFAULT_KEYSPACE, { sessionId: 2, isMember: false, sessionsMax: 4 }),
+      encodeDeleteKeyspace('shop'),
       encodeVerdict(1, 2n),
       ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),
-      encodeCloseSession(2),
+      encodeCloseSession(DEFAULT_KEYSPACE, 2),
     ]),
     // An entry that decodes must not make the state machine throw or hang.
     decode: (bytes) => {
       const command = decodeCommand(bytes);
       if (command.type === 'writes') sampleState().applyWrites(command.batches, 5, undefined);
-      if (command.type === 'tick') sampleState().sweep(command.sweep);
+      if (command.type === 'tick') sampleState().keyspaces.sweep(command.sweep);
     },
     rejection: CommandError,
   };
@@ -120,7 +124,7 @@ function memberOnlyRows(): Decoder {
     decode: (bytes) => {
       const parsed = parseRows(bytes, 'member');
       assert.deepEqual(asBuffer(encodeRows(decodeRows(parsed)).bytes), asBuffer(bytes));
-      sampleState().applyWrites([{ rows: parsed }], 5, undefined);
+      sampleState().applyWrites(inDefault([{ rows: parsed }]), 5, undefined);
     },
     rejection: RowError,
   };

@@ -7,6 +7,8 @@ import {
   encodeRegisterSession,
   encodeWrites,
 } from '../../server/atomic/state/command.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { inDefault } from '../support/default-keyspace.ts';
 
 /** Every kind of operation, with every optional field. */
 export const OPERATIONS: readonly Operation[] = [
@@ -24,7 +26,12 @@ const SESSIONS = [
   { sessionId: 2, isMember: false, sessionsMax: 4 },
   { sessionId: 3, isMember: true, sessionsMax: 4 },
 ];
-const SETTINGS = { memoryBudgetBytes: 4_096, requestWindowMs: 1_000, requestBytesMax: 4_096 };
+const SETTINGS = {
+  memoryBudgetBytes: 4_096,
+  requestWindowMs: 1_000,
+  requestBytesMax: 4_096,
+  keyspaceLimits: new Map([['shop', 2_048]]),
+};
 
 /** Batches with every kind of ID, for the sessions of `sampleEntries`. */
 export const BATCHES: readonly WriteBatch[] = [
@@ -49,12 +56,14 @@ export const BATCHES: readonly WriteBatch[] = [
   },
 ];
 
+const LOGGED = [...inDefault(BATCHES), ...BATCHES.map((batch) => ({ ...batch, keyspace: 'shop' }))];
+
 /** Returns the entries from index 1 of a log that fills every table. */
 export function sampleEntries(): readonly Uint8Array[] {
   return [
     encodeConfigure(SEED, SETTINGS),
-    ...SESSIONS.map(encodeRegisterSession),
-    encodeWrites(5, BATCHES),
+    ...SESSIONS.map((session) => encodeRegisterSession(DEFAULT_KEYSPACE, session)),
+    encodeWrites(5, LOGGED),
   ];
 }
 
@@ -62,8 +71,8 @@ export function sampleEntries(): readonly Uint8Array[] {
 export function sampleState(): AtomicState {
   const state = new AtomicState();
   state.configureNow({ low: 1, high: 2 }, SETTINGS);
-  for (const session of SESSIONS) state.sessions.register(session, session.sessionId);
+  for (const session of SESSIONS) state.register(DEFAULT_KEYSPACE, session, session.sessionId);
   state.advanceTime(5);
-  state.applyWrites(BATCHES, 4, undefined);
+  state.applyWrites(LOGGED, 4, undefined);
   return state;
 }

@@ -13,6 +13,7 @@ import { systemClock } from '../../server/raft/clock/clock.ts';
 import type { Decoder } from './decoder.ts';
 import { sampleState } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';
+import { openDefault, inDefault } from '../support/default-keyspace.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 
@@ -56,14 +57,14 @@ async function decodersOf(name: string, state: AtomicState): Promise<readonly De
 
 function usedState(): AtomicState {
   const state = new AtomicState();
-  for (let id = 1n; id <= 9n; id++) state.counters.set(id, -id);
-  state.sessions.register({ sessionId: 5, isMember: false, sessionsMax: 4 }, 5);
+  for (let id = 1n; id <= 9n; id++) openDefault(state).counters.set(id, -id);
+  openDefault(state).sessions.register({ sessionId: 5, isMember: false, sessionsMax: 4 }, 5);
   const rows = encodeRows([
     { type: 'get', key: 1n },
     { type: 'get', key: 10n },
   ]);
   state.applyWrites(
-    [{ rows, writeId: { sessionId: 5, sequence: 1, lowestPending: 1 } }],
+    inDefault([{ rows, writeId: { sessionId: 5, sequence: 1, lowestPending: 1 } }]),
     6,
     undefined,
   );

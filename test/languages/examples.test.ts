@@ -51,9 +51,9 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
         WRITE_TIMED_OUT,
       ];
       const write = rig.core.write.bind(rig.core);
-      rig.core.write = (call) => {
+      rig.core.write = (keyspace, call) => {
         const rejection = rejections.pop();
-        if (rejection === undefined) write(call);
+        if (rejection === undefined) write(keyspace, call);
         else call.failed(rejection);
       };
       expect((await outputOf(example, rig.address)).toLowerCase()).toBe(`page views: 1\n${LOGINS}`);
@@ -65,7 +65,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
     const { example } = await programs();
     await using rig = await AtomicGrpc.start(27_735);
     let attempts = 0;
-    rig.core.write = (call) => {
+    rig.core.write = (_keyspace, call) => {
       attempts++;
       call.failed(exhausted('ENOSPC', 'no space'));
     };

@@ -21,6 +21,7 @@ import { systemClock } from '../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 
 /** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */
 export class AtomicGrpc implements AsyncDisposable {
@@ -35,7 +36,7 @@ export class AtomicGrpc implements AsyncDisposable {
 
   private constructor(port: number, options: Partial<AtomicServiceOptions>) {
     const { machine: stateMachine, node, clock } = this;
-    stateMachine.state.setSettings(options.settings ?? DEFAULT_SETTINGS);
+    stateMachine.state.setSettings({ ...DEFAULT_SETTINGS, ...options.settings });
     this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
     this.address = `127.0.0.1:${port}`;
     this.atomic = new AtomicServiceClient(this.address, credentials.createInsecure());
@@ -44,18 +45,22 @@ export class AtomicGrpc implements AsyncDisposable {
 
   static async start(
     port: number,
-    maintained?: MaintainedGroup,
+    maintained?: Omit<MaintainedGroup, 'service'>,
     options: Partial<AtomicServiceOptions> = {},
   ): Promise<AtomicGrpc> {
     const rig = new AtomicGrpc(port, options);
     const server = rig.#server;
     const origin = new OriginMetadata(() => rig.node.origin());
     const groups = new ServedGroups(
-      new Map([['Atomic', { core: rig.core, service: rig.core, origin }]]),
+      new Map([
+        ['Atomic', { core: rig.core, service: rig.core.serviceOf(DEFAULT_KEYSPACE), origin }],
+      ]),
     );
     addServedGroups(server, groups, 4 * (1 << 20));
     if (maintained !== undefined) {
-      const maintenance = createMaintenanceService(new Map([['Atomic', maintained]]));
+      const maintenance = createMaintenanceService(
+        new Map([['Atomic', { ...maintained, service: rig.core }]]),
+      );
       server.addService(MaintenanceServiceService, maintenance);
     }
     await server.listen('127.0.0.1', port);

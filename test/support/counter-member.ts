@@ -13,6 +13,7 @@ import { peer } from './core-cluster.ts';
 import { ManualClock } from './manual-clock.ts';
 import { MemoryNetwork } from './memory-transport.ts';
 import { encodeBraftCommand } from './braft-command.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 
 const GROUP = 'Test';
 const SELF = peer('a');
@@ -125,7 +126,7 @@ export class CounterMember {
   async registerSession(): Promise<void> {
     const sessionId = this.machine.appliedIndex + 1;
     await this.#node.apply({
-      data: encodeRegisterSession({ sessionId, isMember: false, sessionsMax: 4 }),
+      data: encodeRegisterSession(DEFAULT_KEYSPACE, { sessionId, isMember: false, sessionsMax: 4 }),
     });
   }
 

@@ -9,15 +9,21 @@ import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import { newRespStats } from '../../server/ports/resp/stats.ts';
 import { createServerMetrics } from '../../server/ports/http/metrics.ts';
 import { LEADER_STATUS } from './leader-status.ts';
+import { DONE } from '../../proto/counters/results.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
 
 const state = new AtomicState();
-state.configureNow({ low: 1, high: 2 }, DEFAULT_SETTINGS);
+state.configureNow(
+  { low: 1, high: 2 },
+  { ...DEFAULT_SETTINGS, keyspaceLimits: new Map([['shop', 1 << 20]]) },
+);
 
 /** Returns the metrics text of a leader that has a sample of every metric. */
 export async function serverText(): Promise<string> {
   const groups = [{ name: 'Atomic', dataPath: tmpdir() }];
-  const counts = new OperationCounts();
-  counts.recordRejection(STOPPING);
+  const counts = new OperationCounts(() => true);
+  counts.recordRejection('shop', STOPPING);
+  counts.record('shop', encodeRows([{ type: 'get', key: 'k' }]), Uint8Array.of(DONE));
   const measured = { group: 'Atomic', appliedOperations: 1, state, counts };
   const rejectedMessages = { lineageMismatch: 1 };
   const resp = { ...newRespStats(), unsupported: new Map([['set', 1]]) };

@@ -11,6 +11,9 @@ import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import { FakeAtomicNode } from './atomic-node.ts';
 import { ManualClock } from './manual-clock.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+
+type InKeyspace = { readonly keyspace?: string };
 
 /** A leader's service on an in-memory node, with a clock that only the test advances. */
 export class ServiceRig {
@@ -40,18 +43,21 @@ export class ServiceRig {
 
   write(
     operations: readonly RowOperation[],
-    options: Omit<WriteBatch, 'rows'> = {},
+    { keyspace = DEFAULT_KEYSPACE, ...options }: Omit<WriteBatch, 'rows'> & InKeyspace = {},
   ): Promise<readonly Result[] | Failure> {
     const batch = { ...options, rows: encodeRows(operations) };
     return this.#results((call) => {
-      this.core.write({ ...call, batch });
+      this.core.write(keyspace, { ...call, batch });
     });
   }
 
-  get(key: string, options: Partial<ReadCall> = {}): Promise<readonly Result[] | Failure> {
+  get(
+    key: string,
+    { keyspace = DEFAULT_KEYSPACE, ...options }: Partial<ReadCall> & InKeyspace = {},
+  ): Promise<readonly Result[] | Failure> {
     const rows = encodeRows([{ type: 'get', key }]);
     return this.#results((call) => {
-      this.core.read({ ...call, rows, consistency: 'linearizable', ...options });
+      this.core.read(keyspace, { ...call, rows, consistency: 'linearizable', ...options });
     });
   }
 

@@ -19,15 +19,18 @@ import { TurnBudget } from '../../server/atomic/turn-budget.ts';
 import { systemClock } from '../../server/raft/index.ts';
 import { OneEntry } from './atomic-node.ts';
 import { SnapshotFolder } from './snapshot-folder.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
+import { defaultOf } from './default-keyspace.ts';
 
 export const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 0x88);
 export const SETTINGS: Settings = {
   memoryBudgetBytes: 2 ** 33,
   requestWindowMs: 1_000,
   requestBytesMax: 2 ** 33,
+  keyspaceLimits: new Map(),
 };
 
-export type BatchOptions = Omit<WriteBatch, 'rows'>;
+export type BatchOptions = Omit<WriteBatch, 'rows'> & { readonly keyspace?: string };
 
 /** A state machine that assigns log indexes itself and stamps entries with `nowMs`. */
 export class StateLog {
@@ -57,15 +60,17 @@ export class StateLog {
   }
 
   /** Opens a session and returns its ID, which needs all 53 bits. */
-  register({ isMember = false, sessionsMax = 4 } = {}): number {
+  register({ isMember = false, sessionsMax = 4, keyspace = DEFAULT_KEYSPACE } = {}): number {
     const sessionId = Number.MAX_SAFE_INTEGER - this.index;
-    this.apply(encodeRegisterSession({ sessionId, isMember, sessionsMax }));
+    this.apply(encodeRegisterSession(keyspace, { sessionId, isMember, sessionsMax }));
     return sessionId;
   }
 
   write(operations: readonly RowOperation[], options: BatchOptions = {}): Result[] {
     const results = new Results(operations.length);
-    const data = encodeWrites(this.nowMs, [{ rows: encodeRows(operations), ...options }]);
+    const data = encodeWrites(this.nowMs, [
+      { keyspace: DEFAULT_KEYSPACE, rows: encodeRows(operations), ...options },
+    ]);
     this.apply(data, { results, applied: false });
     const columns = results.columns(0, operations.length);
     return operations.map((_, at) => resultAt(columns, at));
@@ -100,7 +105,7 @@ export class StateLog {
   names(prefix = '', pageSize = 100, position = 0): string[] {
     const names: string[] = [];
     for (let next: number | undefined = position; next !== undefined;) {
-      const page = this.state.list({ prefix, position: next, pageSize });
+      const page = defaultOf(this.state).list({ prefix, position: next, pageSize });
       names.push(...page.counters.map(({ name }) => name));
       next = page.nextPosition;
     }

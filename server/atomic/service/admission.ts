@@ -5,10 +5,9 @@ import {
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
-import { KEYSPACE_NAME_BYTES_MAX } from '../../../proto/model/keyspace.ts';
 
-/** The most that an entry's header and a batch's header, with all but a request ID, take together. */
-const BATCH_HEADER_BYTES = 52 + KEYSPACE_NAME_BYTES_MAX;
+/** The most that an entry's header and a batch's header, without its names, take together. */
+const BATCH_HEADER_BYTES = 52;
 
 /** The capacity that a write holds until it completes. */
 export type AdmittedLoad = { readonly operations: number; readonly bytes: number };
@@ -107,9 +106,9 @@ export class Admission {
 }
 
 /** Returns an upper bound of the size of a batch in an entry. */
-export function batchBytes({ rows, requestId }: WriteBatch): number {
+export function batchBytes(keyspace: string, { rows, requestId }: WriteBatch): number {
   const idBytes = requestId === undefined ? 0 : Buffer.byteLength(requestId);
-  return BATCH_HEADER_BYTES + rows.bytes.length + idBytes;
+  return BATCH_HEADER_BYTES + keyspace.length + rows.bytes.length + idBytes;
 }
 
 /** Every member stops at an invalid entry, so the leader does not rely on the adapters for this. */

@@ -9,7 +9,11 @@ import {
   type PeerId,
   type Problems,
 } from '../../raft/index.ts';
-import { encodeCloseSession, encodeDeleteKeyspace, encodeRegisterSession } from '../state/command.ts';
+import {
+  encodeCloseSession,
+  encodeDeleteKeyspace,
+  encodeRegisterSession,
+} from '../state/command.ts';
 import type { KeyspaceSummary } from '../state/keyspaces.ts';
 import type { KeyspaceLimits, MemberSettings } from '../state/settings.ts';
 import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
@@ -249,7 +253,7 @@ export class AtomicServiceCore implements GroupService {
 
   #write(keyspace: string, call: WriteCall): void {
     const { batch } = call;
-    const load = { operations: batch.rows.count, bytes: batchBytes(batch) };
+    const load = { operations: batch.rows.count, bytes: batchBytes(keyspace, batch) };
     const rejection =
       this.#checkLeader(call.deadline) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
@@ -331,7 +335,8 @@ export class AtomicServiceCore implements GroupService {
 
   closeSession(keyspace: string, call: CloseCall): void {
     const { sessionId } = call;
-    if (isUnsigned(sessionId)) this.#propose(keyspace, call, encodeCloseSession(keyspace, sessionId));
+    if (isUnsigned(sessionId))
+      this.#propose(keyspace, call, encodeCloseSession(keyspace, sessionId));
     else call.failed(invalid('session_id: use the ID from RegisterSession'));
   }
 

@@ -4,6 +4,7 @@ import { keyText, valueAt } from '../../../server/atomic/state/record.ts';
 import { CANARY } from '../checkers/canary.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import type { Details } from './fault-targets.ts';
+import { defaultOf } from '../../support/default-keyspace.ts';
 
 /** Flips a bit of the canary in a member's memory, and often makes the member save a snapshot. */
 export function injectMemoryFlip(target: SimulatedServer, { targets, random }: Details): boolean {
@@ -19,7 +20,7 @@ export function injectMemoryFlip(target: SimulatedServer, { targets, random }: D
 }
 
 function flipCanary(state: AtomicState, bit: number): boolean {
-  for (const chunk of state.counters.table.chunks()) {
+  for (const chunk of defaultOf(state).counters.table.chunks()) {
     const { words } = chunk;
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const record = chunk.recordAt(slot);

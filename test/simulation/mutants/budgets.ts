@@ -3,7 +3,7 @@ import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
+import type { Keyspace } from '../../../server/atomic/state/keyspace.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import { Counters } from '../../../server/atomic/state/counters.ts';
 import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
@@ -17,6 +17,7 @@ import type { Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
 import { rewriting } from './counters.ts';
 import type { Mutant } from './mutant.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 
 const SEPARATE: Partial<Settings> = { namedShare: 0.9, budgetShare: 0.6, overlapShare: 0 };
 const OVERLAPPING: Partial<Settings> = { ...SEPARATE, overlapShare: 0.5 };
@@ -28,7 +29,7 @@ export const BUDGETS: readonly Mutant[] = [
     bug: {
       machine: beforeStamp(({ counters }, stampMs) => {
         counters.expireReservations(
-          dueReservations(counters.reservationTable, stampMs + 1).records,
+          dueReservations(counters.reservationTable, stampMs + 1, Infinity).records,
         );
       }),
     },
@@ -38,7 +39,8 @@ export const BUDGETS: readonly Mutant[] = [
     name: 'returns an expired reservation twice',
     bug: {
       machine: beforeStamp(({ counters }, stampMs) => {
-        for (const record of dueReservations(counters.reservationTable, stampMs).records) {
+        for (const record of dueReservations(counters.reservationTable, stampMs, Infinity)
+          .records) {
           if (keepsAmounts(record)) continue;
           counters.expireReservations([record]);
           // The stamp finds the record again.
@@ -77,12 +79,13 @@ export const BUDGETS: readonly Mutant[] = [
         replaced(machine, {
           onSnapshotSave: (writer) => {
             const { state } = machine;
-            const { counters } = state;
+            const keyspace = state.keyspaces.view(DEFAULT_KEYSPACE);
+            const { counters } = keyspace;
             const reservations = new KeyTable(new KeyedHashing(state.seed));
             // The state is frozen before the first await.
-            state.counters = new Counters({ counters: counters.table, reservations }, state);
+            keyspace.counters = new Counters({ counters: counters.table, reservations }, keyspace);
             const saved = machine.onSnapshotSave(writer);
-            state.counters = counters;
+            keyspace.counters = counters;
             return saved;
           },
         }),
@@ -109,7 +112,7 @@ function rewritingRows(
 }
 
 /** Changes the state before each stamp is applied. All members still agree. */
-function beforeStamp(change: (state: AtomicState, stampMs: number) => void) {
+function beforeStamp(change: (keyspace: Keyspace, stampMs: number) => void) {
   return (machine: AtomicStateMachine): StateMachine<Proposal> =>
     replaced(machine, {
       onApply: (iterator) => {
@@ -117,7 +120,7 @@ function beforeStamp(change: (state: AtomicState, stampMs: number) => void) {
         const data = (): Uint8Array => {
           const command = decodeCommand(iterator.data());
           if ('stampMs' in command && changedAt !== iterator.index()) {
-            change(machine.state, command.stampMs);
+            for (const keyspace of machine.state.keyspaces.all) change(keyspace, command.stampMs);
           }
           changedAt = iterator.index();
           return iterator.data();

@@ -7,13 +7,13 @@ import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts
 import { decodeCommand, encodeWrites } from '../../../server/atomic/state/command.ts';
 import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
 import { Requests } from '../../../server/atomic/state/requests.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
 import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
 import { replaced } from './bug.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
 import type { Mutant } from './mutant.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 
 const NAMED: Partial<Settings> = { namedShare: 0.9 };
 const MODIFIED: Partial<Settings> = { ...NAMED, modifierShare: 0.6 };
@@ -129,11 +129,12 @@ export const COUNTERS: readonly Mutant[] = [
         replaced(machine, {
           onSnapshotSave: (writer) => {
             const { state } = machine;
-            const { requests } = state;
+            const keyspace = state.keyspaces.view(DEFAULT_KEYSPACE);
+            const { requests } = keyspace;
             // The state is frozen before the first await.
-            state.requests = new Requests(state.seed, state);
+            keyspace.requests = new Requests(state.seed, keyspace);
             const saved = machine.onSnapshotSave(writer);
-            state.requests = requests;
+            keyspace.requests = requests;
             return saved;
           },
         }),
@@ -142,7 +143,7 @@ export const COUNTERS: readonly Mutant[] = [
   },
 ];
 
-function withoutLinks(batch: WriteBatch): WriteBatch {
+function withoutLinks(batch: LoggedBatch): LoggedBatch {
   const operations = decodeRows(batch.rows).map((row) => {
     return { ...row, modifiers: (row.modifiers ?? 0) & ~LINKED };
   });

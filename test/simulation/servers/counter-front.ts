@@ -98,7 +98,8 @@ export class CounterFront {
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
     });
     this.origin = new OriginMetadata(() => node.origin());
-    this.local = bug.local?.(this.core) ?? this.core;
+    const local = this.core.serviceOf(DEFAULT_KEYSPACE);
+    this.local = bug.local?.(local) ?? local;
     this.#availability = new Availability({
       node,
       problems,

@@ -40,6 +40,7 @@ import { checkErasedTail } from '../checkers/erased-tail.ts';
 import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import type { DiskTracker } from '../observers/disk-tracker.ts';
 import type { SimulatedDisk } from '../../support/simulated-disk.ts';
+import { defaultOf } from '../../support/default-keyspace.ts';
 
 const GROUP = 'simulated';
 const DATA_PATH = '/data';
@@ -167,7 +168,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     const { machines, counters } = tracker.observer;
     const isFirst = machines.stateReached(peer, index, state.hash().toString(16));
     if (!isFirst) return;
-    const { reservations } = state.listReservations({
+    const { reservations } = defaultOf(state).listReservations({
       prefix: '',
       position: 0,
       pageSize: Infinity,
@@ -221,7 +222,7 @@ function observedProblems({ clock, onProblem }: CounterNodeParts): Problems {
 }
 
 function readKeys({ state }: AtomicStateMachine, keys: readonly Key[]): readonly Result[] {
-  const { results } = state.read(
+  const { results } = defaultOf(state).read(
     encodeRows(keys.map((key) => ({ type: 'get', key }))),
     state.timeMs,
   );

@@ -2,10 +2,6 @@ import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
-import { Counters } from '../../../server/atomic/state/counters.ts';
-import { KeyedHashing } from '../../../server/atomic/state/hashing.ts';
-import { KeyTable } from '../../../server/atomic/state/key-table.ts';
-import { dueReservations } from '../../../server/atomic/state/reservations.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
 import { Batch } from '../../../server/ports/resp/batch.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
@@ -18,16 +14,20 @@ import { Interpreter, type RequestPlan } from '../../../server/ports/resp/interp
 import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
+import { openDefault } from '../default-keyspace.ts';
+import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 
-const newTable = (): KeyTable => new KeyTable(new KeyedHashing({ low: 1, high: 2 }));
+function newState(): AtomicState {
+  const state = new AtomicState();
+  state.advanceTime(1);
+  return state;
+}
 
 /** One connection's parser and commands on real counters, without a group and with manual clocks. */
 export class MemorySession {
-  readonly state = {
-    timeMs: 1,
-    settings: { memoryBudgetBytes: Infinity, requestWindowMs: 0, requestBytesMax: 0 },
-  };
-  readonly counters = new Counters({ counters: newTable(), reservations: newTable() }, this.state);
+  readonly state = newState();
+  readonly #keyspace = openDefault(this.state);
+  readonly counters = this.#keyspace.counters;
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of plans that had operations. Each is part of a single log entry. */
   executions = 0;
@@ -77,7 +77,7 @@ export class MemorySession {
       'member',
     );
     const results = new Results(count);
-    this.#endExpiredReservations();
+    this.#startEntry();
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;
     const batch = new Batch();
@@ -85,9 +85,9 @@ export class MemorySession {
     return batch.replies(results.columns(0, count), 0);
   }
 
-  #endExpiredReservations(): void {
-    const { counters, state } = this;
-    counters.expireReservations(dueReservations(counters.reservationTable, state.timeMs).records);
+  #startEntry(): void {
+    this.state.applyStamp(this.state.timeMs);
+    this.state.keyspaces.refreshQuota(this.#keyspace);
   }
 
   #evaluate(plan: StepPlan): string {
@@ -96,11 +96,11 @@ export class MemorySession {
     procedure.add(plan);
     let replies = '';
     while (procedure.steps > 0) {
-      const draft = new Draft({ ...state, counters }, { timeMs: state.timeMs, wallTimeMs });
+      const draft = new Draft(state, DEFAULT_KEYSPACE, { timeMs: state.timeMs, wallTimeMs });
       const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft, DEFAULT_KEYSPACE);
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
       const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
-      this.#endExpiredReservations();
+      this.#startEntry();
       counters.executeAtomically(rows, new Results(rows.count), 0, 'atMemoryFull');
       if (rows.count > 0) this.executions++;
       replies += procedure.takeReplies(evaluated.output);

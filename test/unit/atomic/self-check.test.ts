@@ -5,6 +5,7 @@ import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { Problems, silentLogger, systemClock, type PeerId } from '../../../server/raft/index.ts';
 import { FakeAtomicNode, OTHER, applyData, peer } from '../../support/atomic-node.ts';
 import { writes } from '../../support/atomic-writes.ts';
+import { defaultOf, openDefault, inDefault } from '../../support/default-keyspace.ts';
 
 const THIRD = peer('127.0.0.1:22002');
 
@@ -39,13 +40,15 @@ class Group {
   }
 
   async write(value: bigint): Promise<void> {
-    await this.leader.apply({ data: encodeWrites(0, [writes([['exchange', 1n, value]])]) });
+    await this.leader.apply({
+      data: encodeWrites(0, inDefault([writes([['exchange', 1n, value]])])),
+    });
   }
 }
 
 /** Changes one counter without a log entry. */
 function corrupt(machine: AtomicStateMachine): void {
-  machine.state.counters.set(1n, 666n);
+  openDefault(machine.state).counters.set(1n, 666n);
 }
 
 describe('SelfCheck', () => {
@@ -83,7 +86,7 @@ describe('SelfCheck', () => {
     await group.write(5n);
     await group.check.run();
     if (role === 'follower') group.leader.stepDown(OTHER);
-    for (const { words } of group.leader.machine.state.counters.table.chunks()) {
+    for (const { words } of defaultOf(group.leader.machine.state).counters.table.chunks()) {
       words[words.indexOf(5)] = 4;
     }
     expect(await group.check.run()).toEqual({ type: 'corrupt' });

@@ -9,13 +9,15 @@ import { silentLogger } from '../../../server/raft/index.ts';
 import { OneEntry, applyData } from '../../support/atomic-node.ts';
 import { int64Values, writes, type Write } from '../../support/atomic-writes.ts';
 import { encodeBraftCommand, type BraftCommand } from '../../support/braft-command.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { defaultOf, inDefault } from '../../support/default-keyspace.ts';
 
 /**
  * Applies one batch and returns each operation's status (1 done, 2 mismatch) and previous value.
  */
 function applyBatch(machine: AtomicStateMachine, index: number, operations: readonly Write[]) {
   const results = new Results(operations.length);
-  const data = encodeWrites(0, [writes(operations)]);
+  const data = encodeWrites(0, inDefault([writes(operations)]));
   const entry = new OneEntry(index, { data, context: { results, applied: false } });
   void machine.onApply(entry);
   return { statuses: [...results.statuses], old: int64Values(results.values) };
@@ -55,7 +57,7 @@ describe('results', () => {
     const machine = new AtomicStateMachine();
     if (before !== undefined) applyBatch(machine, 1, [['exchange', 5n, before]]);
     expect(applyBatch(machine, 2, [write])).toEqual({ statuses: [status], old: [old] });
-    expect(machine.state.counters.get(5n)).toBe(after);
+    expect(defaultOf(machine.state).counters.get(5n)).toBe(after);
     const [kind, id, first, second = first] = write;
     const single: BraftCommand =
       kind === 'exchange'
@@ -64,7 +66,7 @@ describe('results', () => {
     const other = new AtomicStateMachine();
     if (before !== undefined) applyBatch(other, 1, [['exchange', 5n, before]]);
     expect(applyData(other, 2, encodeBraftCommand(single))).toBeUndefined();
-    expect(other.state.counters.get(5n)).toBe(after);
+    expect(defaultOf(other.state).counters.get(5n)).toBe(after);
     expect(other.state.hash()).toBe(machine.state.hash());
   });
 
@@ -85,7 +87,7 @@ describe('results', () => {
   it('inserts nothing for a get from the log', () => {
     const machine = new AtomicStateMachine();
     expect(applyData(machine, 1, encodeBraftCommand({ type: 'get', id: 4n }))).toBeUndefined();
-    expect(machine.state.counters.size).toBe(0);
+    expect(defaultOf(machine.state).counters.size).toBe(0);
   });
 });
 
@@ -106,9 +108,12 @@ describe('entries that stop the node', () => {
 
   it('applies nothing of a batch whose last section is corrupt', () => {
     const machine = new AtomicStateMachine();
-    const data = encodeWrites(0, [writes([['exchange', 1n, 1n]]), writes([['exchange', 2n, 1n]])]);
+    const data = encodeWrites(
+      0,
+      inDefault([writes([['exchange', 1n, 1n]]), writes([['exchange', 2n, 1n]])]),
+    );
     expect(applyData(machine, 1, data.subarray(0, -1))).toMatch(/truncated/);
-    expect(machine.state.counters.size).toBe(0);
+    expect(defaultOf(machine.state).counters.size).toBe(0);
   });
 });
 
@@ -128,12 +133,12 @@ describe('determinism', () => {
           const writeId = { sessionId: 1 + (at % 4), sequence: 6 * at + 1, lowestPending: 1 };
           const data =
             at < 4
-              ? encodeRegisterSession({
+              ? encodeRegisterSession(DEFAULT_KEYSPACE, {
                   sessionId: at + 1,
                   isMember: false,
                   sessionsMax: sessionsMax + 1,
                 })
-              : encodeWrites(0, [{ ...writes(operations), writeId }]);
+              : encodeWrites(0, inDefault([{ ...writes(operations), writeId }]));
           for (const machine of machines) expect(applyData(machine, at + 1, data)).toBeUndefined();
         }
         expect(new Set(machines.map((machine) => machine.state.hash())).size).toBe(1);
@@ -196,7 +201,7 @@ describe('logAppliedTask', () => {
 });
 
 describe('a bug in the caller of the state machine', () => {
-  const data = encodeWrites(0, [writes([['exchange', 1n, 1n]])]);
+  const data = encodeWrites(0, inDefault([writes([['exchange', 1n, 1n]])]));
 
   it('is detected if an index does not increase', () => {
     const machine = new AtomicStateMachine();

@@ -13,6 +13,7 @@ import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { failureOfResult } from './operation-failure.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 type BraftOperation = Extract<Operation, { type: 'get' | 'exchange' | 'compareExchange' }> & {
   readonly key: bigint;
@@ -71,7 +72,7 @@ function handlerOf<Request extends object>(
       const { seen } = reply;
       const deadline = deadlineOf(call, core);
       if (isRead(operation)) {
-        core.read({
+        core.serviceOf(DEFAULT_KEYSPACE).read({
           rows,
           consistency: 'linearizable',
           leaderOnly: true,
@@ -81,7 +82,9 @@ function handlerOf<Request extends object>(
           failed,
         });
       } else {
-        core.write({ batch: { rows }, deadline, seen, succeeded, failed });
+        core
+          .serviceOf(DEFAULT_KEYSPACE)
+          .write({ batch: { rows }, deadline, seen, succeeded, failed });
       }
     });
   };

@@ -28,6 +28,7 @@ import { LINEAGE_CHANGED, checkPosition } from './origin.ts';
 import { STOPPING, exhausted, invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */
 export type SessionCall = {
@@ -90,7 +91,7 @@ export class ReceiverStream {
     this.#call = call;
     this.#core = core;
     // A forwarded call takes at most one hop.
-    this.#service = source === 'member' ? core : group.service;
+    this.#service = source === 'member' ? core.serviceOf(DEFAULT_KEYSPACE) : group.service;
     this.#source = source;
     const opened = origin.current();
     call.on('data', ({ batches, position = '' }: SessionRequest) => {
@@ -191,7 +192,7 @@ export class ReceiverStream {
   #runProcedures(batch: OperationBatch): void {
     const { number } = batch;
     if (this.#source !== 'member') throw new ArgumentError('kind: is only for members');
-    this.#core.evaluate({
+    this.#core.serviceOf(DEFAULT_KEYSPACE).evaluate({
       ...parseProcedures(batch),
       isResent: batch.kind === Kind.KIND_EVALUATE_AGAIN,
       deadline: this.#core.deadlineAfter(batch.timeoutMs),

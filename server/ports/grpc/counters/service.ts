@@ -41,6 +41,7 @@ import {
 } from './reservations.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 type Call<Response> = Reply<Response> & {
   readonly deadline: number;
@@ -153,7 +154,7 @@ function listReservations(
   _service: CounterService,
   call: Call<api.ListReservationsResponse>,
 ): void {
-  call.core.listReservations({
+  call.core.serviceOf(DEFAULT_KEYSPACE).listReservations({
     ...call,
     ...listQueryOf(request),
     signal: call.ended(),

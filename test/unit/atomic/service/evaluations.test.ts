@@ -13,6 +13,8 @@ import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
 import { OTHER, applyData } from '../../../support/atomic-node.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { defaultOf } from '../../../support/default-keyspace.ts';
 
 /** Each procedure is a number. It raises `k` by 1 unless `k` has reached it, and outputs `k`. */
 const countUpTo: Evaluator = (procedures, draft) =>
@@ -34,7 +36,9 @@ class Rig {
 
   static async create(evaluator = countUpTo): Promise<Rig> {
     const rig = new Rig(await ServiceRig.configured({ evaluator, drawSessionId: () => 7 }));
-    await rig.settle(rig.service.call<number>((call) => rig.service.core.registerSession(call)));
+    await rig.settle(
+      rig.service.call<number>((call) => rig.service.core.registerSession(DEFAULT_KEYSPACE, call)),
+    );
     return rig;
   }
 
@@ -43,7 +47,7 @@ class Rig {
     const { writeId = { sessionId: this.sessionId, sequence, lowestPending: 1 } } = attempt;
     const procedures = limits.map((limit) => Buffer.from(String(limit)));
     const result = await this.service.call<readonly Uint8Array[]>((call) => {
-      this.service.core.evaluate({ ...call, procedures, writeId, isResent });
+      this.service.core.evaluate(DEFAULT_KEYSPACE, { ...call, procedures, writeId, isResent });
     });
     return 'reason' in result ? result : result.map((output) => Buffer.from(output).toString());
   }
@@ -54,7 +58,7 @@ class Rig {
   }
 
   get value(): bigint | undefined {
-    return this.service.machine.state.counters.get('k');
+    return defaultOf(this.service.machine.state).counters.get('k');
   }
 
   get entries(): number {
@@ -219,7 +223,9 @@ it('a member skips evaluated writes if a later stamp has overtaken them', async 
   const applyAt = (stampMs: number): Promise<unknown> =>
     rig.settle(
       node.apply({
-        data: encodeEvaluated(stampMs, [{ writeId, rows, outputs: new Uint8Array(0) }]),
+        data: encodeEvaluated(stampMs, [
+          { keyspace: DEFAULT_KEYSPACE, writeId, rows, outputs: new Uint8Array(0) },
+        ]),
       }),
     );
   await applyAt(machine.state.timeMs - 1);

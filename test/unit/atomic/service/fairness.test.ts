@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { CounterPage } from '../../../../proto/counters/service.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 
@@ -32,7 +33,7 @@ describe('many concurrent list calls', () => {
     let pages = 0;
     const lists = Array.from({ length: 100 }, async () => {
       await rig.call<CounterPage>((call) => {
-        rig.core.list({ ...call, prefix: '', position: 0, pageSize: 10 });
+        rig.core.list(DEFAULT_KEYSPACE, { ...call, prefix: '', position: 0, pageSize: 10 });
       });
       pages++;
     });

@@ -27,12 +27,8 @@ describe('the service', () => {
     ]);
     expect(results).toMatchObject([{ status: MEMORY_FULL }, { status: DONE, value: 2n }]);
     const counts = rig.core.counts.results();
-    expect(counts).toContainEqual({
-      kind: 'add',
-      status: 'memory_full',
-      count: expect.any(Number),
-    });
-    expect(counts.reduce((sum, { count }) => sum + count, 0)).toBe(102);
+    expect(counts).toContainEqual(['default', 'add', 'memory_full', expect.any(Number)]);
+    expect(counts.reduce((sum, [, , , count]) => sum + count, 0)).toBe(102);
   });
 
   it('a failure of a whole batch leaves the other batches of its entry unaffected', async () => {

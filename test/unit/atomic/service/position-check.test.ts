@@ -3,6 +3,7 @@ import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { Problems, RaftError, type CommitPosition } from '../../../../server/raft/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const FUTURE: CommitPosition = { lineage: 'a1', term: 1, index: 1_000 };
 const LOST = { reason: 'HISTORY_LOST', outcome: 'notProposed' };
@@ -13,7 +14,7 @@ async function setUp() {
   const rig = await ServiceRig.configured({ problems });
   const write = (seen: CommitPosition) =>
     rig.call((call) => {
-      rig.core.write({ ...call, batch, seen });
+      rig.core.write(DEFAULT_KEYSPACE, { ...call, batch, seen });
     });
   return { problems, rig, write };
 }
@@ -31,7 +32,7 @@ describe("a caller's commit position", () => {
     const [ahead, other] = await Promise.all([write(FUTURE), rig.get('n')]);
     expect([ahead, other]).toMatchObject([LOST, [{ value: 0n }]]);
     const closed = rig.call((call) => {
-      rig.core.closeSession({ ...call, sessionId: 1, seen: FUTURE });
+      rig.core.closeSession(DEFAULT_KEYSPACE, { ...call, sessionId: 1, seen: FUTURE });
     });
     expect(await closed).toMatchObject(LOST);
     expect(rig.node.proposed).toHaveLength(proposed);

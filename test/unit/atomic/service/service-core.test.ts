@@ -10,6 +10,7 @@ import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
 import { FakeAtomicNode, OTHER, OffsetClock } from '../../../support/atomic-node.ts';
 import { int64Column, int64Values, writes, type Write } from '../../../support/atomic-writes.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 type Outcome = { readonly old: bigint[] } | Failure;
 
@@ -28,14 +29,18 @@ class Rig {
   write(batch: WriteBatch, timeoutMs = 10_000): Promise<Outcome> {
     const deadline = this.clock.now() + timeoutMs;
     return settled((calls) => {
-      this.core.write({ batch, deadline, ...calls });
+      this.core.write(DEFAULT_KEYSPACE, { batch, deadline, ...calls });
     });
   }
 
   registerSession(): Promise<number | Failure> {
     const deadline = this.core.deadlineAfter(10_000);
     return new Promise((resolve) => {
-      this.core.registerSession({ deadline, succeeded: resolve, failed: resolve });
+      this.core.registerSession(DEFAULT_KEYSPACE, {
+        deadline,
+        succeeded: resolve,
+        failed: resolve,
+      });
     });
   }
 
@@ -43,7 +48,13 @@ class Rig {
     const deadline = this.clock.now() + timeoutMs;
     return settled((calls) => {
       const rows = encodeRows(int64Values(ids).map((key) => ({ type: 'get', key })));
-      this.core.read({ rows, consistency: 'linearizable', leaderOnly: true, deadline, ...calls });
+      this.core.read(DEFAULT_KEYSPACE, {
+        rows,
+        consistency: 'linearizable',
+        leaderOnly: true,
+        deadline,
+        ...calls,
+      });
     });
   }
 }

@@ -3,12 +3,13 @@ import { ABSOLUTE } from '../../../../proto/counters/rows.ts';
 import { CLIENT_WINDOW } from '../../../../proto/session/window.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
 import { increment } from '../../../support/state-log.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const ADD = increment('a');
 
 function register(rig: ServiceRig, isMember = false) {
   return rig.call<number>((call) => {
-    rig.core.registerSession({ ...call, isMember });
+    rig.core.registerSession(DEFAULT_KEYSPACE, { ...call, isMember });
   });
 }
 
@@ -77,7 +78,7 @@ describe('the sessions of a service', () => {
     for (let client = 0; client < 5; client++) {
       const sessionId = Number(await register(rig));
       await rig.call<undefined>(({ deadline, succeeded, failed }) => {
-        rig.core.closeSession({
+        rig.core.closeSession(DEFAULT_KEYSPACE, {
           sessionId,
           deadline,
           failed,

@@ -8,6 +8,8 @@ import type { Settings } from '../../../../server/atomic/state/settings.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/atomic-node.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
+import { openDefault } from '../../../support/default-keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const MIB = 1 << 20;
 const FLAGS = { memoryBudgetMib: 0, requestWindowS: 120, requestCapacityMib: 0 };
@@ -37,7 +39,12 @@ describe('the desired settings', () => {
 });
 
 describe('the replicated settings', () => {
-  const SMALL = { memoryBudgetBytes: MIB, requestWindowMs: 300_000, requestBytesMax: MIB };
+  const SMALL = {
+    ...DEFAULT_SETTINGS,
+    memoryBudgetBytes: MIB,
+    requestWindowMs: 300_000,
+    requestBytesMax: MIB,
+  };
 
   async function groupWithSmallMember() {
     const member: { desired: Settings | undefined } = { desired: SMALL };
@@ -86,7 +93,7 @@ describe('the first leader of a group', () => {
     const [first, second] = await Promise.all([
       rig.write([{ ...ADD, ttlMs: 9 }], { requestId: 'a' }),
       rig.write([ADD]),
-      rig.call<number>(rig.core.registerSession.bind(rig.core)),
+      rig.call<number>((call) => rig.core.registerSession(DEFAULT_KEYSPACE, call)),
     ]);
     expect([first, second]).toMatchObject([[{ value: 1n, ttlMs: 9 }], [{ value: 2n }]]);
     expect(typesOf(rig)).toEqual(['configure', 'registerSession', 'writes']);
@@ -107,7 +114,7 @@ describe('the first leader of a group', () => {
   it('serves only reads while imported counters exceed the budget of a member', async () => {
     let desired: Settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: MIB };
     const rig = new ServiceRig({ fetchSettings: () => Promise.resolve(desired) });
-    for (let id = 1n; id <= 19_000n; id++) rig.machine.state.counters.set(id, 7n);
+    for (let id = 1n; id <= 19_000n; id++) openDefault(rig.machine.state).counters.set(id, 7n);
     await rig.clock.advance(12_000, 250);
     expect(await rig.write([ADD])).toMatchObject({
       outcome: 'notProposed',

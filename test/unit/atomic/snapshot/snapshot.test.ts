@@ -10,12 +10,18 @@ import { applyData } from '../../../support/atomic-node.ts';
 import { writes, type Write } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { encodeBraftCommand } from '../../../support/braft-command.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { defaultOf, openDefault, inDefault } from '../../../support/default-keyspace.ts';
 
 /** Returns the data of log entries 1 to `entries`, which use both counters and sessions. */
 function logEntries(entries: number): Uint8Array[] {
   return Array.from({ length: entries }, (_, at) => {
     if (at < 3)
-      return encodeRegisterSession({ sessionId: at + 1, isMember: at === 0, sessionsMax: 4 });
+      return encodeRegisterSession(DEFAULT_KEYSPACE, {
+        sessionId: at + 1,
+        isMember: at === 0,
+        sessionsMax: 4,
+      });
     const operations = Array.from({ length: 40 }, (_, op): Write => [
       'exchange',
       BigInt((at * 37 + op * 101) % 9_001) * -77n,
@@ -25,7 +31,7 @@ function logEntries(entries: number): Uint8Array[] {
     const batch = writes(operations);
     return encodeWrites(
       0,
-      at % 5 === 0 ? [batch, { ...writes(operations.slice(0, 3)), writeId }] : [batch],
+      inDefault(at % 5 === 0 ? [batch, { ...writes(operations.slice(0, 3)), writeId }] : [batch]),
     );
   });
 }
@@ -58,8 +64,10 @@ describe('snapshots', () => {
     apply(machine, logEntries(300));
     const loaded = await loadedFrom(machine, 300);
     expect(loaded.state.hash()).toBe(machine.state.hash());
-    expect(loaded.state.counters.size).toBe(machine.state.counters.size);
-    expect(loaded.state.sessions.freeze()).toEqual(machine.state.sessions.freeze());
+    expect(defaultOf(loaded.state).counters.size).toBe(defaultOf(machine.state).counters.size);
+    expect(defaultOf(loaded.state).sessions.freeze()).toEqual(
+      defaultOf(machine.state).sessions.freeze(),
+    );
     expect(loaded.appliedIndex).toBe(300);
   });
 
@@ -122,14 +130,14 @@ describe('snapshots', () => {
     'hold %i counters, near a block boundary',
     async (count) => {
       const machine = new AtomicStateMachine();
-      for (let id = 0n; id < count; id++) machine.state.counters.set(id, -id);
+      for (let id = 0n; id < count; id++) openDefault(machine.state).counters.set(id, -id);
       expect((await loadedFrom(machine, 1)).state.hash()).toBe(machine.state.hash());
     },
   );
 
   it('of an empty state load as empty', async () => {
     const loaded = await loadedFrom(new AtomicStateMachine(), 1);
-    expect(loaded.state.counters.size).toBe(0);
+    expect(defaultOf(loaded.state).counters.size).toBe(0);
   });
 
   it('are rejected without changing the state when corrupt or truncated', async () => {
@@ -178,8 +186,8 @@ describe("braft's text snapshot format", () => {
     await writeFile(join(folder.path, 'data'), text);
     const loaded = new AtomicStateMachine();
     await loaded.onSnapshotLoad(await folder.reader());
-    expect(loaded.state.counters.table.digest.hash.value()).toBe(
-      machine.state.counters.table.digest.hash.value(),
+    expect(defaultOf(loaded.state).counters.table.digest.hash.value()).toBe(
+      defaultOf(machine.state).counters.table.digest.hash.value(),
     );
   });
 

@@ -15,6 +15,7 @@ import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
+import { inDefault } from '../../../support/default-keyspace.ts';
 
 type Block = { readonly type: number; readonly payload: Uint8Array };
 
@@ -25,7 +26,12 @@ function unconfigured(): StateLog {
     ['exchange', 1n, 5n],
     ['exchange', 2n, 6n],
   ]);
-  log.apply(encodeWrites(0, [{ ...batch, writeId: { sessionId, sequence: 1, lowestPending: 1 } }]));
+  log.apply(
+    encodeWrites(
+      0,
+      inDefault([{ ...batch, writeId: { sessionId, sequence: 1, lowestPending: 1 } }]),
+    ),
+  );
   return log;
 }
 

@@ -15,9 +15,11 @@ import {
 import { AtomicResponse } from '../../../../proto/gen/example/atomic.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { encodeBraftCommand } from '../../../support/braft-command.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { inDefault } from '../../../support/default-keyspace.ts';
 
 /** The type and the stamp of an entry of writes. */
-const WRITES = '210000000000000000';
+const WRITES = '310000000000000000';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'hex'));
@@ -57,26 +59,30 @@ describe('decodeCommand', () => {
     ['an exchange without value', '020806'],
     ['a compare-exchange without new value', '0308051000'],
     ['a truncated request', '0108'],
-    ['writes without a header', '2100'],
+    ['writes without a header', '3100'],
     ['writes without their batch', `${WRITES}01000000`],
     ['writes with trailing bytes', `${WRITES}0000000000`],
-    ['a batch with unknown flags', `${WRITES}010000000000000080`],
-    ['a batch longer than the entry', `${WRITES}01000000ffffffff00`],
-    ['a checkpoint with trailing bytes', '2300'],
-    ['a truncated verdict', '2400'],
-    ['a truncated registration', '250000'],
+    ['a batch with unknown flags', `${WRITES}0100000001610000000080`],
+    ['a batch longer than the entry', `${WRITES}010000000161ffffffff00`],
+    ['a first batch without a keyspace', `${WRITES}01000000000000000000`],
+    ['an invalid name of a keyspace', '380141'],
+    ['a checkpoint with trailing bytes', '3300'],
+    ['a truncated verdict', '3400'],
+    ['a truncated registration', '3501610000'],
   ])('rejects %s', (_, text) => {
     expect(() => decodeCommand(bytes(text))).toThrow(CommandError);
   });
 
-  it.each([16, 20, 24])('rejects the type %i of a development build', (type) => {
+  it.each([16, 24, 33, 39])('rejects the type %i of a development build', (type) => {
     expect(() => decodeCommand(Uint8Array.of(type))).toThrow(/a development build wrote it/);
   });
 
   it('rejects writes that are truncated or hold an invalid row', () => {
     const writeId = { sessionId: 3, sequence: 2, lowestPending: 1 };
     const rows = encodeRows([{ type: 'add', key: 'a', delta: 1n }]);
-    const data = encodeWrites(1, [{ rows, writeId, fingerprint: 5, requestId: 'r' }]);
+    const data = encodeWrites(1, [
+      { keyspace: 'shop', rows, writeId, fingerprint: 5, requestId: 'r' },
+    ]);
     for (let end = 0; end < data.length; end++) {
       expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
     }
@@ -85,16 +91,19 @@ describe('decodeCommand', () => {
 
   it('does not encode an entry that no member could decode', () => {
     const rows = encodeRows([{ type: 'get', key: 1n }]);
-    expect(() => encodeWrites(1, [{ rows, requestId: '' }])).toThrow(/1 to 64/);
-    expect(() => encodeWrites(1, [{ rows, requestId: 'é'.repeat(33) }])).toThrow(/1 to 64/);
+    expect(() => encodeWrites(1, inDefault([{ rows, requestId: '' }]))).toThrow(/1 to 64/);
+    expect(() => encodeWrites(1, inDefault([{ rows, requestId: 'é'.repeat(33) }]))).toThrow(
+      /1 to 64/,
+    );
     expect(() => encodeTick(-1, { from: 0, to: 0 })).toThrow(RangeError);
     expect(() => encodeTick(Number.NaN, { from: 0, to: 0 })).toThrow(RangeError);
   });
 
   it('round-trips encoded commands', () => {
     const registration = { sessionId: 2 ** 53 - 1, isMember: true, sessionsMax: 2 ** 32 - 1 };
-    expect(decodeCommand(encodeRegisterSession(registration))).toEqual({
+    expect(decodeCommand(encodeRegisterSession(DEFAULT_KEYSPACE, registration))).toEqual({
       type: 'registerSession',
+      keyspace: DEFAULT_KEYSPACE,
       ...registration,
     });
     expect(decodeCommand(encodeCheckpoint())).toEqual({ type: 'checkpoint' });
@@ -115,7 +124,7 @@ describe('decodeCommand', () => {
       fc.property(fc.array(section, { maxLength: 4 }), fc.nat(9), (sections, shift) => {
         const encoded = encodeWrites(
           0,
-          sections.map((ops) => writes(ops.map(([k, id]) => [k, id, id]))),
+          inDefault(sections.map((ops) => writes(ops.map(([k, id]) => [k, id, id])))),
         );
         const data = Buffer.concat([Buffer.alloc(shift), encoded]).subarray(shift);
         const found = operationsOf(data).map((each) => each.map(({ type, key }) => [type, key]));

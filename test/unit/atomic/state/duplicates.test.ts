@@ -9,6 +9,7 @@ import {
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { SETTINGS, StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
+import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
 
 const ADD = [increment('a', 500)];
 
@@ -31,7 +32,7 @@ describe.each<[string, (log: StateLog) => BatchOptions]>([
     log.nowMs = 100;
     log.configure({ memoryBudgetBytes: 0, requestBytesMax: 0 });
     expect(log.write(operations, options)).toEqual(first);
-    expect(log.state.counters.get('a')).toBe(1n);
+    expect(defaultOf(log.state).counters.get('a')).toBe(1n);
   });
 
   it('gets the results of an entry for which no caller waited on this member', () => {
@@ -41,7 +42,9 @@ describe.each<[string, (log: StateLog) => BatchOptions]>([
     const other = {
       rows: encodeRows([increment(1n), increment(2n), increment(3n), increment(7n)]),
     };
-    follower.apply(encodeWrites(0, [other, { rows: encodeRows(operations), ...options }]));
+    follower.apply(
+      encodeWrites(0, inDefault([other, { rows: encodeRows(operations), ...options }])),
+    );
     leader.write([increment(7n)]);
     expect(follower.write(operations, options)).toEqual(leader.write(operations, options));
   });
@@ -83,7 +86,7 @@ describe('request IDs', () => {
     while (send(accepted) === DONE) accepted++;
     expect(send(accepted)).toBe(REQUEST_TABLE_FULL);
     expect(send(0)).toBe(DONE);
-    expect(log.state.counters.get('a')).toBe(BigInt(accepted));
+    expect(defaultOf(log.state).counters.get('a')).toBe(BigInt(accepted));
     log.nowMs = SETTINGS.requestWindowMs;
     const statuses = Array.from({ length: accepted >> 1 }, (_, at) => send(accepted + at));
     expect(new Set(statuses)).toEqual(new Set([DONE]));
@@ -110,7 +113,7 @@ describe('sessions', () => {
     for (const options of [{ requestId: 'r' }, { requestId: 'r' }]) {
       log.write(ADD, { ...options, writeId: numbered(log.register({ isMember: true })) });
     }
-    expect(log.state.counters.get('a')).toBe(1n);
+    expect(defaultOf(log.state).counters.get('a')).toBe(1n);
   });
 
   it('repeat the rejection of a request ID', async () => {

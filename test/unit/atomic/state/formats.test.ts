@@ -14,6 +14,8 @@ import { systemClock } from '../../../../server/raft/index.ts';
 import { EntryIterator } from '../../../../server/raft/node/entry-iterator.ts';
 import { encodeBraftCommand } from '../../../support/braft-command.ts';
 import { SEED, SETTINGS, StateLog, increment } from '../../../support/state-log.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { defaultOf, openDefault, inDefault } from '../../../support/default-keyspace.ts';
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
@@ -35,14 +37,18 @@ describe('the data format', () => {
     const batch = { rows, transaction: true, requestId: 'r', writeId };
     const entries = [
       encodeConfigure(SEED, SETTINGS),
-      encodeRegisterSession({ sessionId: 2, isMember: false, sessionsMax: 4 }),
-      encodeRegisterSession({ sessionId: 2 ** 53 - 1, isMember: true, sessionsMax: 4 }),
-      encodeWrites(2 ** 40, [batch, { rows }]),
+      encodeRegisterSession(DEFAULT_KEYSPACE, { sessionId: 2, isMember: false, sessionsMax: 4 }),
+      encodeRegisterSession(DEFAULT_KEYSPACE, {
+        sessionId: 2 ** 53 - 1,
+        isMember: true,
+        sessionsMax: 4,
+      }),
+      encodeWrites(2 ** 40, inDefault([batch, { rows }])),
       encodeTick(2 ** 40 + 1, { from: 0, to: 2 ** 32 }),
-      encodeCloseSession(4),
+      encodeCloseSession(DEFAULT_KEYSPACE, 4),
     ];
     for (const data of entries) log.apply(data);
-    expect(log.state.sessions.digest.clients.results).toBe(rows.count);
+    expect(defaultOf(log.state).sessions.digest.clients.results).toBe(rows.count);
     expect([
       sha256(Buffer.concat(entries)),
       log.state.hash().toString(16),
@@ -80,7 +86,8 @@ describe('the data format', () => {
 describe('the first configure entry', () => {
   it('keeps all counters, and ignores the seed of later entries', () => {
     const log = importedState();
-    const all = () => log.names().map((name) => `${name}=${log.state.counters.get(name) ?? ''}`);
+    const all = () =>
+      log.names().map((name) => `${name}=${defaultOf(log.state).counters.get(name) ?? ''}`);
     const before = all().sort();
     const hash = log.configure().state.hash();
     expect(all().sort()).toEqual(before);
@@ -100,17 +107,17 @@ describe('the first configure entry', () => {
     let now = 0;
     const clock = { ...systemClock, now: () => MonotonicMs((now += 10)) };
     const log = new StateLog(new AtomicStateMachine({ clock }));
-    for (let id = 1n; id <= 25_000n; id++) log.state.counters.set(id, id);
+    for (let id = 1n; id <= 25_000n; id++) openDefault(log.state).counters.set(id, id);
     const entries = [
       encodeConfigure(SEED, SETTINGS),
-      encodeWrites(1, [{ rows: encodeRows([increment(9n)]) }]),
+      encodeWrites(1, inDefault([{ rows: encodeRows([increment(9n)]) }])),
     ].map((data, at) => ({ type: 'data', id: { index: at + 1, term: 1 }, data }));
     const iterator = new EntryIterator(entries as never, () => undefined);
     const applying = log.machine.onApply(iterator);
     await new Promise(setImmediate);
-    expect([log.state.settings, log.state.counters.get(9n)]).toEqual([undefined, 9n]);
+    expect([log.state.settings, defaultOf(log.state).counters.get(9n)]).toEqual([undefined, 9n]);
     await applying;
-    expect([log.state.settings, log.state.counters.get(9n)]).toEqual([SETTINGS, 10n]);
-    expect([log.machine.appliedIndex, log.state.counters.size]).toEqual([2, 25_000]);
+    expect([log.state.settings, defaultOf(log.state).counters.get(9n)]).toEqual([SETTINGS, 10n]);
+    expect([log.machine.appliedIndex, defaultOf(log.state).counters.size]).toEqual([2, 25_000]);
   });
 });

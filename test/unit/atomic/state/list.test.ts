@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { KeyTable } from '../../../../server/atomic/state/key-table.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
+import { defaultOf, openDefault } from '../../../support/default-keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const named = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${at}`);
@@ -17,7 +19,11 @@ describe('list', () => {
     log.write([increment(-12n), increment('-1x', 9), increment('-1y', 2), increment('z')]);
     log.nowMs = 2;
     log.tick({ from: 0, to: 0 });
-    const { counters, nextPosition } = log.state.list({ prefix: '-1', position: 0, pageSize: 9 });
+    const { counters, nextPosition } = defaultOf(log.state).list({
+      prefix: '-1',
+      position: 0,
+      pageSize: 9,
+    });
     expect(counters.toSorted((a, b) => (a.name < b.name ? -1 : 1))).toEqual([
       { name: '-12', value: 1n, ttlMs: undefined },
       { name: '-1x', value: 1n, ttlMs: 7 },
@@ -30,7 +36,7 @@ describe('list', () => {
     const log = logWith(lasting);
     const seen: string[] = [];
     for (let position: number | undefined = 0; position !== undefined;) {
-      const page = log.state.list({ prefix: 'lasting', position, pageSize: 500 });
+      const page = defaultOf(log.state).list({ prefix: 'lasting', position, pageSize: 500 });
       seen.push(...page.counters.map(({ name }) => name));
       position = page.nextPosition;
       log.write(named(`other${seen.length}-`, 2_000).map((name) => increment(name)));
@@ -41,22 +47,30 @@ describe('list', () => {
 
   it('examines a bounded number of keys for a rare prefix', () => {
     const log = logWith([...named('common', 10_000), 'rare']);
-    const { nextPosition } = log.state.list({ prefix: 'rare', position: 0, pageSize: 100 });
+    const { nextPosition } = defaultOf(log.state).list({
+      prefix: 'rare',
+      position: 0,
+      pageSize: 100,
+    });
     expect(nextPosition).toBeLessThan(2 ** 31);
     expect(log.names('rare')).toEqual(['rare']);
   });
 
   it('does not end a page between keys with equal hashes', () => {
     const log = new StateLog();
-    log.state.setSeed({ low: 0, high: 0 }, new KeyTable({ ofKey: () => 6 }));
-    for (let id = 0n; id < 22n; id++) log.state.counters.set(id, 1n);
+    log.state.keyspaces.add(DEFAULT_KEYSPACE, new KeyTable({ ofKey: () => 6 }));
+    for (let id = 0n; id < 22n; id++) openDefault(log.state).counters.set(id, 1n);
     expect(log.names('', 1)).toHaveLength(22);
   });
 
   it('misses no key when the seed is committed during a scan', () => {
     const log = new StateLog();
-    for (let id = 0n; id < 100n; id++) log.state.counters.set(id, 1n);
-    const { counters, nextPosition } = log.state.list({ prefix: '', position: 0, pageSize: 50 });
+    for (let id = 0n; id < 100n; id++) openDefault(log.state).counters.set(id, 1n);
+    const { counters, nextPosition } = defaultOf(log.state).list({
+      prefix: '',
+      position: 0,
+      pageSize: 50,
+    });
     const rest = log.configure().names('', 50, nextPosition);
     expect(new Set([...counters.map(({ name }) => name), ...rest]).size).toBe(100);
   });

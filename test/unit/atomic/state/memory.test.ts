@@ -4,6 +4,7 @@ import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { POSITIONS } from '../../../../server/atomic/state/key-table.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
+import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
 
 const TIMEOUT_MS = 600_000;
 const PER_ENTRY = 500;
@@ -15,7 +16,7 @@ const namesOf = (entry: number): string[] =>
 
 function addNames(log: StateLog, entry: number, ttlMs: number): void {
   const rows = encodeRows(namesOf(entry).map((name) => increment(name, ttlMs)));
-  log.apply(encodeWrites(log.nowMs, [{ rows }]));
+  log.apply(encodeWrites(log.nowMs, inDefault([{ rows }])));
 }
 
 function sweepSlice(log: StateLog, slice: number, slices: number): number {
@@ -91,10 +92,10 @@ describe('memory', () => {
       expectFlat(
         peaksOf(log, entries, (entry) => {
           const batches = namesOf(entry).map((requestId) => ({ rows, requestId }));
-          log.apply(encodeWrites(log.nowMs, batches));
+          log.apply(encodeWrites(log.nowMs, inDefault(batches)));
         }),
       );
-      expect(log.state.counters.get('a')).toBe(BigInt(entries * PER_ENTRY));
+      expect(defaultOf(log.state).counters.get('a')).toBe(BigInt(entries * PER_ENTRY));
     },
     TIMEOUT_MS,
   );

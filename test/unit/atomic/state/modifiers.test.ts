@@ -29,6 +29,7 @@ import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { KeysModel } from '../../../simulation/model/keys-model.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
+import { defaultOf } from '../../../support/default-keyspace.ts';
 
 const COUNT = { type: 'count', key: 0n } as const;
 
@@ -143,7 +144,7 @@ const step = fc.record({
 });
 
 function countOf({ state, nowMs }: StateLog): bigint {
-  return resultAt(state.read(encodeRows([COUNT]), nowMs).results, 0).value;
+  return resultAt(defaultOf(state).read(encodeRows([COUNT]), nowMs).results, 0).value;
 }
 
 describe('the rows that only members may send', () => {

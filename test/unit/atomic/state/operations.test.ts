@@ -18,6 +18,7 @@ import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
 import { MapModel } from './map-model.ts';
+import { defaultOf } from '../../../support/default-keyspace.ts';
 
 const optional = <T>(arbitrary: fc.Arbitrary<T>) =>
   fc.option(arbitrary, { nil: undefined, freq: 2 });
@@ -146,7 +147,10 @@ describe('read', () => {
     const log = new StateLog().configure();
     log.write([increment('timed', 10), increment('lasting')]);
     const read = (name: string, nowMs: number) => {
-      const { results, ...flags } = log.state.read(encodeRows([{ type: 'get', key: name }]), nowMs);
+      const { results, ...flags } = defaultOf(log.state).read(
+        encodeRows([{ type: 'get', key: name }]),
+        nowMs,
+      );
       return { ...resultAt(results, 0), ...flags };
     };
     expect(read('lasting', 99)).toMatchObject({ value: 1n, hasTtl: false, isDue: false });

@@ -22,6 +22,8 @@ import type { Dialect } from '../../../../proto/counters/validation.ts';
 import { Draft } from '../../../../server/atomic/service/draft.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
+import { defaultOf } from '../../../support/default-keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const DIALECT: Dialect = { nameOf: (field) => field, error: (message) => new Error(message) };
 
@@ -54,7 +56,7 @@ class Group extends StateLog {
   valueAt(nowMs: number, key: Hold['key'] = 'k'): bigint | undefined {
     this.nowMs = nowMs;
     this.tick({ from: 0, to: 0 });
-    return this.state.counters.get(key);
+    return defaultOf(this.state).counters.get(key);
   }
 }
 
@@ -173,7 +175,7 @@ describe('a reservation', () => {
       { name: '7', amount: 2n },
     ];
     const list = (prefix: string) =>
-      group.state.listReservations({ prefix, position: 0, pageSize: 9 });
+      defaultOf(group.state).listReservations({ prefix, position: 0, pageSize: 9 });
     expect(list('a').reservations).toEqual([{ id: 'a', ttlMs: 100, keepOnExpiry: true, holds }]);
     expect(list('').reservations).toHaveLength(2);
     expect(group.valueAt(100)).toBe(300n);
@@ -188,7 +190,7 @@ it.each<[string, RowOperation[], boolean]>([
   const group = new Group();
   group.reserve('due', [on('k')]);
   group.reserve('live', [on('j')], { ttlMs: 900 });
-  const draft = new Draft(group.state, { timeMs: 100, wallTimeMs: 0 });
+  const draft = new Draft(group.state, DEFAULT_KEYSPACE, { timeMs: 100, wallTimeMs: 0 });
   draft.execute(rows);
   expect([draft.mark, draft.needsStamp]).toEqual([0, needsStamp]);
 });
@@ -209,7 +211,9 @@ describe('more expired reservations than one entry ends', () => {
     const writeId = { sessionId: group.register(), sequence: 1, lowestPending: 1 };
     const all = rowsOf('all', [on('k', BigInt(COUNT), BigInt(COUNT))]);
     expect(group.write(all, { writeId, requestId: 'x' })[0]?.status).toBe(RELEASE_PENDING);
-    expect(group.state.read(encodeRows([{ type: 'get', key: 'k' }]), 0).isDue).toBe(true);
+    expect(defaultOf(group.state).read(encodeRows([{ type: 'get', key: 'k' }]), 0).isDue).toBe(
+      true,
+    );
     expect(group.write([increment('other')])[0]?.status).toBe(DONE);
     expect(group.write(all, { writeId, requestId: 'x' })[0]?.status).toBe(DONE);
   });

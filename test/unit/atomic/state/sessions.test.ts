@@ -15,9 +15,11 @@ import {
   encodeRegisterSession,
   encodeWrites,
 } from '../../../../server/atomic/state/command.ts';
-import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/sessions.ts';
+import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/quota.ts';
 import { collectGarbage } from '../../../support/collect-garbage.ts';
 import { StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
+import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
 
 const { clientSessionsMax, memberSessionsMax } = DEFAULT_SERVICE_LIMITS;
 const ADD = increment('a');
@@ -54,12 +56,14 @@ class Sender {
 
   fillWindow(): this {
     const writeId = { sessionId: this.sessionId, sequence: 1, lowestPending: 1 };
-    this.#log.apply(encodeWrites(0, [{ rows: FULL_WINDOW[this.#kind], writeId }]));
+    this.#log.apply(encodeWrites(0, inDefault([{ rows: FULL_WINDOW[this.#kind], writeId }])));
     return this;
   }
 
   get isOpen(): boolean {
-    return this.#log.state.sessions.freeze().some(({ id }) => id === this.sessionId);
+    return defaultOf(this.#log.state)
+      .sessions.freeze()
+      .some(({ id }) => id === this.sessionId);
   }
 }
 
@@ -91,7 +95,7 @@ describe('a numbered write', () => {
     const log = newLog();
     const sender = new Sender(log);
     sender.send(1);
-    log.apply(encodeCloseSession(sender.sessionId));
+    log.apply(encodeCloseSession(DEFAULT_KEYSPACE, sender.sessionId));
     expectNoEffect(log, () => sender.send(2), SESSION_UNKNOWN);
     expect(log.state.usage()).toMatchObject({ sessions: 0, sessionBytes: 0 });
   });
@@ -101,7 +105,7 @@ describe('a numbered write', () => {
     const sender = new Sender(log);
     sender.send(1, adds(3));
     sender.send(4, [ADD], { lowestPending: 2 });
-    expect(log.state.sessions.digest.clients.results).toBe(1);
+    expect(defaultOf(log.state).sessions.digest.clients.results).toBe(1);
     expectNoEffect(log, () => sender.send(1, adds(3)), SESSION_UNKNOWN);
     expectNoEffect(log, () => sender.send(3), SESSION_UNKNOWN);
   });
@@ -155,7 +159,7 @@ describe('a numbered write', () => {
         sequence += count;
         const batch = pending[pick % pending.length] ?? { sequence, count };
         batch.values ??= adds(batch.count).map(() => BigInt(++total));
-        const [hash, snapshot] = [log.state.hash(), log.state.sessions.freeze()];
+        const [hash, snapshot] = [log.state.hash(), defaultOf(log.state).sessions.freeze()];
         const before = snapshot.map(({ results }) => results.slice());
         const lowestPending = pending[0]?.sequence ?? 1;
         expect(sender.send(batch.sequence, adds(batch.count), { lowestPending })).toEqual(
@@ -209,10 +213,14 @@ describe('the session table', () => {
     const hash = log.state.hash();
     const proposal = { applied: false };
     log.apply(
-      encodeRegisterSession({ sessionId: sender.sessionId, isMember: true, sessionsMax: 1 }),
+      encodeRegisterSession(DEFAULT_KEYSPACE, {
+        sessionId: sender.sessionId,
+        isMember: true,
+        sessionsMax: 1,
+      }),
       proposal,
     );
-    expect(proposal).toEqual({ applied: true, isRejected: true });
+    expect(proposal).toEqual({ applied: true, registration: 'idTaken' });
     expect(log.state.hash()).toBe(hash);
   });
 
@@ -268,7 +276,7 @@ describe('the session table', () => {
           const lowestPending = at === writes - 1 ? acknowledged + 1 : 1;
           return { rows, writeId: { sessionId, sequence: at + 1, lowestPending } };
         });
-        log.apply(encodeWrites(0, batches));
+        log.apply(encodeWrites(0, inDefault(batches)));
       }
     };
     fill();

@@ -4,6 +4,7 @@ import type { Operation } from '../../../../proto/counters/operation.ts';
 import { throttle, type ThrottleResult } from '../../../../proto/counters/operations/throttle.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog } from '../../../support/state-log.ts';
+import { defaultOf } from '../../../support/default-keyspace.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -84,7 +85,7 @@ describe('throttle', () => {
       return first && throttle.api.result(first, rate).remaining;
     });
     expect(remaining).toEqual([1n, 1n, 0n, 0n]);
-    expect(log.state.counters.get('quota')).toBe(2n);
+    expect(defaultOf(log.state).counters.get('quota')).toBe(2n);
   });
 
   it('admits only what an exact bucket holds, and exactly that up to a million tokens a period', () => {

@@ -14,6 +14,8 @@ import { systemClock } from '../../../../server/raft/index.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 import { StateLog, increment } from '../../../support/state-log.ts';
+import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
+import type { Keyspace } from '../../../../server/atomic/state/keyspace.ts';
 
 /** A state with every kind of content. */
 class Member {
@@ -58,12 +60,12 @@ function corruptSlot(
     .mockImplementation((slot) => (slot === target ? change(read(slot)) : read(slot)));
 }
 
-function flipResultBit({ sessions }: AtomicState, session: number, bit: number): void {
+function flipResultBit({ sessions }: Keyspace, session: number, bit: number): void {
   const words = sessions.freeze()[session]?.results ?? new Int32Array(0);
   words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
 }
 
-const CORRUPTIONS: Readonly<Record<string, (state: AtomicState) => unknown>> = {
+const CORRUPTIONS: Readonly<Record<string, (keyspace: Keyspace, state: AtomicState) => unknown>> = {
   'the hash in a slot': ({ counters }) => {
     corruptSlot(counters.table, 'hashAt', (old) => old ^ 256);
   },
@@ -78,26 +80,28 @@ const CORRUPTIONS: Readonly<Record<string, (state: AtomicState) => unknown>> = {
   'the number of expiring keys': ({ counters }) => counters.table.digest.expiring--,
   'the size of the keys': ({ counters }) => counters.table.digest.words++,
   'the running hash': ({ counters }) => (counters.table.digest.hash.low ^= 1),
-  "a member's stored result": (state) => {
-    flipResultBit(state, 1, 100);
+  "a member's stored result": (keyspace) => {
+    flipResultBit(keyspace, 1, 100);
   },
   'the number of stored results': ({ sessions }) => sessions.digest.members.results++,
-  'a setting': ({ settings }) => Object.assign(settings ?? {}, { requestWindowMs: 1 }),
-  'the group time': (state) => (state.timeMs ^= 1),
+  'a setting': (_, { settings }) => Object.assign(settings ?? {}, { requestWindowMs: 1 }),
+  'the limit of a keyspace': (_, { settings }) =>
+    Object.assign(settings ?? {}, { keyspaceLimits: new Map([['shop', 1]]) }),
+  'the group time': (_, state) => (state.timeMs ^= 1),
 };
 
 describe('verification of the state in memory', () => {
   it.each(Object.entries(CORRUPTIONS))('finds a change of %s', async (_, corrupt) => {
     const { log, reported } = new Member();
     expect(await log.machine.verify()).toBe(true);
-    corrupt(log.state);
+    corrupt(defaultOf(log.state), log.state);
     await using folder = await SnapshotFolder.create();
     await expect(log.machine.onSnapshotSave(folder)).rejects.toThrow();
     expect(folder.added).toEqual([]);
     expect(reported).toEqual([{ message: expect.stringContaining('memory is corrupt') }]);
 
     const idle = new Member();
-    corrupt(idle.log.state);
+    corrupt(defaultOf(idle.log.state), idle.log.state);
     expect(await idle.log.machine.verify()).toBe(false);
     expect(idle.reported).toHaveLength(1);
   });
@@ -106,21 +110,21 @@ describe('verification of the state in memory', () => {
     const missed: number[] = [];
     for (let bit = 0; bit < 32 * RESULT_WORDS; bit++) {
       const { log } = new Member();
-      flipResultBit(log.state, 0, bit);
+      flipResultBit(defaultOf(log.state), 0, bit);
       if (await log.machine.verify()) missed.push(bit);
     }
     expect(missed).toEqual([]);
   });
 
   it.each(['counters', 'requests'] as const)('finds every flipped bit of %s', async (table) => {
-    const chunk = chunkOf(new Member().log.state[table].table);
+    const chunk = chunkOf(defaultOf(new Member().log.state)[table].table);
     const end = Math.max(
       ...usedSlots(chunk).map((slot) => recordEnd(chunk.words, chunk.recordAt(slot))),
     );
     const missed: number[] = [];
     for (let bit = 32 * (NO_RECORD + 1); bit < 32 * end; bit++) {
       const { log } = new Member();
-      const { words } = chunkOf(log.state[table].table);
+      const { words } = chunkOf(defaultOf(log.state)[table].table);
       words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
       if (await log.machine.verify()) missed.push(bit);
     }
@@ -131,8 +135,8 @@ describe('verification of the state in memory', () => {
   it('finds every flipped bit of an imported counter, also when it is rehashed', async () => {
     const flipped = (bit: number): StateLog => {
       const log = new StateLog();
-      log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
-      const { words } = chunkOf(log.state.counters.table);
+      log.apply(encodeWrites(0, inDefault([writes([['exchange', 1n, 20n]])])));
+      const { words } = chunkOf(defaultOf(log.state).counters.table);
       words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
       return log;
     };
@@ -149,10 +153,10 @@ describe('verification of the state in memory', () => {
 
   it('finds a flipped bit after the counter was overwritten', async () => {
     const log = new StateLog();
-    log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
-    const { words } = chunkOf(log.state.counters.table);
+    log.apply(encodeWrites(0, inDefault([writes([['exchange', 1n, 20n]])])));
+    const { words } = chunkOf(defaultOf(log.state).counters.table);
     words[words.indexOf(20)] = 21;
-    log.apply(encodeWrites(0, [writes([['exchange', 1n, 30n]])]));
+    log.apply(encodeWrites(0, inDefault([writes([['exchange', 1n, 30n]])])));
     expect(await log.machine.verify()).toBe(false);
   });
 
@@ -191,8 +195,8 @@ describe('the first configure entry', () => {
   it('reports a corrupt counter instead of computing a new hash from it', () => {
     const onCorruption = jest.fn();
     const log = new StateLog(new AtomicStateMachine({ onCorruption }));
-    log.apply(encodeWrites(0, [writes([['exchange', 1n, 20n]])]));
-    const { words } = chunkOf(log.state.counters.table);
+    log.apply(encodeWrites(0, inDefault([writes([['exchange', 1n, 20n]])])));
+    const { words } = chunkOf(defaultOf(log.state).counters.table);
     words[words.indexOf(20)] = 21;
 
     expect(() => log.configure()).toThrow('the state in memory is corrupt');

@@ -7,6 +7,10 @@ import { createServerMetrics, type ServerMetrics } from '../../../../server/port
 import type { NodeStatus, PeerId } from '../../../../server/raft/index.ts';
 import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/leader-status.ts';
 import { peerId } from '../../../support/transport-host.ts';
+import { openDefault } from '../../../support/default-keyspace.ts';
+import { MEMORY_FULL } from '../../../../proto/counters/results.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { STOPPING } from '../../../../proto/counters/failure.ts';
 
 const state = new AtomicState();
 state.configureNow({ low: 1, high: 2 }, DEFAULT_SETTINGS);
@@ -42,6 +46,14 @@ function leaderStatus(
 }
 
 /** Creates the metrics of a node whose status is read from `status` at each scrape. */
+const counts = new OperationCounts(() => true);
+counts.record(
+  'shop',
+  encodeRows([{ type: 'add', key: 'k', delta: 1n }]),
+  Uint8Array.of(MEMORY_FULL),
+);
+counts.recordRejection('shop', STOPPING);
+
 function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
   return createServerMetrics('1.0.0', [group], () => [
     {
@@ -49,7 +61,7 @@ function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
       status: status(),
       appliedOperations: 7,
       state,
-      counts: new OperationCounts(),
+      counts,
       clockSkews: [],
       routing: { forwarded: 5, resent: 2, held: 1 },
     },
@@ -69,9 +81,25 @@ describe('the metrics of a server', () => {
   it('report the format version, the budget and operations by kind and status', async () => {
     const metrics = metricsOf(() => LEADER_STATUS);
     expect(await samples(metrics, 'atomic_memory_budget_bytes')).toEqual(['{} 1073741824']);
-    expect(await samples(metrics, 'atomic_operations_total')).toContain(
-      '{kind="add",status="memory_full"} 0',
-    );
+    expect(await samples(metrics, 'atomic_keyspace_operations_total')).toEqual([
+      '{keyspace="shop",kind="add",status="memory_full"} 1',
+    ]);
+  });
+
+  it('report the rejections, the usage and the limit of each keyspace', async () => {
+    state.setSettings({ ...DEFAULT_SETTINGS, keyspaceLimits: new Map([['shop', 4_096]]) });
+    openDefault(state).counters.set(1n, 1n);
+    const metrics = metricsOf(() => LEADER_STATUS);
+    expect(await samples(metrics, 'atomic_keyspace_rejections_total')).toEqual([
+      '{keyspace="shop",reason="ESHUTDOWN"} 1',
+    ]);
+    expect(await samples(metrics, 'atomic_keyspace_used_bytes')).toEqual([
+      '{keyspace="default"} 74',
+      '{keyspace="shop"} 0',
+    ]);
+    expect(await samples(metrics, 'atomic_keyspace_limit_bytes')).toEqual([
+      '{keyspace="shop"} 4096',
+    ]);
   });
 
   it('report forwarded, resent and held calls', async () => {

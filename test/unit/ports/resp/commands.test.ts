@@ -6,6 +6,7 @@ import { collectGarbage } from '../../../support/collect-garbage.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
 import { elementsOf } from '../../../support/resp/raw-client.ts';
 import { SLEEP, recordedSequences } from '../../../support/resp/recorded-replies.ts';
+import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 
 const MIB = 1 << 20;
 
@@ -161,7 +162,8 @@ describe('a transaction', () => {
 describe('a full memory budget', () => {
   beforeEach(() => {
     run('SET k 1 EX 100');
-    session.state.settings.memoryBudgetBytes = session.counters.table.logicalBytes;
+    const memoryBudgetBytes = session.counters.table.logicalBytes;
+    session.state.setSettings({ ...DEFAULT_SETTINGS, memoryBudgetBytes });
   });
 
   it.each([

@@ -14,9 +14,15 @@ import { PasswordThrottle } from '../../../../server/ports/resp/password-throttl
 import { TurnQueue, TurnQueues } from '../../../../server/ports/resources/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
+import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
 
 const BARRIER = 'write get';
-const SETTINGS = { memoryBudgetBytes: 1 << 30, requestWindowMs: 1, requestBytesMax: 1 };
+const SETTINGS = {
+  memoryBudgetBytes: 1 << 30,
+  requestWindowMs: 1,
+  requestBytesMax: 1,
+  keyspaceLimits: new Map(),
+};
 
 type ServiceCall = Call<ResultColumns> & { readonly kind: string; readonly rows: Rows };
 
@@ -34,7 +40,7 @@ class Server {
       write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
       read: (call) => this.calls.push({ ...call, kind: 'read' }),
       list: (call) => {
-        call.succeeded(this.#state.list(call));
+        call.succeeded(defaultOf(this.#state).list(call));
       },
     };
     const sender = leaderSender(clock, service, { batchBytesMax });
@@ -54,7 +60,7 @@ class Server {
   async commit(): Promise<void> {
     const { rows, succeeded } = this.#oldest();
     const results = new Results(rows.count);
-    this.#state.applyWrites([{ rows }], 1, results);
+    this.#state.applyWrites(inDefault([{ rows }]), 1, results);
     succeeded(results);
     await settled();
   }

@@ -1,6 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { ScriptCache, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
+import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 
 const NIL = '$-1\r\n';
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
@@ -187,7 +188,8 @@ describe('the sandbox', () => {
   it('ends a script at the memory budget, without an effect', () => {
     const full = new MemorySession();
     full.call('SET', 'k', '1');
-    full.state.settings.memoryBudgetBytes = full.counters.table.logicalBytes;
+    const memoryBudgetBytes = full.counters.table.logicalBytes;
+    full.state.setSettings({ ...DEFAULT_SETTINGS, memoryBudgetBytes });
     const source = 'redis.call("INCR", "k") redis.pcall("INCR", "new")';
     expect(full.call('EVAL', source, '0')).toMatch(/^-OOM /);
     expect(full.call('RENAME', 'k', 'j')).toBe('+OK\r\n');

@@ -13,6 +13,7 @@ import { systemClock } from '../../../../server/raft/index.ts';
 import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../../../server/raft/storage/fs/node-file-system.ts';
 import { openIdentity } from '../../../../server/raft/storage/meta/identity-file.ts';
+import { defaultOf } from '../../../support/default-keyspace.ts';
 
 const BRAFT = 'test/fixtures/braft-data';
 
@@ -51,7 +52,7 @@ describe('an offline backup', () => {
     const expected = (await readFile(`${BRAFT}/${name}.expected`, 'utf8')).trim().split('\n');
     const found: string[] = [];
     for await (const { bytes } of files) {
-      const { counters } = await loadSnapshot(bytes, new TurnBudget(systemClock));
+      const { counters } = defaultOf(await loadSnapshot(bytes, new TurnBudget(systemClock)));
       for (const [id = ''] of expected.map((line) => line.split(' '))) {
         found.push(`${id} ${counters.get(BigInt(id)) ?? 0n}`);
       }
