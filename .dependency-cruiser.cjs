@@ -29,8 +29,8 @@ const COMPOSITION = [
 
 /** The parts of the client that the operator and the plugin use. */
 const CLIENT = '^client/index\\.ts$';
-/** What the ports share: budgets of memory and descriptors, and TLS. */
-const PORT_PARTS = '^server/ports/(resources|tls)/';
+/** What the ports share: users, budgets of memory and descriptors, and TLS. */
+const PORT_PARTS = '^server/ports/(access|resources|tls)/';
 const GRPC_PACKAGES = ['@grpc/grpc-js', '@bufbuild/protobuf'];
 
 /** Allows `from` to import only its own folder, `allowed`, `packages` and Node's modules. */
@@ -143,7 +143,7 @@ module.exports = {
       comment: 'TLS and secret handling is shared by clients and servers and depends on neither.',
       from: SECURITY,
       allowed: [MODEL],
-      packages: ['@grpc/grpc-js'],
+      packages: ['@grpc/grpc-js', 'zod'],
     }),
     layer({
       name: 'grpc-calls',
@@ -244,7 +244,7 @@ module.exports = {
       'server-uses-the-public-raft-api',
       'Export what the server needs from server/raft/index.ts.',
       {
-        path: '^server/(?!raft/|ports/(grpc/listener|resources|tls)/)',
+        path: '^server/(?!raft/|ports/(access|grpc/listener|resources|tls)/)',
         pathNot: [MAIN, ...COMPOSITION],
       },
       { path: RAFT, pathNot: RAFT_API },

@@ -35,7 +35,8 @@ import { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
 import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
-import { openRespPassword, openSecret } from './config/secrets.ts';
+import { openSecret } from './config/secrets.ts';
+import { ServerUsers } from './config/users.ts';
 import { openRespPort } from './resp-server.ts';
 import type { RespPort } from './ports/resp/resp-port.ts';
 import { newRespStats } from './ports/resp/stats.ts';
@@ -46,6 +47,7 @@ import { dialingTls } from './config/credentials.ts';
 import { serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
+const USERS_INTERVAL_MS = 250;
 const RESP_LIMITS_INTERVAL_MS = 250;
 /**
  * How often a member that cannot serve tells its clients to reconnect. Until then, a new connection
@@ -85,7 +87,7 @@ export class AtomicServer {
   readonly #relay: AdminRelay;
   readonly #secret: SharedSecret | undefined;
   readonly #tls: ServerTls | undefined;
-  readonly #acceptsPassword: ((password: string) => boolean) | undefined;
+  readonly #users: ServerUsers;
   readonly #memory = new MemoryBudget();
   readonly #respStats = newRespStats();
   readonly #health: HealthImplementation;
@@ -120,7 +122,7 @@ export class AtomicServer {
     this.#secret = secret;
     const tls = serverTls(options.tls, logger);
     this.#tls = tls;
-    this.#acceptsPassword = openRespPassword(options, logger);
+    this.#users = new ServerUsers(options, logger);
     const dialing = dialingTls(tls);
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
     const { credentials } = this.#transport;
@@ -140,6 +142,7 @@ export class AtomicServer {
       limits,
       tls,
       secret,
+      users: this.#users.users,
       memory: this.#memory,
       onConnectionLimit: (reason) => {
         this.#resources.connectionLimited(reason);
@@ -159,7 +162,7 @@ export class AtomicServer {
   /**
    * Starts the server and resolves when all ports are open. Closes everything if it fails.
    *
-   * @throws RaftError, or UsageError for an invalid secret or certificate.
+   * @throws RaftError, or UsageError for an invalid secret, users file or certificate.
    */
   static async start(options: ServerOptions, deps: ServerDependencies): Promise<AtomicServer> {
     const server = new AtomicServer(options, deps);
@@ -235,6 +238,7 @@ export class AtomicServer {
         credentials: this.#transport.credentials,
         access: peerAccess(this.#secret),
         callBytesMax: this.#memory.bytesMax,
+        keyspaceLimits: () => this.#users.keyspaceLimits,
         loopDelayMaxMs: () => this.#takeLoopDelay(),
         recorder: this.#metrics,
       };
@@ -250,6 +254,9 @@ export class AtomicServer {
     this.#every(ACTIVITY_INTERVAL_MS, () => {
       for (const { activity } of this.#groups) activity.endInterval();
       this.#resources.update();
+    });
+    this.#every(USERS_INTERVAL_MS, () => {
+      this.#users.reload();
     });
     this.#every(TICK_INTERVAL_MS, () => {
       this.#watch();
@@ -279,6 +286,7 @@ export class AtomicServer {
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
       stateHash: (group) => this.#groupOf(group)?.stateMachine.stateHash(),
+      usersRevision: () => this.#users.revision,
       origin: (group) => this.#groupOf(group)?.origin.current(),
       restart: (group, reason) => {
         this.#requestStop(`group ${group}: ${reason}`);
@@ -312,7 +320,7 @@ export class AtomicServer {
       logger: this.#logger,
       version: this.#version,
       tls: this.#tls,
-      acceptsPassword: this.#acceptsPassword,
+      users: this.#users.users,
       stats: this.#respStats,
       memory: this.#memory,
       onConnectionLimit: (reason) => {

@@ -1,6 +1,5 @@
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
-import { DEFAULT_KEYSPACE } from '../proto/model/keyspace.ts';
 import type { AdminRelay } from './admin-relay.ts';
 import { createBraftService } from './ports/grpc/counters/braft.ts';
 import { ServedGroups } from './ports/grpc/counters/groups.ts';
@@ -21,10 +20,8 @@ export function addCounterServices(
     const heardMember = (): void => {
       leadershipTransfer.heardFollower();
     };
-    return [
-      group,
-      { core: service, service: router.senderOf(DEFAULT_KEYSPACE), origin, heardMember },
-    ] as const;
+    const senderOf = (keyspace: string) => router.senderOf(keyspace);
+    return [group, { core: service, senderOf, origin, heardMember }] as const;
   });
   addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));
@@ -32,7 +29,7 @@ export function addCounterServices(
   port.addService(MaintenanceServiceService, maintenance, METHOD_RULES.maintenance);
 }
 
-/** Registers the services that any client may call. */
+/** Registers the services that act in a keyspace. */
 export function addServedGroups(
   port: GrpcPort,
   groups: ServedGroups,
@@ -41,5 +38,5 @@ export function addServedGroups(
   const rules = METHOD_RULES.counters(messageBytesMax);
   port.addUnaryCalls(ATOMIC_SERVICE, createAtomicCalls(groups), rules);
   port.addService(ATOMIC_SERVICE, createAtomicStreams(groups), rules);
-  port.addUnaryCalls(BraftServiceService, createBraftService(groups));
+  port.addUnaryCalls(BraftServiceService, createBraftService(groups), METHOD_RULES.braft);
 }

@@ -13,7 +13,7 @@ import { connectToLeader, type PeerAccess } from './ports/grpc/counters/leader-c
 import type { Proposal } from './atomic/proposal.ts';
 import { NEWEST_FORMAT } from './atomic/service/format-check.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
-import type { MemberSettings } from './atomic/state/settings.ts';
+import type { KeyspaceLimits, MemberSettings } from './atomic/state/settings.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
 import { SnapshotFormatError } from './atomic/snapshot/format.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
@@ -78,6 +78,7 @@ export type GroupDependencies = {
   readonly access: PeerAccess;
   /** The memory of the calls that a group has accepted and not yet completed. */
   readonly callBytesMax: number;
+  readonly keyspaceLimits: () => KeyspaceLimits;
   readonly loopDelayMaxMs: () => number;
   readonly recorder: Recorder;
 };
@@ -209,6 +210,7 @@ function serve(
     logger,
     problems,
     settings,
+    keyspaceLimits: deps.keyspaceLimits,
     fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,
     evaluator: new StepEvaluator({ scripts, clock, logger, entryBytesMax: options.pendingBytesMax })

@@ -127,11 +127,12 @@ export class InspectServer {
     };
     this.#port.addService(CliServiceService, admin, METHOD_RULES.cli);
     const counters = rejectingService(ATOMIC_SERVICE, counterRejection);
-    this.#port.addService(
-      ATOMIC_SERVICE,
-      counters,
-      METHOD_RULES.counters(this.#options.messageBytesMax),
-    );
+    const rules = METHOD_RULES.counters(this.#options.messageBytesMax);
+    // This server knows no users, and their clients must get an error that they retry elsewhere.
+    this.#port.addService(ATOMIC_SERVICE, counters, (name) => ({
+      ...rules(name),
+      usesKeyspace: false,
+    }));
     this.#port.addService(
       BraftServiceService,
       rejectingService(BraftServiceService, counterRejection),

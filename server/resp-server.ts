@@ -1,8 +1,8 @@
 import { messageOf, systemErrorCode } from '../proto/model/error.ts';
 import { joinHostPort } from '../proto/model/host-port.ts';
-import { DEFAULT_KEYSPACE } from '../proto/model/keyspace.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
+import type { Users } from './ports/access/users.ts';
 import { CONNECTION_BYTES, withinMemory } from './ports/resources/connection-memory.ts';
 import { DescriptorBudget } from './ports/resources/descriptors.ts';
 import type { MemoryBudget } from './ports/resources/memory-budget.ts';
@@ -23,7 +23,8 @@ const PROBES: ReadonlySet<string> = new Set(
 const BUG_LOG_INTERVAL_MS = 10_000;
 const LOGGED_NAME_BYTES = 64;
 
-type RespDependencies = Pick<ServerFacts, 'version' | 'acceptsPassword'> & {
+type RespDependencies = Pick<ServerFacts, 'version'> & {
+  readonly users: Users;
   readonly logger: Logger;
   readonly tls: ServerTls | undefined;
   readonly stats: RespStats;
@@ -45,10 +46,17 @@ export async function openRespPort(
   if (respPort === 0) return undefined;
   const clock = systemClock;
   const descriptors = new DescriptorBudget(clock);
+  const facts = new Map<string, ServerFacts>();
+  const newFacts = (keyspace: string): ServerFacts => {
+    const created = serverFacts(group, keyspace, deps);
+    facts.set(keyspace, created);
+    return created;
+  };
   const port = new RespPort({
     clock,
-    sender: group.router.senderOf(DEFAULT_KEYSPACE),
-    server: serverFacts(group, deps),
+    senderOf: (keyspace) => group.router.senderOf(keyspace),
+    users: deps.users,
+    serverOf: (keyspace) => facts.get(keyspace) ?? newFacts(keyspace),
     tls: deps.tls,
     stats: deps.stats,
     memory: deps.memory,
@@ -76,9 +84,10 @@ export async function openRespPort(
 
 function serverFacts(
   { node, stateMachine, scripts }: GroupServer,
+  keyspace: string,
   deps: RespDependencies,
 ): ServerFacts {
-  const { version, acceptsPassword, stats } = deps;
+  const { version, stats } = deps;
   return {
     version,
     wallTimeMs: Date.now,
@@ -89,8 +98,7 @@ function serverFacts(
       return { uptimeSeconds, connections: stats.connections, allocatedBytes, keys, expiringKeys };
     },
     received: { connections: 0, commands: 0 },
-    scripts: scripts.of(DEFAULT_KEYSPACE),
-    acceptsPassword,
+    scripts: scripts.of(keyspace),
   };
 }
 

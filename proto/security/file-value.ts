@@ -58,9 +58,9 @@ export class FileValue<Value> {
 }
 
 /** Reads a text file. @throws Error with a short cause that omits the path. */
-export function textOf(path: string, encoding: BufferEncoding = 'utf8'): string {
+export function textOf(path: string): string {
   try {
-    return readFileSync(path, encoding);
+    return readFileSync(path, 'utf8');
   } catch (cause) {
     throw new Error(
       systemErrorCode(cause) === 'ENOENT' ? 'it does not exist' : 'it cannot be read',

@@ -6,40 +6,21 @@ import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 export const SECRET_METADATA = 'atomic-auth';
 
 const SECRETS_MAX = 2;
+/** The secret is sent as gRPC metadata, which allows only printable ASCII. */
 const PRINTABLE = /^[\x21-\x7e](?:[\x20-\x7e]{14,1022})[\x21-\x7e]$/;
-
-/** The syntax of the lines of a secret file. */
-export type SecretFormat = {
-  /** What error messages call a secret. */
-  readonly noun: string;
-  /** The encoding of the file and of the strings that `accepts` receives. */
-  readonly encoding: 'utf8' | 'latin1';
-  /** Returns the secret in a line that is not blank, or undefined if it violates `rule`. */
-  readonly parse: (line: string) => string | undefined;
-  readonly rule: string;
-};
-
-/** The shared secret is sent as gRPC metadata, which allows only printable ASCII. */
-const SHARED_SECRET: SecretFormat = {
-  noun: 'secret',
-  encoding: 'utf8',
-  parse: (line) => (PRINTABLE.test(line.trim()) ? line.trim() : undefined),
-  rule: 'must have 16 to 1024 printable ASCII characters',
-};
 
 type KnownSecret = { readonly text: string; readonly digest: Buffer };
 
 /**
- * A secret in a file, by default the one shared by a cluster's servers and administrators. The file
- * has one line, or two during a rotation: the first is sent and both are accepted. A changed file is
- * reloaded on the next use.
+ * The secret that a cluster's servers and administrators share. Its file has one line, or two during
+ * a rotation: the first is sent and both are accepted. A changed file is reloaded on the next use.
  */
 export class SecretFile {
   readonly #secrets: FileValue<readonly KnownSecret[]>;
 
   /** @throws RaftError EINVAL when the file cannot be read or holds no secret. */
-  constructor(path: string, options: FileValueOptions, format = SHARED_SECRET) {
-    const read = () => readSecrets(path, format).map((text) => ({ text, digest: digestOf(text) }));
+  constructor(path: string, options: FileValueOptions) {
+    const read = () => readSecrets(path).map((text) => ({ text, digest: digestOf(text) }));
     this.#secrets = new FileValue([path], read, options);
   }
 
@@ -59,25 +40,25 @@ export class SecretFile {
   }
 }
 
-function readSecrets(path: string, format: SecretFormat): readonly string[] {
-  const { noun, encoding, parse, rule } = format;
+function readSecrets(path: string): readonly string[] {
   const unusable = (reason: string, cause?: unknown): RaftError => {
-    const advice = `provide a file with one ${noun}, or with the new and the old ${noun} on two lines`;
-    const message = `cannot use the ${noun} file ${path}: ${reason}; ${advice}`;
+    const advice =
+      'provide a file with one secret, or with the new and the old secret on two lines';
+    const message = `cannot use the secret file ${path}: ${reason}; ${advice}`;
     return new RaftError('EINVAL', message, { cause });
   };
   let text: string;
   try {
-    text = textOf(path, encoding);
+    text = textOf(path);
   } catch (error) {
     throw unusable(messageOf(error), error);
   }
   const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
   if (lines.length === 0) throw unusable('it is empty');
   if (lines.length > SECRETS_MAX) throw unusable(`it has more than ${SECRETS_MAX} lines`);
-  const secrets = lines.map(parse);
-  if (secrets.every((secret) => secret !== undefined)) return secrets;
-  throw unusable(`a ${noun} ${rule}`);
+  const secrets = lines.map((line) => line.trim());
+  if (secrets.every((secret) => PRINTABLE.test(secret))) return secrets;
+  throw unusable('a secret must have 16 to 1024 printable ASCII characters');
 }
 
 function digestOf(secret: string): Buffer {

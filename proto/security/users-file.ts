@@ -150,8 +150,11 @@ export function checkLimitSum(
 /** Returns the cause and the remedy if a value cannot be a password. */
 export function checkPassword(password: Password): string | undefined {
   const bytes = Buffer.byteLength(password);
-  if (bytes >= 1 && bytes <= PASSWORD_BYTES_MAX) return undefined;
-  return `the password has ${bytes} bytes; use 1 to ${PASSWORD_BYTES_MAX}`;
+  if (bytes < 1 || bytes > PASSWORD_BYTES_MAX) {
+    return `the password has ${bytes} bytes; use 1 to ${PASSWORD_BYTES_MAX}`;
+  }
+  // HMAC pads its key with zeros, so passwords that differ only in trailing ones have one hash.
+  return Buffer.from(password).includes(0) ? 'the password has a zero byte; remove it' : undefined;
 }
 
 /**

@@ -62,10 +62,11 @@ const ADDRESSING_FLAGS = section('Addresses and members', {
       'administrators. To rotate it, use two lines: the first is sent and both are accepted. ' +
       'Reloaded when it changes. Without this flag, none is required.',
   ),
-  respPasswordFile: text(
+  usersFile: text(
     { fallback: '', placeholder: 'file' },
-    'File with the password that clients of --resp_port must send. To rotate it, use two ' +
-      'lines: both are accepted. Reloaded when it changes. Without this flag, none is required.',
+    'JSON file with the users, their keyspaces and their password hashes, for both ports. Needs ' +
+      '--auth_secret_file or --tls_mode=require. Reloaded when it changes. Without this flag, ' +
+      'every client uses the keyspace default without a password.',
   ),
   config: text(
     { fallback: '', placeholder: 'file' },
@@ -83,8 +84,9 @@ const TLS_FLAGS = section('Encryption', {
   tlsMode: choice(
     ['require', 'prefer', 'off'],
     'require',
-    'require: every caller must present a certificate. prefer: also accept plaintext ' +
-      'connections, which have all permissions; use it only while migrating a cluster. off: no ' +
+    'require: every caller must use TLS, and present a certificate unless it has a password ' +
+      'of --users_file. prefer: also accept plaintext connections, which only passwords and the ' +
+      'secret restrict; use it only while migrating a cluster. off: no ' +
       'encryption, for trusted networks.',
   ),
   tlsPeerNames: text(
@@ -99,7 +101,7 @@ const TLS_FLAGS = section('Encryption', {
   tlsClientNames: text(
     { fallback: '', placeholder: 'name,name,...' },
     'Certificate names of clients, which may use the counters and look up the leader. If ' +
-      'empty, any trusted certificate is accepted.',
+      'empty, any trusted certificate is accepted, and a client with a password needs none.',
   ),
 });
 

@@ -80,10 +80,11 @@ function combined(flags: RawServerFlags): ServerOptions {
   const httpPort = httpPortOf(flags);
   const listenAddress = listenAddressOf(flags.listenAddress, peer);
   checkDistinctPorts(flags, httpPort);
-  if (flags.respPasswordFile !== '' && flags.respPort === 0) {
+  const tls = tlsOptionsOf(flags, [peerFields(peer).host, listenAddress]);
+  if (flags.usersFile !== '' && flags.authSecretFile === '' && tls?.mode !== 'require') {
     throw new UsageError(
-      '--resp_password_file: protects only --resp_port, which is disabled; give a port, or remove ' +
-        'this flag',
+      '--users_file: protects nothing while any caller can act as an administrator; also give ' +
+        '--auth_secret_file, or certificates with --tls_mode=require',
     );
   }
   return {
@@ -94,7 +95,7 @@ function combined(flags: RawServerFlags): ServerOptions {
     httpPort,
     listenAddress,
     httpAddress: withoutBrackets(flags.httpAddress) || listenAddress,
-    tls: tlsOptionsOf(flags, [peerFields(peer).host, listenAddress]),
+    tls,
   };
 }
 

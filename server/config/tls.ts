@@ -7,11 +7,7 @@ import { NameRule } from '../../proto/security/name-rule.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 
 /** The TLS configuration from the flags. */
-export type TlsOptions = {
-  readonly mode: ServerTls['mode'];
-  readonly folder: string;
-  readonly rules: ServerTls['rules'];
-};
+export type TlsOptions = Omit<ServerTls, 'identity'> & { readonly folder: string };
 
 /**
  * Returns the TLS configuration from the flags, or undefined if TLS is off.
@@ -39,7 +35,8 @@ export function tlsOptionsOf(
     admins: new NameRule(tlsAdminNames),
     clients: new NameRule(tlsClientNames),
   };
-  return { mode, folder, rules };
+  const isCertificateOptional = flags.usersFile !== '' && rules.clients.isEmpty;
+  return { mode, folder, rules, isCertificateOptional };
 }
 
 function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
@@ -72,8 +69,8 @@ function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
  */
 export function serverTls(options: TlsOptions | undefined, logger: Logger): ServerTls | undefined {
   if (options === undefined) return undefined;
-  const { mode, folder, rules } = options;
-  const peers = { rule: rules.peers, setting: '--tls_peer_names=' };
+  const { folder, ...settings } = options;
+  const peers = { rule: settings.rules.peers, setting: '--tls_peer_names=' };
   const identity = forFlag('--tls_path', () => loadCertificates(folder, peers, logger));
-  return { mode, rules, identity };
+  return { ...settings, identity };
 }

@@ -21,7 +21,6 @@ import { systemClock } from '../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
-import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 
 /** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */
 export class AtomicGrpc implements AsyncDisposable {
@@ -53,7 +52,10 @@ export class AtomicGrpc implements AsyncDisposable {
     const origin = new OriginMetadata(() => rig.node.origin());
     const groups = new ServedGroups(
       new Map([
-        ['Atomic', { core: rig.core, service: rig.core.serviceOf(DEFAULT_KEYSPACE), origin }],
+        [
+          'Atomic',
+          { core: rig.core, senderOf: (name: string) => rig.core.serviceOf(name), origin },
+        ],
       ]),
     );
     addServedGroups(server, groups, 4 * (1 << 20));

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
+import { PLAINTEXT_CALLER, type CallerIdentity } from '../tls/caller-role.ts';
 import { TLS_HANDSHAKE, peekFirstByte } from '../tls/first-byte.ts';
 import { TlsAcceptor, type ServerTls } from '../tls/tls-acceptor.ts';
 import type { Clock } from '../../raft/index.ts';
 import { error, type Reply } from './protocol/reply.ts';
 
 const TLS_REQUIRED = error(
-  'ERR this port requires TLS and a client certificate; use a rediss:// URL, or --tls, --cert ' +
-    'and --key',
+  'ERR this port requires TLS; use a rediss:// URL or --tls, with a password or a client certificate',
 );
 const NOT_A_CLIENT = 'the certificate does not match --tls_client_names of the server';
 
@@ -16,7 +16,7 @@ export type AcceptorOptions = {
   /** The timeout for a connection's first byte and for its TLS handshake. */
   readonly timeoutMs: number;
   /** `socket` is the one that was passed to `accept`. With TLS, `stream` is a layer above it. */
-  readonly admitted: (stream: Socket, socket: Socket) => void;
+  readonly admitted: (stream: Socket, socket: Socket, caller: CallerIdentity) => void;
   /** If there is a reply, the callee must send it and close `stream`. */
   readonly denied: (stream: Socket, reason: string, reply?: Reply) => void;
   /** Called before `admitted` for a plaintext connection in the mode `prefer`. */
@@ -28,17 +28,18 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
   const { tls, timeoutMs, admitted, denied, unencrypted } = options;
   if (tls === undefined) {
     return (socket) => {
-      admitted(socket, socket);
+      admitted(socket, socket, PLAINTEXT_CALLER);
     };
   }
   const handshakes = new TlsAcceptor(
     tls,
     { timeoutMs },
     {
-      admitted: (stream, { role }, socket) => {
+      admitted: (stream, caller, socket) => {
         stream.allowHalfOpen = true;
-        if (role === 'unknown') denied(stream, NOT_A_CLIENT, error(`NOPERM ${NOT_A_CLIENT}`));
-        else admitted(stream, socket);
+        if (caller.role === 'unknown')
+          denied(stream, NOT_A_CLIENT, error(`NOPERM ${NOT_A_CLIENT}`));
+        else admitted(stream, socket, caller);
       },
       rejected: denied,
     },
@@ -53,7 +54,7 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
         denied(socket, 'it does not use TLS', TLS_REQUIRED);
       } else {
         unencrypted(socket);
-        admitted(socket, socket);
+        admitted(socket, socket, PLAINTEXT_CALLER);
       }
     });
   };

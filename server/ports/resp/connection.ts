@@ -1,8 +1,9 @@
 import type { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
-import type { Failure } from '../../../proto/counters/failure.ts';
-import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
 import type { Sender } from '../../../proto/session/sender.ts';
+import { permits, type Grant } from '../access/identity.ts';
+import type { Users } from '../access/users.ts';
 import {
   NO_KEYSPACE,
   STALLED_AFTER_MS,
@@ -10,11 +11,12 @@ import {
   type MemoryHolder,
 } from '../resources/memory-budget.ts';
 import type { TurnQueues } from '../resources/turn-queue.ts';
+import type { CallerIdentity } from '../tls/caller-role.ts';
 import type { Clock } from '../../raft/index.ts';
 import { Batch, failureReply } from './batch.ts';
-import type { OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
+import type { LoginPlan, OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
 import { Interpreter, type InterpreterEvents } from './interpreter.ts';
-import type { PasswordThrottle } from './password-throttle.ts';
+import { Login, TOO_MANY_CLIENTS } from './login.ts';
 import { CHUNK_OVERHEAD_BYTES, PlanReader } from './plan-reader.ts';
 import { Procedure } from './procedures/procedure.ts';
 import type { StepPlan } from './procedures/step.ts';
@@ -22,16 +24,19 @@ import type { Reply } from './protocol/reply.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import type { OperationOutcome, RespStats } from './stats.ts';
 
+type KeyspaceSender = Pick<
+  Sender,
+  'enqueue' | 'evaluate' | 'list' | 'operations' | 'batchOperationsMax'
+>;
+
 /** What the connections of one port share. */
 export type ConnectionContext = {
-  readonly sender: Pick<
-    Sender,
-    'enqueue' | 'evaluate' | 'list' | 'operations' | 'batchOperationsMax'
-  >;
+  readonly senderOf: (keyspace: string) => KeyspaceSender;
   readonly clock: Clock;
-  readonly server: ServerFacts;
+  /** The keyspace is `NO_KEYSPACE` for a connection that has not authenticated. */
+  readonly serverOf: (keyspace: string) => ServerFacts;
   readonly memory: MemoryBudget;
-  readonly passwords: PasswordThrottle;
+  readonly users: Users;
   readonly turns: TurnQueues;
   readonly owner?: ConnectionOwner;
 };
@@ -43,6 +48,7 @@ type ConnectionOwner = {
   readonly crashed: (connection: Connection, thrown: unknown) => void;
   readonly evicted: (connection: Connection, reason: string) => void;
   readonly wrongPassword: (host: string) => void;
+  readonly overUserLimit: (host: string, reason: string) => void;
   readonly unsupported: (label: string, host: string, clientName: string | undefined) => void;
 };
 
@@ -70,6 +76,12 @@ const FLUSH_TIMEOUT_MS = 30_000;
 /** How long it then waits for the client to read them. */
 const LINGER_MS = 2_000;
 
+const READ_ONLY = notProposed({
+  code: 'denied',
+  reason: 'EACCES',
+  message: 'this user may not write',
+});
+
 /**
  * Serves one client. At most one batch is in flight, so commands take effect and get their replies
  * in the order in which they arrived, also across a failover. See docs/design/resp.md.
@@ -79,13 +91,13 @@ export class Connection implements MemoryHolder {
   readonly #host: string;
   readonly #context: ConnectionContext;
   readonly #replies: ReplyWriter;
+  readonly #login: Login;
   #plans: PlanReader;
   /** The commands at the leader, or those of them that it has left for another attempt. */
   #procedure: Procedure | undefined;
-  #hasAuthenticated = false;
   #isBusy = false;
-  /** A write has failed with an unknown outcome, and could still apply after a later command. */
-  #needsBarrier = false;
+  /** A write in this keyspace has an unknown outcome, and could still apply after a later command. */
+  #barrierKeyspace: string | undefined;
   /** The pipeline is longer than the server reads ahead, so its commands have no true arrival time. */
   #isStreaming = false;
   /** Timeouts start again when a blocked client has read, and when a streaming one gets a result. */
@@ -101,18 +113,22 @@ export class Connection implements MemoryHolder {
     socket: Duplex & { readonly remoteAddress?: string | undefined },
     id: number,
     context: ConnectionContext,
+    caller: CallerIdentity,
   ) {
     this.#socket = socket;
     this.#host = socket.remoteAddress ?? 'unknown';
     this.#context = context;
-    const events: InterpreterEvents = {
-      wrongPassword: () => {
-        context.owner?.wrongPassword(this.#host);
-        return context.passwords.recordWrongPassword(this.#host);
+    this.#login = new Login(context.users, caller, this.#host, {
+      wrongPassword: () => context.owner?.wrongPassword(this.#host),
+      overLimit: (reason) => context.owner?.overUserLimit(this.#host, reason),
+      finish: () => {
+        this.finish();
       },
+    });
+    const events: InterpreterEvents = {
       unsupported: (label, name) => context.owner?.unsupported(label, this.#host, name),
     };
-    this.#plans = new PlanReader(new Interpreter(id, context.server, events));
+    this.#plans = new PlanReader(new Interpreter(id, this.#server, this.#login, events));
     this.#replies = new ReplyWriter(socket, () => {
       this.#restartedAt = this.#progressAt = context.clock.now();
       this.#advance();
@@ -122,7 +138,7 @@ export class Connection implements MemoryHolder {
     });
     socket.on('end', () => {
       // An abandoned guess must not delay the logins behind it.
-      if (context.passwords.cancel(this.#host, this.#step)) this.#destroy();
+      if (this.#login.isThrottled) this.#destroy();
       if (this.#state === 'open' || this.#state === 'draining') this.#state = 'inputEnded';
       this.#advance();
     });
@@ -130,19 +146,20 @@ export class Connection implements MemoryHolder {
     socket.on('close', () => {
       this.#state = 'closed';
       context.memory.delete(this);
-      context.passwords.cancel(this.#host, this.#step);
+      this.#login.close();
     });
     context.memory.add(this);
+    this.#start();
   }
 
-  /** Whether the client has sent the password, or needs none. */
+  /** Whether the client has authenticated, or need not. */
   get isAuthenticated(): boolean {
-    return this.#hasAuthenticated || this.#plans.isAuthenticated;
+    return this.#login.hasAuthenticated;
   }
 
   /** The keyspace against whose share the connection counts. */
   get keyspace(): string {
-    return this.isAuthenticated ? DEFAULT_KEYSPACE : NO_KEYSPACE;
+    return this.#login.identity?.keyspace ?? NO_KEYSPACE;
   }
 
   /** Whether the connection has written its last reply. */
@@ -192,6 +209,27 @@ export class Connection implements MemoryHolder {
     else this.finish();
   }
 
+  /** A certificate may name a user that has too many connections. */
+  #start(): void {
+    this.#isBusy = true;
+    const reply = this.#login.reset() ? '' : TOO_MANY_CLIENTS;
+    this.#isBusy = false;
+    if (reply !== '') this.#complete(() => reply);
+  }
+
+  /** The interpreter plans no command on the counters without an identity. */
+  get #identity(): Grant {
+    const { identity } = this.#login;
+    if (identity === undefined) throw new TypeError('the connection has not authenticated');
+    return identity;
+  }
+
+  readonly #server = (): ServerFacts => this.#context.serverOf(this.keyspace);
+
+  get #sender(): KeyspaceSender {
+    return this.#context.senderOf(this.#identity.keyspace);
+  }
+
   #receive(chunk: Buffer): void {
     if (this.#state === 'closed' || this.#state === 'finishing') return;
     this.#progressAt = this.#context.clock.now();
@@ -219,13 +257,8 @@ export class Connection implements MemoryHolder {
   #advance(): void {
     if (this.#isBusy || this.#state === 'closed') return;
     this.#isBusy = true;
-    this.#context.turns.run(this.keyspace, this.#plans.heldBytes, this.#takeTurn);
+    this.#context.turns.run(this.keyspace, this.#plans.heldBytes, this.#step);
   }
-
-  readonly #takeTurn = (): void => {
-    if (this.isAuthenticated || this.#state === 'closed') this.#step();
-    else this.#context.passwords.run(this.#host, this.#step);
-  };
 
   readonly #step = (): void => {
     this.#isBusy = false;
@@ -240,7 +273,9 @@ export class Connection implements MemoryHolder {
 
   /** A batch ends once it has this many commands or operations. */
   #batchSize(): number {
-    const { sender, turns } = this.#context;
+    if (this.#login.identity === undefined) return CONTENDED_BATCH_SIZE;
+    const { turns } = this.#context;
+    const sender = this.#sender;
     const isContended =
       sender.operations.forming > OVERLOAD_OPERATIONS || turns.isOverloaded(this.keyspace);
     return isContended ? CONTENDED_BATCH_SIZE : Math.floor(sender.batchOperationsMax / 2);
@@ -259,6 +294,7 @@ export class Connection implements MemoryHolder {
     } else {
       this.#isBusy = true;
       if (typeof plan === 'string') this.#context.clock.afterPendingInput(this.#continue);
+      else if ('credentials' in plan) this.#logIn(plan);
       else if ('query' in plan) this.#scan(plan);
       else if ('step' in plan) this.#evaluate(this.#takeProcedure(plan));
       else this.#execute(plan);
@@ -303,7 +339,7 @@ export class Connection implements MemoryHolder {
   }
 
   #recordFailure({ outcome }: Failure, operations: number): void {
-    this.#needsBarrier ||= outcome === 'unknown';
+    if (outcome === 'unknown') this.#barrierKeyspace = this.#identity.keyspace;
     this.#count(operations, outcome === 'unknown' ? 'unknown' : 'not_applied');
   }
 
@@ -322,8 +358,15 @@ export class Connection implements MemoryHolder {
     return replies;
   }
 
+  #logIn(plan: LoginPlan): void {
+    this.#plans.advance();
+    this.#login.execute(plan, (reply) => {
+      this.#completeLater(reply);
+    });
+  }
+
   #execute(first: OperationsPlan): void {
-    const { sender } = this.#context;
+    const sender = this.#sender;
     const deadline = this.#deadline();
     const batch = new Batch();
     batch.add(first);
@@ -333,9 +376,15 @@ export class Connection implements MemoryHolder {
       this.#recordFailure(failure, batch.operations.length);
       this.#completeLater(() => batch.failureReplies(failure));
     };
+    const { hasWrites } = batch;
+    // The commands were checked by their traits. This stops one whose traits are wrong.
+    if (hasWrites && !permits(this.#identity, 'write')) {
+      failed(READ_ONLY);
+      return;
+    }
     this.#afterBarrier(deadline, failed, () => {
       sender.enqueue({
-        path: batch.hasWrites ? 'write' : 'linearizable',
+        path: hasWrites ? 'write' : 'linearizable',
         operations: batch.operations,
         deadline,
         isPinned: true,
@@ -364,7 +413,7 @@ export class Connection implements MemoryHolder {
   /** Takes the following commands too, so that a pipeline does not wait for one commit each. */
   #takeProcedure(first: StepPlan): Procedure {
     const deadline = this.#deadline();
-    const procedure = new Procedure(this.#plans.arrivedAt, this.#context.server.scripts);
+    const procedure = new Procedure(this.#plans.arrivedAt, this.#server().scripts, this.#identity);
     for (let plan: Reply | StepPlan | undefined = first; plan !== undefined;) {
       procedure.add(plan);
       this.#plans.advance();
@@ -401,7 +450,7 @@ export class Connection implements MemoryHolder {
       return replies;
     };
     this.#afterBarrier(deadline, failed, () => {
-      this.#context.sender.evaluate({
+      this.#sender.evaluate({
         procedure: procedure.encode(),
         deadline,
         isPinned: true,
@@ -420,7 +469,7 @@ export class Connection implements MemoryHolder {
       this.#completeLater(() => failureReply(failure));
     };
     this.#afterBarrier(deadline, failed, () => {
-      this.#context.sender.list({
+      this.#sender.list({
         ...query,
         deadline,
         isPinned: true,
@@ -434,17 +483,17 @@ export class Connection implements MemoryHolder {
 
   /** Calls `proceed` once no earlier write of this connection can still be applied. */
   #afterBarrier(deadline: number, failed: (failure: Failure) => void, proceed: () => void): void {
-    if (!this.#needsBarrier) {
+    if (this.#barrierKeyspace === undefined) {
       proceed();
       return;
     }
-    this.#context.sender.enqueue({
+    this.#context.senderOf(this.#barrierKeyspace).enqueue({
       path: 'barrier',
       operations: [],
       deadline,
       isPinned: true,
       succeeded: () => {
-        this.#needsBarrier = false;
+        this.#barrierKeyspace = undefined;
         proceed();
       },
       failed: ({ code, reason }) => {
@@ -479,8 +528,7 @@ export class Connection implements MemoryHolder {
   }
 
   #discardInput(): void {
-    this.#hasAuthenticated = this.isAuthenticated;
-    this.#plans = new PlanReader(new Interpreter(0, this.#context.server));
+    this.#plans = new PlanReader(new Interpreter(0, this.#server, this.#login));
   }
 
   #destroyAfter(delayMs: number): void {

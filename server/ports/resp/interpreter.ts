@@ -4,11 +4,13 @@ import {
   LimitError,
   UnsupportedError,
   type Client,
+  type LoginPlan,
+  type LoginState,
   type OperationsPlan,
   type ScanPlan,
   type ServerFacts,
 } from './commands/command.ts';
-import { findCommand, labelOf } from './commands/table.ts';
+import { checkPermission, findCommand, labelOf } from './commands/table.ts';
 import { stepPlanOf, type StepPlan } from './procedures/step.ts';
 import { ProtocolError } from './protocol/protocol-error.ts';
 import { OK, error, simple, type Reply } from './protocol/reply.ts';
@@ -17,21 +19,16 @@ import { Transaction, discarded } from './transaction.ts';
 import { WatchedKeys } from './watched-keys.ts';
 
 /** How a connection executes a request. */
-export type RequestPlan = Reply | OperationsPlan | ScanPlan | StepPlan;
+export type RequestPlan = Reply | OperationsPlan | ScanPlan | StepPlan | LoginPlan;
 
 /** What an interpreter reports to its connection. */
 export type InterpreterEvents = {
-  /** Returns whether the connection may try again. */
-  readonly wrongPassword?: () => boolean;
   /** See `Client.sentUnsupported`. */
   readonly unsupported?: (label: string, clientName: string | undefined) => void;
 };
 
 /** A caller without the password must not be able to occupy much memory. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = { argumentsMax: 10, bytesMax: 16_384 };
-
-/** A connection is closed after this many. */
-const WRONG_PASSWORDS_MAX = 5;
 
 const ALLOWED_WITHOUT_PASSWORD: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
@@ -41,28 +38,36 @@ const ALLOWED_WITHOUT_PASSWORD: ReadonlySet<string> = new Set(['auth', 'hello', 
  */
 export class Interpreter {
   readonly #watched = new WatchedKeys();
+  readonly #newClient: () => Client;
   #client: Client;
   #transaction: Transaction | undefined;
   #hasQuit = false;
 
-  constructor(id: number, server: ServerFacts, events: InterpreterEvents = {}) {
-    let wrongPasswords = 0;
-    const sentWrongPassword = (): void => {
-      const mayRetry = events.wrongPassword?.() ?? true;
-      if (!mayRetry || ++wrongPasswords >= WRONG_PASSWORDS_MAX) this.#hasQuit = true;
-    };
+  /** @param server - returns the facts of the connection's current keyspace. */
+  constructor(
+    id: number,
+    server: () => ServerFacts,
+    login: LoginState,
+    events: InterpreterEvents = {},
+  ) {
     const sentUnsupported = (label: string): void => events.unsupported?.(label, this.#client.name);
-    this.#client = newClient({ id, server, sentWrongPassword, sentUnsupported });
-    server.received.connections++;
+    this.#newClient = () => ({
+      id,
+      login,
+      sentUnsupported,
+      protocol: 2,
+      name: undefined,
+      get server() {
+        return server();
+      },
+    });
+    this.#client = this.#newClient();
+    server().received.connections++;
   }
 
   /** The limits of the next request. */
   get limits(): RequestLimits {
-    return this.#client.isAuthenticated ? REQUEST_LIMITS : UNAUTHENTICATED_LIMITS;
-  }
-
-  get isAuthenticated(): boolean {
-    return this.#client.isAuthenticated;
+    return this.#client.login.identity === undefined ? UNAUTHENTICATED_LIMITS : REQUEST_LIMITS;
   }
 
   /** The memory of the open transaction and of the watched keys. */
@@ -91,7 +96,7 @@ export class Interpreter {
     if (name === 'post' || name === 'host:')
       throw new ProtocolError('this port does not serve HTTP');
     try {
-      if (!this.#client.isAuthenticated && !ALLOWED_WITHOUT_PASSWORD.has(name)) {
+      if (this.#client.login.identity === undefined && !ALLOWED_WITHOUT_PASSWORD.has(name)) {
         throw new CommandError('NOAUTH Authentication required.');
       }
       return this.#plan(name, request);
@@ -130,13 +135,29 @@ export class Interpreter {
 
   #planCommand(name: string, request: Request): RequestPlan {
     const command = findCommand(name, request);
+    const { identity } = this.#client.login;
+    const denial = identity && checkPermission(identity, command, request);
+    if (denial !== undefined) throw new CommandError(`NOPERM ${denial}`);
     if (name === 'watch') return this.#watch(request);
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
     if (name === 'unwatch') this.#watched.take();
     const plan = command.plan(request, this.#client);
-    return typeof plan !== 'string' && 'run' in plan
-      ? stepPlanOf(request, plan, this.#client)
-      : plan;
+    if (typeof plan === 'string') return plan;
+    if ('credentials' in plan) return this.#planLogin(plan);
+    return 'run' in plan ? stepPlanOf(request, plan, this.#client) : plan;
+  }
+
+  /** The versions of the watched keys mean nothing in another keyspace. */
+  #planLogin({ credentials, reply }: LoginPlan): LoginPlan {
+    const { login } = this.#client;
+    const keyspace = login.identity?.keyspace;
+    return {
+      credentials,
+      reply: () => {
+        if (login.identity?.keyspace !== keyspace) this.#watched.invalidate();
+        return reply();
+      },
+    };
   }
 
   #watch(request: Request): StepPlan {
@@ -172,18 +193,12 @@ export class Interpreter {
     return OK;
   }
 
-  #reset(request: Request): Reply {
+  #reset(request: Request): Reply | LoginPlan {
     if (request.length > 1) throw arityError('reset');
     this.#transaction = undefined;
     this.#watched.take();
-    this.#client = newClient(this.#client);
-    return simple('RESET');
+    this.#client = this.#newClient();
+    const reply = (): Reply => simple('RESET');
+    return this.#client.login.isInitial ? reply() : { credentials: undefined, reply };
   }
-}
-
-function newClient(
-  connection: Pick<Client, 'id' | 'server' | 'sentWrongPassword' | 'sentUnsupported'>,
-): Client {
-  const isAuthenticated = connection.server.acceptsPassword === undefined;
-  return { ...connection, protocol: 2, isAuthenticated, name: undefined };
 }

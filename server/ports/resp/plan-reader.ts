@@ -42,10 +42,6 @@ export class PlanReader {
     return this.#queuedBytes + retained + overhead + this.#interpreter.heldBytes;
   }
 
-  get isAuthenticated(): boolean {
-    return this.#interpreter.isAuthenticated;
-  }
-
   /** When the last byte of the command that `peek` has returned arrived. */
   get arrivedAt(): number {
     return this.#arrivedAt;

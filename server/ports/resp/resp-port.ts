@@ -2,14 +2,15 @@ import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { messageOf } from '../../../proto/model/error.ts';
 import { SOCKET_BUFFER_BYTES, type ConnectionLimit } from '../resources/connection-memory.ts';
+import type { CallerIdentity } from '../tls/caller-role.ts';
 import type { ServerTls } from '../tls/tls-acceptor.ts';
 import { TurnQueues } from '../resources/turn-queue.ts';
 import type { Clock } from '../../raft/index.ts';
 import { createAcceptor } from './acceptor.ts';
 import { ClientSlots, type Slot } from './client-slots.ts';
 import { Connection, type ConnectionContext } from './connection.ts';
-import { PasswordThrottle } from './password-throttle.ts';
-import { error, type Reply } from './protocol/reply.ts';
+import { TOO_MANY_CLIENTS } from './login.ts';
+import type { Reply } from './protocol/reply.ts';
 import { Rejections } from './rejections.ts';
 import type { RejectionReason, RespStats } from './stats.ts';
 
@@ -18,8 +19,6 @@ const DRAIN_GRACE_MS = 500;
 /** A peer that has disappeared is noticed after this time and the system's keepalive probes. */
 const KEEPALIVE_DELAY_MS = 20_000;
 const BACKLOG = 4_096;
-/** Clients recognize this text. */
-const TOO_MANY_CLIENTS = error('ERR max number of clients reached');
 
 export type RespPortLimits = ConnectionLimit & {
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
@@ -28,7 +27,10 @@ export type RespPortLimits = ConnectionLimit & {
   readonly authenticationTimeoutMs: number;
 };
 
-export type RespPortOptions = Pick<ConnectionContext, 'clock' | 'sender' | 'server' | 'memory'> & {
+export type RespPortOptions = Pick<
+  ConnectionContext,
+  'clock' | 'senderOf' | 'serverOf' | 'memory' | 'users'
+> & {
   readonly tls: ServerTls | undefined;
   readonly limits: RespPortLimits;
   readonly stats: RespStats;
@@ -55,7 +57,7 @@ export class RespPort {
   #closed: Promise<unknown> | undefined;
 
   constructor(options: RespPortOptions) {
-    const { clock, sender, server, memory, tls, limits, stats } = options;
+    const { clock, senderOf, serverOf, memory, users, tls, limits, stats } = options;
     this.#options = options;
     this.#clock = clock;
     this.#rejections = new Rejections(clock);
@@ -71,20 +73,30 @@ export class RespPort {
       stats.wrongPasswords++;
       options.onWrongPassword(address);
     };
+    const overUserLimit = (address: string, reason: string): void => {
+      stats.rejected.user_limit++;
+      options.onRejected('user_limit', address, reason);
+    };
     const unsupported = (command: string, address: string, clientName?: string): void => {
       stats.unsupported.set(command, (stats.unsupported.get(command) ?? 0) + 1);
       options.onUnsupported(command, address, clientName);
     };
-    const owner = { operations: stats.operations, crashed, evicted, wrongPassword, unsupported };
+    const owner = {
+      operations: stats.operations,
+      crashed,
+      evicted,
+      wrongPassword,
+      overUserLimit,
+      unsupported,
+    };
     const turns = new TurnQueues(clock);
-    const passwords = new PasswordThrottle(clock);
-    this.#context = { clock, sender, server, memory, passwords, turns, owner };
+    this.#context = { clock, senderOf, serverOf, memory, users, turns, owner };
     const accept = createAcceptor({
       tls,
       clock,
       timeoutMs: limits.authenticationTimeoutMs,
-      admitted: (stream, socket) => {
-        this.#serve(stream, socket);
+      admitted: (stream, socket, caller) => {
+        this.#serve(stream, socket, caller);
       },
       denied: (stream, reason, reply) => {
         this.#report('tls', stream, reason);
@@ -181,14 +193,14 @@ export class RespPort {
     });
   }
 
-  #serve(stream: Socket, socket: Socket): void {
+  #serve(stream: Socket, socket: Socket, caller: CallerIdentity): void {
     const slot = this.#slots.get(socket);
     if (slot === undefined || stream.destroyed) {
       stream.destroy();
       return;
     }
     const { stats } = this.#options;
-    const connection = new Connection(stream, ++this.#lastId, this.#context);
+    const connection = new Connection(stream, ++this.#lastId, this.#context, caller);
     slot.served = { stream, connection };
     this.#connections.set(connection, socket);
     stats.connections++;

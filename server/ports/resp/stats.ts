@@ -1,5 +1,5 @@
 /** Why the port has rejected or closed a connection. */
-export type RejectionReason = 'limit' | 'tls' | 'timeout' | 'memory' | 'bug';
+export type RejectionReason = 'limit' | 'user_limit' | 'tls' | 'timeout' | 'memory' | 'bug';
 
 export type OperationOutcome = 'succeeded' | 'not_applied' | 'unknown';
 
@@ -17,7 +17,7 @@ export function newRespStats(): RespStats {
   return {
     connections: 0,
     wrongPasswords: 0,
-    rejected: { limit: 0, tls: 0, timeout: 0, memory: 0, bug: 0 },
+    rejected: { limit: 0, user_limit: 0, tls: 0, timeout: 0, memory: 0, bug: 0 },
     operations: { succeeded: 0, not_applied: 0, unknown: 0 },
     unsupported: new Map(),
   };

@@ -10,7 +10,6 @@ import {
   type Command,
   type LeaderPlan,
   type OperationsPlan,
-  type Plan,
 } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
 import type { StepPlan } from './procedures/step.ts';
@@ -186,9 +185,10 @@ function planOperations(
 /** @throws LimitError if only this server would reject the command. */
 function planQueued(command: Command, request: Request, client: Client): QueuedPlan {
   try {
-    const plan: Plan = command.plan(request, client);
-    if (typeof plan === 'string' || !('query' in plan)) return plan;
-    throw new LimitError('ERR SCAN is not supported inside MULTI; send it on its own');
+    const plan = command.plan(request, client);
+    if (typeof plan === 'string' || !('query' in plan || 'credentials' in plan)) return plan;
+    const name = 'query' in plan ? 'SCAN' : 'AUTH';
+    throw new LimitError(`ERR ${name} is not supported inside MULTI; send it on its own`);
   } catch (thrown) {
     if (!(thrown instanceof CommandError)) throw thrown;
     if (!(thrown instanceof LimitError)) return error(thrown.message);

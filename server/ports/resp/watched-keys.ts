@@ -47,6 +47,11 @@ export class WatchedKeys {
     };
   }
 
+  /** Makes the next EXEC fail if any key is watched. */
+  invalidate(): void {
+    for (const key of this.#versions.keys()) this.#versions.set(key, UNKNOWN);
+  }
+
   /** Stops watching, and returns each key followed by its version. */
   take(): string[] {
     if (this.#versions.size === 0) return [];

@@ -36,8 +36,31 @@ export function roleOf(
   return clients.isEmpty || clients.matches(names) ? 'client' : 'unknown';
 }
 
-/** Who has opened a connection. `name` is for the log: the names in its certificate, if any. */
-export type CallerIdentity = { readonly role: CallerRole; readonly name: string };
+/** Who has opened a connection, as far as TLS shows it. */
+export type CallerIdentity = {
+  readonly role: CallerRole;
+  /** For the log. */
+  readonly name: string;
+  /** The names in its certificate, one of which may be a user's. */
+  readonly certificateNames: readonly string[];
+  /** It has omitted a certificate, which only a password can replace, so it is never anonymous. */
+  readonly needsPassword: boolean;
+};
+
+/** Only passwords and the shared secret restrict a caller without TLS. */
+export const PLAINTEXT_CALLER: CallerIdentity = {
+  role: 'peer',
+  name: 'no certificate',
+  certificateNames: [],
+  needsPassword: false,
+};
+
+/** A caller that uses TLS without a certificate. */
+export const PASSWORD_CALLER: CallerIdentity = {
+  ...PLAINTEXT_CALLER,
+  role: 'client',
+  needsPassword: true,
+};
 
 /** Returns why a caller of `role` may not call a method that requires `required`, if it may not. */
 export function checkRole(role: CallerRole, required: CallerRole): string | undefined {

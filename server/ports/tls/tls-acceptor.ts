@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../../proto/security/name-rule.ts';
 import { SOCKET_BUFFER_BYTES } from '../resources/connection-memory.ts';
-import { roleOf, type CallerIdentity, type RoleRules } from './caller-role.ts';
+import { PASSWORD_CALLER, roleOf, type CallerIdentity, type RoleRules } from './caller-role.ts';
 import type { TlsIdentity, TlsSource } from '../../../proto/security/tls-identity.ts';
 import { systemErrorCode } from '../../../proto/model/error.ts';
 import { shortened } from '../../../proto/model/shortened.ts';
@@ -15,6 +15,8 @@ export type ServerTls = {
   readonly rules: RoleRules;
   /** `prefer` also allows plaintext, for migrating a running cluster to TLS. */
   readonly mode: 'prefer' | 'require';
+  /** Admits callers without a certificate, who then need a password. */
+  readonly isCertificateOptional?: boolean;
 };
 
 type HandshakeOptions = {
@@ -82,22 +84,27 @@ export class TlsAcceptor {
   }
 
   #admit(socket: TLSSocket): void {
+    const caller = this.#identify(socket);
+    const connection = this.#connections.get(endpointsOf(socket));
+    if (typeof caller === 'string') this.#events.rejected(socket, caller);
+    if (typeof caller === 'string' || connection === undefined) socket.destroy();
+    else this.#events.admitted(socket, caller, connection);
+  }
+
+  /** Returns the caller, or why it is rejected. */
+  #identify(socket: TLSSocket): CallerIdentity | string {
+    const { rules, isCertificateOptional = false } = this.#tls;
+    // Without a certificate, Node.js reports UNABLE_TO_GET_ISSUER_CERT, which suggests a wrong CA.
+    if (socket.getPeerX509Certificate() === undefined) {
+      return isCertificateOptional ? PASSWORD_CALLER : 'it did not send a client certificate';
+    }
     if (!socket.authorized) {
-      // Without a certificate, Node.js reports UNABLE_TO_GET_ISSUER_CERT, which suggests a wrong CA.
-      const reason =
-        socket.getPeerX509Certificate() === undefined
-          ? 'it did not send a client certificate'
-          : `its certificate is not trusted: ${String(socket.authorizationError)}`;
-      this.#events.rejected(socket, reason);
-      socket.destroy();
-      return;
+      return `its certificate is not trusted: ${String(socket.authorizationError)}`;
     }
     const { subjectaltname, serialNumber } = socket.getPeerCertificate();
     const names = namesIn(subjectaltname);
     const name = shortened(names.join(',') || `certificate ${serialNumber}`, NAME_LENGTH_MAX);
-    const connection = this.#connections.get(endpointsOf(socket));
-    if (connection === undefined) socket.destroy();
-    else this.#events.admitted(socket, { role: roleOf(names, this.#tls.rules), name }, connection);
+    return { role: roleOf(names, rules), name, certificateNames: names, needsPassword: false };
   }
 }
 

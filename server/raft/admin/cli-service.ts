@@ -36,6 +36,8 @@ export type CliServiceOptions = {
   readonly joinFresh?: (group: string, old: Incarnation) => Promise<void>;
   /** Returns the current state hash of the group's only node. */
   readonly stateHash?: (group: string) => StateHashAt | undefined;
+  /** Returns the revision of the server's users file, if it has one. */
+  readonly usersRevision?: () => string | undefined;
   /** Returns the origin metadata to send with GetLeader and ListPeers responses. */
   readonly origin?: (group: string) => Metadata | undefined;
   /**
@@ -191,9 +193,12 @@ function inspectionHandlers(options: CliServiceOptions, guarded: Guarded, find: 
     getStatus: guarded(
       async ({ groupId, peerId, linearizable, position }: wire.GetStatusRequest) => {
         const node = find(groupId, peerId);
-        if (!linearizable) return statusToWire(node.status(), options.version);
-        await node.readIndex();
-        return { ...statusToWire(node.status(), options.version), ...positionsOf(node, position) };
+        if (linearizable) await node.readIndex();
+        return {
+          ...statusToWire(node.status(), options.version),
+          ...(linearizable && positionsOf(node, position)),
+          usersRevision: options.usersRevision?.(),
+        };
       },
     ),
     getReplica: guarded(async ({ groupId, peerId, verify }: wire.GetReplicaRequest) => {

@@ -22,6 +22,11 @@ function newState(): AtomicState {
   state.advanceTime(1);
   return state;
 }
+const LOGIN = {
+  identity: { user: 'anonymous', keyspace: 'default', access: 'ReadWrite' },
+  hasUsers: false,
+  isInitial: true,
+} as const;
 
 /** One connection's parser and commands on real counters, without a group and with manual clocks. */
 export class MemorySession {
@@ -45,7 +50,9 @@ export class MemorySession {
     logger: silentLogger,
   });
   readonly #plans = new PlanReader(
-    new Interpreter(1, this.#server, { unsupported: (label) => this.unsupported.push(label) }),
+    new Interpreter(1, () => this.#server, LOGIN, {
+      unsupported: (label) => this.unsupported.push(label),
+    }),
   );
 
   call(...request: readonly string[]): string {
@@ -69,6 +76,7 @@ export class MemorySession {
 
   #execute(plan: RequestPlan): string {
     if (typeof plan === 'string') return plan;
+    if ('credentials' in plan) return plan.reply();
     if ('query' in plan) return plan.reply({ counters: [], nextPosition: undefined });
     if ('step' in plan) return this.#evaluate(plan);
     const forwarded = parseRows(encodeRows(plan.operations).bytes, 'member');
@@ -92,7 +100,7 @@ export class MemorySession {
 
   #evaluate(plan: StepPlan): string {
     const { state, counters, wallTimeMs } = this;
-    const procedure = new Procedure(0, this.#server.scripts);
+    const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
     procedure.add(plan);
     let replies = '';
     while (procedure.steps > 0) {

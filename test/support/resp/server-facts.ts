@@ -2,7 +2,7 @@ import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { ServerFacts } from '../../../server/ports/resp/commands/command.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 
-/** Returns the facts of an idle member of a group of three that requires no password. */
+/** Returns the facts of an idle member of a group of three. */
 export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
   return {
     version: '0',
@@ -17,7 +17,6 @@ export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
     }),
     received: { connections: 0, commands: 0 },
     scripts: new ScriptCaches().of(DEFAULT_KEYSPACE),
-    acceptsPassword: undefined,
     ...overrides,
   };
 }

@@ -286,7 +286,11 @@ export interface GetStatusResponse {
     | string
     | undefined;
   /** True if the group has lost the entry at the position in the request. */
-  lacksPosition?: boolean | undefined;
+  lacksPosition?:
+    | boolean
+    | undefined;
+  /** Identifies the server's active users file. Not set without --users_file. */
+  usersRevision?: string | undefined;
 }
 
 /** A fault that the member has detected. It stays listed for 15 minutes after it is resolved. */
@@ -2857,6 +2861,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     unavailableVoters: [],
     commitPosition: undefined,
     lacksPosition: undefined,
+    usersRevision: undefined,
   };
 }
 
@@ -2948,6 +2953,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.lacksPosition !== undefined) {
       writer.uint32(232).bool(message.lacksPosition);
+    }
+    if (message.usersRevision !== undefined) {
+      writer.uint32(242).string(message.usersRevision);
     }
     return writer;
   },
@@ -3197,6 +3205,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.lacksPosition = reader.bool();
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.usersRevision = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3243,6 +3259,7 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.unavailableVoters = object.unavailableVoters?.map((e) => e) || [];
     message.commitPosition = object.commitPosition ?? undefined;
     message.lacksPosition = object.lacksPosition ?? undefined;
+    message.usersRevision = object.usersRevision ?? undefined;
     return message;
   },
 };

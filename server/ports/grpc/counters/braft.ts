@@ -13,7 +13,7 @@ import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { failureOfResult } from './operation-failure.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { PermittedService } from './permitted-service.ts';
 
 type BraftOperation = Extract<Operation, { type: 'get' | 'exchange' | 'compareExchange' }> & {
   readonly key: bigint;
@@ -52,7 +52,7 @@ function handlerOf<Request extends object>(
   operationOf: (request: Request) => BraftOperation | undefined,
 ) {
   return (call: UnaryCall<Request>, done: Respond<AtomicResponse>): void => {
-    groups.serve(call, done, ({ core }, reply) => {
+    groups.serve(call, done, ({ core }, reply, identity) => {
       const operation = operationOf(call.request);
       if (operation === undefined) {
         reply.failed(invalid(`${requiredFields}: required`));
@@ -71,8 +71,9 @@ function handlerOf<Request extends object>(
       const rows = encodeRows([operation]);
       const { seen } = reply;
       const deadline = deadlineOf(call, core);
+      const service = new PermittedService(core.serviceOf(identity.keyspace), identity);
       if (isRead(operation)) {
-        core.serviceOf(DEFAULT_KEYSPACE).read({
+        service.read({
           rows,
           consistency: 'linearizable',
           leaderOnly: true,
@@ -82,9 +83,7 @@ function handlerOf<Request extends object>(
           failed,
         });
       } else {
-        core
-          .serviceOf(DEFAULT_KEYSPACE)
-          .write({ batch: { rows }, deadline, seen, succeeded, failed });
+        service.write({ batch: { rows }, deadline, seen, succeeded, failed });
       }
     });
   };

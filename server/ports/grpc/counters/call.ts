@@ -1,11 +1,14 @@
 import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import type { CallMetadata } from '../../../../proto/grpc/call-metadata.ts';
+import type { Identity } from '../../access/identity.ts';
 
 /** The part of a unary call that the counter services use. */
 export type UnaryCall<Request> = {
   readonly request: Request;
   readonly metadata: CallMetadata;
+  /** The listener sets it for each method that uses a keyspace. */
+  readonly identity: Identity | undefined;
   /** Undefined if the client set no timeout. */
   readonly timeoutMs: number | undefined;
   sendMetadata(metadata: Metadata): void;

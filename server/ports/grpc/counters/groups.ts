@@ -17,11 +17,12 @@ import {
   MEMBER_METADATA,
   type CallMetadata,
 } from '../../../../proto/grpc/call-metadata.ts';
+import type { Identity } from '../../access/identity.ts';
 
-/** One group. `service` serves calls at any member, and `core` only those that this member can. */
+/** One group. Its senders serve calls at any member, and `core` only those that this member can. */
 export type ServedGroup = {
   readonly core: AtomicServiceCore;
-  readonly service: CounterService;
+  readonly senderOf: (keyspace: string) => CounterService;
   readonly origin: OriginMetadata;
   /** Called for each message that another member has forwarded. */
   readonly heardMember?: () => void;
@@ -38,6 +39,7 @@ export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
 export type ServedStream = {
   readonly metadata: Metadata;
+  readonly identity?: Identity | undefined;
   sendMetadata(metadata: Metadata): void;
   emit(event: 'error', end: StatusObject): unknown;
 };
@@ -67,7 +69,7 @@ export class ServedGroups {
   serve<Response extends object>(
     call: UnaryCall<object>,
     done: Respond<Response>,
-    handler: (group: ServedGroup, reply: Reply<Response>) => void,
+    handler: (group: ServedGroup, reply: Reply<Response>, identity: Identity) => void,
   ): void {
     const group = this.#find(call.metadata);
     if (group === undefined) {
@@ -100,7 +102,7 @@ export class ServedGroups {
     const rejection =
       origin.checkCaller(call.metadata, isNumbered || closesSession) ??
       checkPosition(String(sent), seen);
-    if (rejection === undefined) handler(group, { seen, succeededWith, failed });
+    if (rejection === undefined) handler(group, { seen, succeededWith, failed }, identityOf(call));
     else failed(rejection);
   }
 
@@ -108,7 +110,10 @@ export class ServedGroups {
    * Passes a stream to `handler` with the stream's group, or rejects the stream. The listener has
    * checked that a caller that claims to be a member is a peer.
    */
-  open(call: ServedStream, handler: (group: ServedGroup, source: RowSource) => void): void {
+  open(
+    call: ServedStream,
+    handler: (group: ServedGroup, source: RowSource, identity: Identity) => void,
+  ): void {
     const group = this.#find(call.metadata);
     if (group === undefined) {
       call.emit('error', this.#unknownGroup(call.metadata));
@@ -124,7 +129,7 @@ export class ServedGroups {
       return;
     }
     call.sendMetadata(origin.current());
-    handler(group, isMember ? 'member' : 'client');
+    handler(group, isMember ? 'member' : 'client', identityOf(call));
   }
 
   /** The calls of one log entry have the same position, so they share their metadata. */
@@ -151,6 +156,11 @@ export class ServedGroups {
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
     return grpcErrorOf(notProposed({ code: 'notFound', reason: 'ENOENT', message }));
   }
+}
+
+function identityOf({ identity }: Pick<ServedStream, 'identity'>): Identity {
+  if (identity === undefined) throw new TypeError('the rule of the method lacks usesKeyspace');
+  return identity;
 }
 
 function isFailure(value: object): value is Failure {

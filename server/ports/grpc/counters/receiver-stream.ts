@@ -28,7 +28,8 @@ import { LINEAGE_CHANGED, checkPosition } from './origin.ts';
 import { STOPPING, exhausted, invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import type { Identity } from '../../access/identity.ts';
+import { IDENTITY_REVOKED, PermittedService } from './permitted-service.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */
 export type SessionCall = {
@@ -68,6 +69,7 @@ export class ReceiverStream {
   readonly #call: SessionCall;
   readonly #core: AtomicServiceCore;
   readonly #service: CounterService;
+  readonly #keyspace: string;
   readonly #source: RowSource;
   readonly #cancelled = new AbortController();
   #results: BatchResult[] = [];
@@ -86,12 +88,15 @@ export class ReceiverStream {
   #closeReason: Failure | undefined;
   #closed = false;
 
-  constructor(call: SessionCall, group: ServedGroup, source: RowSource) {
+  constructor(call: SessionCall, group: ServedGroup, source: RowSource, identity: Identity) {
     const { core, origin } = group;
+    const { keyspace } = identity;
     this.#call = call;
     this.#core = core;
     // A forwarded call takes at most one hop.
-    this.#service = source === 'member' ? core.serviceOf(DEFAULT_KEYSPACE) : group.service;
+    const service = source === 'member' ? core.serviceOf(keyspace) : group.senderOf(keyspace);
+    this.#service = new PermittedService(service, identity);
+    this.#keyspace = keyspace;
     this.#source = source;
     const opened = origin.current();
     call.on('data', ({ batches, position = '' }: SessionRequest) => {
@@ -117,6 +122,11 @@ export class ReceiverStream {
       this.#closeReason = STOPPING;
       this.#endWhenDone();
     });
+    const stopWatching = identity.onRevoked(() => {
+      this.#closeReason ??= IDENTITY_REVOKED;
+      this.#endWhenDone();
+    });
+    if (identity.isRevoked) this.#closeReason = IDENTITY_REVOKED;
     call.on('drain', () => {
       this.#resume('drain');
     });
@@ -125,6 +135,7 @@ export class ReceiverStream {
         this.#closed = true;
         this.#cancelled.abort();
         unsubscribe();
+        stopWatching();
       });
     }
   }
@@ -192,7 +203,7 @@ export class ReceiverStream {
   #runProcedures(batch: OperationBatch): void {
     const { number } = batch;
     if (this.#source !== 'member') throw new ArgumentError('kind: is only for members');
-    this.#core.serviceOf(DEFAULT_KEYSPACE).evaluate({
+    this.#core.serviceOf(this.#keyspace).evaluate({
       ...parseProcedures(batch),
       isResent: batch.kind === Kind.KIND_EVALUATE_AGAIN,
       deadline: this.#core.deadlineAfter(batch.timeoutMs),

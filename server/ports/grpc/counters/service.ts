@@ -14,7 +14,7 @@ import {
 import { mismatchOf, reserveResult } from '../../../../proto/counters/reservations.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { CounterService } from '../../../../proto/counters/service.ts';
+import type { CounterService, KeyspaceService } from '../../../../proto/counters/service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import {
@@ -32,6 +32,7 @@ import {
   type OperationRequest,
 } from './messages.ts';
 import { failureOfResult } from './operation-failure.ts';
+import { PermittedService } from './permitted-service.ts';
 import { ReceiverStream, type SessionCall } from './receiver-stream.ts';
 import {
   extendOperationsOf,
@@ -39,15 +40,13 @@ import {
   reserveOperationsOf,
   settleOperationsOf,
 } from './reservations.ts';
-import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 type Call<Response> = Reply<Response> & {
   readonly deadline: number;
   readonly ended: () => AbortSignal;
-  /** This member's service, for a call that is never forwarded. */
-  readonly core: AtomicServiceCore;
+  /** Returns this member's service, for an administrator's call that is never forwarded. */
+  readonly local: () => Pick<KeyspaceService, 'listReservations'>;
 };
 
 /** Serves one unary call. It may throw ArgumentError before it has called `service`. */
@@ -61,7 +60,10 @@ type Method<Request, Response> = (
 export function createAtomicStreams(groups: ServedGroups) {
   return {
     session: (call: SessionCall & ServedStream) => {
-      groups.open(call, (group, source) => new ReceiverStream(call, group, source));
+      groups.open(
+        call,
+        (group, source, identity) => new ReceiverStream(call, group, source, identity),
+      );
     },
   };
 }
@@ -86,12 +88,13 @@ function handlerOf<Request extends object, Response extends object>(
   method: Method<Request, Response>,
 ) {
   return (call: UnaryCall<Request>, done: Respond<Response>): void => {
-    groups.serve(call, done, ({ core, service }, { seen, succeededWith, failed }) => {
+    groups.serve(call, done, ({ core, senderOf }, { seen, succeededWith, failed }, identity) => {
+      const { keyspace } = identity;
       try {
-        method(call.request, service, {
+        method(call.request, new PermittedService(senderOf(keyspace), identity), {
           deadline: deadlineOf(call, core),
           ended: () => call.ended(),
-          core,
+          local: () => core.serviceOf(keyspace),
           seen,
           succeededWith,
           failed,
@@ -154,7 +157,7 @@ function listReservations(
   _service: CounterService,
   call: Call<api.ListReservationsResponse>,
 ): void {
-  call.core.serviceOf(DEFAULT_KEYSPACE).listReservations({
+  call.local().listReservations({
     ...call,
     ...listQueryOf(request),
     signal: call.ended(),

@@ -1,26 +1,23 @@
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
-import {
-  status,
-  type ServiceDefinition,
-  type StatusObject,
-  type UntypedServiceImplementation,
-} from '@grpc/grpc-js';
+import { status, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
 import { MEMBER_METADATA } from '../../../../proto/grpc/call-metadata.ts';
-import { RaftError, messageOf } from '../../../../proto/model/error.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
-import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
+import { messageOf } from '../../../../proto/model/error.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
 import type { Logger } from '../../../../proto/model/logger.ts';
-import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
-import type { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
-import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
+import type { Credentials } from '../../access/credentials.ts';
 import { AuditLog } from './audit-log.ts';
+import {
+  Authorizer,
+  type AuthorizerDependencies,
+  type Decision,
+  type Denial,
+} from './authorizer.ts';
 import type { CallStatus } from './call-status.ts';
 import { NO_KEYSPACE } from '../../resources/memory-budget.ts';
-import { checkRole } from '../../tls/caller-role.ts';
 import { Caller, type Budgets, type CallerConnection } from './caller.ts';
 import { GrpcJsServer } from './grpc-js-server.ts';
+import { HeldInput } from './held-input.ts';
 import type { MethodRule, MethodRules } from './method-rules.ts';
 import type { GrpcPortLimits } from './port-limits.ts';
 import { ServedCall, type ServedCallDependencies } from './served-call.ts';
@@ -28,13 +25,6 @@ import { timeoutMsOf } from './timeout-header.ts';
 import { UnaryCall, type UnaryHandler } from './unary-call.ts';
 
 const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
-/** After this many wrong secrets, a connection is closed and no further secret on it is checked. */
-const WRONG_SECRETS_MAX = 5;
-const MISSING_SECRET =
-  'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
-const WRONG_SECRET =
-  "authentication failed: the caller's secret is wrong; compare its --auth_secret_file with the server's";
-const CLOSING = 'too many wrong secrets were sent on this connection; open a new one';
 const UNSUPPORTED_MEDIA_TYPE = 415;
 const METHOD_NOT_ALLOWED = 405;
 const BUSY = 'the server is short of memory for calls; try again later, with fewer calls at a time';
@@ -42,15 +32,11 @@ const BUSY = 'the server is short of memory for calls; try again later, with few
 /** Handlers by method name in the service definition. */
 export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
 
-type CallServerDependencies = {
+type CallServerDependencies = AuthorizerDependencies & {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly traffic: TrafficLog;
   readonly limits: GrpcPortLimits;
   readonly budgets: Budgets;
-  readonly secret: SharedSecret | undefined;
-  /** Returns the status of a call that a limit rejects and that may be retried. */
-  readonly limitStatus: (reason: string) => StatusObject;
 };
 
 type ServedMethod = {
@@ -66,6 +52,7 @@ export class CallServer {
   readonly #callDeps: ServedCallDependencies;
   readonly #grpc: GrpcJsServer;
   readonly #audit: AuditLog;
+  readonly #authorizer: Authorizer;
   /** By path. */
   readonly #methods = new Map<string, ServedMethod>();
   readonly #callers = new Map<Http2Session | undefined, Caller>();
@@ -74,6 +61,7 @@ export class CallServer {
     const { clock, logger, limits } = deps;
     this.#deps = deps;
     this.#audit = new AuditLog(clock, logger);
+    this.#authorizer = new Authorizer(deps);
     this.#callDeps = {
       stallMaxMs: limits.stallMaxMs,
       onException: (method, error) => {
@@ -128,12 +116,12 @@ export class CallServer {
 
   /** Serves a new connection. With TLS, `stream` is a layer above `connection.socket`. */
   accept(stream: Socket, connection: CallerConnection): void {
-    const { clock, budgets, traffic } = this.#deps;
+    const { clock, budgets, traffic, users } = this.#deps;
     const onEvicted = (host: string, reason: string): void => {
       traffic.warn('denied', 'closed a connection', host, reason);
     };
     const onSession = (session: Http2Session): void => {
-      const deps = { now: clock.now(), budgets, onEvicted };
+      const deps = { now: clock.now(), budgets, users, onEvicted };
       this.#callers.set(session, new Caller(connection, session, deps));
       session.once('close', () => this.#callers.delete(session));
     };
@@ -168,11 +156,11 @@ export class CallServer {
   #start(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, caller: Caller): void {
     const path = headers[':path'] ?? '';
     const method = this.#find(path, headers);
-    const denial = method && this.#authorize(caller, method.rule, headers);
-    const rule = denial === undefined ? method?.rule : undefined;
+    const verdict = method && this.#authorizer.authorize(caller, method.rule, headers);
+    const rule = verdict?.type === 'admit' ? method?.rule : undefined;
     const account = caller.account(
       rule === undefined || rule.role === 'client' ? 'callers' : 'peers',
-      rule?.role === 'client' ? DEFAULT_KEYSPACE : NO_KEYSPACE,
+      NO_KEYSPACE,
     );
     const call = new ServedCall(stream, headers, account, this.#callDeps);
     caller.calls.add(call);
@@ -187,10 +175,12 @@ export class CallServer {
       const httpStatus = checkProtocol(headers);
       if (httpStatus !== undefined) {
         stream.respond({ ':status': httpStatus }, { endStream: true });
-      } else if (method === undefined) {
+      } else if (method === undefined || verdict === undefined) {
         call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${path}` });
+      } else if (verdict.type === 'logIn') {
+        this.#logIn(call, caller, method, verdict.credentials);
       } else {
-        this.#dispatch(call, caller, method, denial ?? checkTimeout(headers));
+        this.#dispatch(call, caller, method, verdict);
       }
     });
   }
@@ -200,47 +190,45 @@ export class CallServer {
     return headers[MEMBER_METADATA] === undefined ? method : (method?.forMembers ?? method);
   }
 
-  #dispatch(call: ServedCall, caller: Caller, method: ServedMethod, rejection?: CallStatus): void {
+  #logIn(call: ServedCall, caller: Caller, method: ServedMethod, credentials: Credentials): void {
+    const input = new HeldInput(call);
+    const cancel = caller.logins.logIn(credentials, (identity) => {
+      call.guard(() => {
+        input.release(() => {
+          if (!call.isOpen) return false;
+          const verdict = this.#authorizer.afterLogin(caller, call.headers, identity);
+          return this.#dispatch(call, caller, method, verdict);
+        });
+      });
+    });
+    call.stream.once('close', cancel);
+  }
+
+  /** Serves or ends a call, and returns whether it is served. */
+  #dispatch(call: ServedCall, caller: Caller, method: ServedMethod, verdict: Decision): boolean {
     const { role } = method.rule;
-    const overLimit =
-      rejection === undefined ? caller.connection.checkLimit(call.path, role) : undefined;
-    const ending =
-      rejection ?? overLimit ?? (call.admit() ? undefined : this.#deps.limitStatus(BUSY));
-    if (ending === undefined) {
-      caller.hasUsedCounters ||= role === 'client' && call.path.startsWith(COUNTER_SERVICE_PATH);
-      if (call.isOpen) method.serve(call, caller);
-      return;
+    if (verdict.type === 'admit' && verdict.identity !== undefined) {
+      call.identity = verdict.identity;
+      if (role === 'client') call.moveTo(caller.account('callers', verdict.identity.keyspace));
     }
-    call.end(ending);
-    if (overLimit !== undefined || caller.wrongSecrets >= WRONG_SECRETS_MAX) caller.session.close();
+    const denial = verdict.type === 'admit' ? this.#checkLimits(call, caller, role) : verdict;
+    if (denial !== undefined) {
+      call.end(denial.status);
+      if (denial.closesConnection === true) caller.session.close();
+      return false;
+    }
+    caller.hasUsedCounters ||= role === 'client' && call.path.startsWith(COUNTER_SERVICE_PATH);
+    if (!call.isOpen) return false;
+    method.serve(call, caller);
+    return true;
   }
 
-  /** Returns the status of a call that the caller may not make, and logs it. */
-  #authorize(
-    caller: Caller,
-    { role }: MethodRule,
-    headers: IncomingHttpHeaders,
-  ): CallStatus | undefined {
-    const { connection, host, wrongSecrets } = caller;
-    // Behind a proxy, a valid caller can share the connection, so it must be able to retry.
-    if (role !== 'client' && wrongSecrets >= WRONG_SECRETS_MAX)
-      return this.#deps.limitStatus(CLOSING);
-    const reason =
-      checkRole(connection.role, role) ??
-      (role === 'client' ? undefined : this.#checkSecret(caller, headers[SECRET_METADATA]));
-    if (reason === undefined) return undefined;
-    const fields = { peer: host, caller: connection.name, method: headers[':path'] };
-    this.#deps.traffic.warn('denied', 'denied a call', fields, reason);
-    return grpcErrorOf(new RaftError('EACCES', reason));
-  }
-
-  #checkSecret(caller: Caller, given: IncomingHttpHeaders[string]): string | undefined {
-    const { secret } = this.#deps;
-    if (secret === undefined) return undefined;
-    if (typeof given !== 'string') return MISSING_SECRET;
-    if (secret.accepts(given)) return undefined;
-    caller.wrongSecrets++;
-    return WRONG_SECRET;
+  #checkLimits(call: ServedCall, caller: Caller, role: MethodRule['role']): Denial | undefined {
+    const invalid = checkTimeout(call.headers);
+    if (invalid !== undefined) return { type: 'deny', status: invalid };
+    const overLimit = caller.connection.checkLimit(call.path, role);
+    if (overLimit !== undefined) return { type: 'deny', status: overLimit, closesConnection: true };
+    return call.admit() ? undefined : { type: 'deny', status: this.#deps.limitStatus(BUSY) };
   }
 }
 

@@ -5,12 +5,19 @@ import { PEER_WINDOW_BYTES } from '../../../raft/transport/peer-channel-options.
 import type { MethodRule } from './method-rules.ts';
 import type { CallStatus } from './call-status.ts';
 import type { CallerIdentity } from '../../tls/caller-role.ts';
-import { Account, type MemoryBudget } from '../../resources/memory-budget.ts';
+import { Account, NO_KEYSPACE, type MemoryBudget } from '../../resources/memory-budget.ts';
+import type { Identity } from '../../access/identity.ts';
+import type { Users } from '../../access/users.ts';
+import { ConnectionLogins } from './connection-logins.ts';
+
+/** How long the calls of a connection may continue after one of its identities was revoked. */
+const REVOKED_GRACE_MS = 10_000;
 
 /** An accepted connection, before it speaks HTTP/2. */
 export type CallerConnection = CallerIdentity & {
   /** The TCP connection, which is below the TLS layer if there is one. */
   readonly socket: Socket;
+  /** Whether even its calls without credentials count as authenticated in the memory budget. */
   readonly isAuthenticated: boolean;
   /** Called for each authorized call. Returns a status to reject it and close the connection. */
   readonly checkLimit: (path: string, role: MethodRule['role']) => CallStatus | undefined;
@@ -32,12 +39,16 @@ export class Caller {
   readonly calls = new Set<OpenCall>();
   /** Without TLS, only its calls distinguish a client from a peer or an administrator. */
   hasUsedCounters = false;
-  wrongSecrets = 0;
+  readonly logins: ConnectionLogins;
   /** When the connection last had a call, in milliseconds on the port's clock. */
   activeAt: number;
   /** By budget and keyspace. Behind a proxy, one connection carries the calls of several users. */
   readonly #accounts = { callers: new Map<string, Account>(), peers: new Map<string, Account>() };
   readonly #newAccount: (budget: keyof Budgets, keyspace: string) => Account;
+  /** The identities towards whose limits the connection counts, and the functions that end that. */
+  readonly #identities = new Map<Identity, () => void>();
+  #isRevoked = false;
+  #destroyAt: number | undefined;
   #isWidened = false;
 
   constructor(
@@ -46,23 +57,46 @@ export class Caller {
     deps: {
       readonly now: number;
       readonly budgets: Budgets;
+      readonly users: Users;
       readonly onEvicted: (host: string, reason: string) => void;
     },
   ) {
-    const { socket, isAuthenticated } = connection;
+    const { socket } = connection;
     this.connection = connection;
     this.session = session;
     this.activeAt = deps.now;
     this.host = socket.remoteAddress ?? 'unknown';
     this.address = joinHostPort(this.host, socket.remotePort ?? 0);
-    this.#newAccount = (budget, keyspace) =>
-      new Account(deps.budgets[budget], { isAuthenticated, keyspace }, (reason) => {
+    this.logins = new ConnectionLogins(deps.users, this.host);
+    this.#newAccount = (budget, keyspace) => {
+      const isAuthenticated =
+        connection.isAuthenticated || budget === 'peers' || keyspace !== NO_KEYSPACE;
+      return new Account(deps.budgets[budget], { isAuthenticated, keyspace }, (reason) => {
         deps.onEvicted(this.host, reason);
         this.destroy();
       });
+    };
     session.once('close', () => {
       for (const account of this.#allAccounts()) account.close();
+      for (const release of this.#identities.values()) release();
+      this.logins.close();
     });
+  }
+
+  /**
+   * Counts the connection for an identity, whose revocation then closes it. Returns why it may not,
+   * if the identity has too many connections.
+   */
+  actAs(identity: Identity): string | undefined {
+    if (this.#identities.has(identity)) return undefined;
+    const reason = identity.checkConnectionLimit();
+    if (reason !== undefined) return reason;
+    const close = (): void => {
+      this.#isRevoked = true;
+      this.session.close();
+    };
+    this.#identities.set(identity, identity.addConnection(close));
+    return undefined;
   }
 
   account(budget: keyof Budgets, keyspace: string): Account {
@@ -75,6 +109,8 @@ export class Caller {
   checkProgress(now: number): void {
     for (const account of this.#allAccounts()) account.isStalled = false;
     for (const call of this.calls) call.checkProgress(now);
+    // A stream that needs no credentials, such as a health watch, would keep the connection open.
+    if (this.#isRevoked && now >= (this.#destroyAt ??= now + REVOKED_GRACE_MS)) this.destroy();
   }
 
   /** The session alone would wait to flush its socket, which a caller that does not read prevents. */

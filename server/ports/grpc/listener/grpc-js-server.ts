@@ -91,6 +91,7 @@ export class GrpcJsServer {
       const served = this.#calls.get(call.metadata);
       assert(served !== undefined, `grpc-js did not intercept a call to ${method.path}`);
       served.request = call.request;
+      Object.assign(call, { identity: served.identity });
       guardEvents(call, served, method);
       if (done === undefined && call instanceof Writable) encodeWrites(call, served, method);
       served.guard(() => {

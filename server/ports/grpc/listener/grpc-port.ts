@@ -10,7 +10,8 @@ import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/peer-channel-opt
 import { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { CallServer, type UnaryHandlers } from './call-server.ts';
-import type { CallerIdentity } from '../../tls/caller-role.ts';
+import { Users } from '../../access/users.ts';
+import { PLAINTEXT_CALLER, type CallerIdentity } from '../../tls/caller-role.ts';
 import type { Budgets } from './caller.ts';
 import { CONNECTION_BYTES, withinMemory } from '../../resources/connection-memory.ts';
 import { Connections, kindOfCall } from './connections.ts';
@@ -26,9 +27,6 @@ const CHECK_INTERVAL_MS = 1_000;
 /** Holds the largest messages of an old and a new leader, and the traffic of the other members. */
 const PEER_BUDGET_BYTES_MIN = 3 * PEER_MESSAGE_BYTES_MAX;
 
-/** Only the shared secret restricts a caller without TLS. */
-const PLAINTEXT_CALLER: CallerIdentity = { role: 'peer', name: 'no certificate' };
-
 export type GrpcPortOptions = {
   readonly clock: Clock;
   readonly logger?: Logger;
@@ -37,6 +35,8 @@ export type GrpcPortOptions = {
   readonly tls?: ServerTls | undefined;
   /** Required for the methods of administrators and peers, in addition to their role. */
   readonly secret?: SharedSecret | undefined;
+  /** Default: every caller is anonymous. */
+  readonly users?: Users;
   /** The budget that the ports of the process share. Default: one for this port alone. */
   readonly memory?: MemoryBudget;
   /** The port serves only public information, so its callers count as unauthenticated. */
@@ -55,6 +55,7 @@ export class GrpcPort {
   readonly #calls: CallServer;
   readonly #limitStatus: (reason: string) => StatusObject;
   readonly #isPublic: boolean;
+  readonly #users: Users;
   readonly #listener: Listener;
   readonly #connections: Connections;
   #cancelCheck: () => void = () => undefined;
@@ -72,7 +73,18 @@ export class GrpcPort {
     this.#budgets = budgets;
     this.#limitStatus = limitStatus;
     this.#isPublic = options.isPublic ?? false;
-    this.#calls = new CallServer({ clock, logger, traffic, limits, budgets, secret, limitStatus });
+    const users = options.users ?? new Users(clock);
+    this.#users = users;
+    this.#calls = new CallServer({
+      clock,
+      logger,
+      traffic,
+      limits,
+      budgets,
+      secret,
+      users,
+      limitStatus,
+    });
     const descriptors = new DescriptorBudget(clock);
     this.#connections = new Connections({
       ...withinMemory(limits, CONNECTION_BYTES.http2),
@@ -219,7 +231,8 @@ export class GrpcPort {
       isClient = kind === 'client';
       return undefined;
     };
-    const isAuthenticated = caller.role !== 'unknown' && !this.#isPublic;
+    // With users, only its calls show whether a caller has credentials.
+    const isAuthenticated = caller.role !== 'unknown' && !this.#isPublic && !this.#users.hasFile;
     this.#calls.accept(stream, { ...caller, socket, isAuthenticated, checkLimit });
   }
 

@@ -5,6 +5,8 @@ import type { CallerRole } from '../../tls/caller-role.ts';
 export type MethodRule = {
   /** The least privileged role. `admin` and `peer` also require the shared secret, if there is one. */
   readonly role: Exclude<CallerRole, 'unknown'>;
+  /** The call acts in a keyspace, so it needs an identity. Other calls of clients are public. */
+  readonly usesKeyspace?: boolean;
   /** The maximum size of one request message, before and after decompression. */
   readonly requestBytesMax: number;
   /** An administrative method that only reports a status. The audit log combines repeated calls. */
@@ -25,7 +27,8 @@ const TRANSACTION_BYTES = 131_072;
 /** A Session message that is slightly too large gets an error that states the limit. */
 const SESSION_HEADROOM_BYTES = 65_536;
 
-const CLIENT: MethodRule = { role: 'client', requestBytesMax: SMALL_BYTES };
+const PUBLIC: MethodRule = { role: 'client', requestBytesMax: SMALL_BYTES };
+const USER: MethodRule = { ...PUBLIC, usesKeyspace: true };
 const ADMIN: MethodRule = { role: 'admin', requestBytesMax: MEMBERSHIP_BYTES };
 const ADMIN_QUERY: MethodRule = { role: 'admin', requestBytesMax: SMALL_BYTES, isQuery: true };
 const PEER: MethodRule = { role: 'peer', requestBytesMax: SMALL_BYTES };
@@ -37,20 +40,21 @@ function rules(usual: MethodRule, special: Readonly<Record<string, MethodRule>> 
 
 /** The rules of each service. */
 export const METHOD_RULES = {
-  /** Health, reflection and braft's example service. */
-  open: rules(CLIENT),
+  /** Health and reflection. */
+  open: rules(PUBLIC),
+  braft: rules(USER),
   counters: (messageBytesMax: number) =>
-    rules(CLIENT, {
-      transaction: { role: 'client', requestBytesMax: TRANSACTION_BYTES },
-      listReservations: ADMIN_QUERY,
+    rules(USER, {
+      transaction: { ...USER, requestBytesMax: TRANSACTION_BYTES },
+      listReservations: { ...ADMIN_QUERY, usesKeyspace: true },
       session: {
-        role: 'client',
+        ...USER,
         requestBytesMax: messageBytesMax + SESSION_HEADROOM_BYTES,
-        forMembers: PEER_STREAM,
+        forMembers: { ...PEER_STREAM, usesKeyspace: true },
       },
     }),
   // Clients need GetLeader and ListPeers to find the leader.
-  cli: rules(ADMIN, { getLeader: CLIENT, listPeers: CLIENT, getStatus: ADMIN_QUERY }),
+  cli: rules(ADMIN, { getLeader: PUBLIC, listPeers: PUBLIC, getStatus: ADMIN_QUERY }),
   monitoring: rules(ADMIN_QUERY),
   maintenance: rules(ADMIN_QUERY, { backup: ADMIN, deleteKeyspace: ADMIN }),
   raft: rules(PEER, { streamFrames: PEER_STREAM }),

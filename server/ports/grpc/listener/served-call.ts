@@ -2,6 +2,7 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'nod
 import { status } from '@grpc/grpc-js';
 import { trailersOf, type CallStatus } from './call-status.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/memory-budget.ts';
+import type { Identity } from '../../access/identity.ts';
 
 /** The memory of an open call without its headers and messages: the stream and its handler. */
 const CALL_BYTES = 4_096;
@@ -31,6 +32,8 @@ export class ServedCall {
   readonly headers: IncomingHttpHeaders;
   /** The decoded request of a call that grpc-js serves and that has exactly one. */
   request: unknown;
+  /** Set once the call is admitted, if its method uses a keyspace. */
+  identity: Identity | undefined;
   /** Whether the server waits for the rest of a request. */
   isReceiving = false;
   /** Receives the result of the handler, which a caller that does not read may never get. */
@@ -39,7 +42,7 @@ export class ServedCall {
   end = (ending: CallStatus): void => {
     if (this.canRespond) this.stream.respond(trailersOf(ending), { endStream: true });
   };
-  readonly #account: Account;
+  #account: Account;
   readonly #deps: ServedCallDependencies;
   #heldBytes = 0;
   #unsentBytes = 0;
@@ -58,6 +61,14 @@ export class ServedCall {
     this.#account = account;
     this.#deps = deps;
     this.hold(REJECTED_CALL_BYTES + bytesOf(headers));
+  }
+
+  /** Counts the call's memory in another account of its connection. This can close the connection. */
+  moveTo(account: Account): void {
+    const heldBytes = this.#heldBytes;
+    this.release(heldBytes);
+    this.#account = account;
+    this.hold(heldBytes);
   }
 
   /** Counts the memory of a call that will be served, or returns false if the budget is too full. */

@@ -6,11 +6,14 @@ import { endWithTrailers } from './prompt-trailers.ts';
 import { PREFIX_BYTES, RequestReader, framed, type RequestLimits } from './request-reader.ts';
 import type { ServedCall } from './served-call.ts';
 import { timeoutMsOf } from './timeout-header.ts';
+import type { Identity } from '../../access/identity.ts';
 
 /** The view of a unary call that handlers receive. */
 export type HandledCall<Request> = {
   readonly request: Request;
   readonly metadata: Pick<Metadata, 'get'>;
+  /** Undefined unless the method's rule has `usesKeyspace`. */
+  readonly identity: Identity | undefined;
   /** The caller's timeout from the grpc-timeout header, if any. */
   readonly timeoutMs: number | undefined;
   /** Sets the metadata that is sent before a successful response. It must not change later. */
@@ -60,6 +63,10 @@ export class UnaryCall implements HandledCall<never> {
         received = undefined;
       },
     });
+  }
+
+  get identity(): Identity | undefined {
+    return this.#call.identity;
   }
 
   get timeoutMs(): number | undefined {

@@ -6,6 +6,8 @@ import type { CounterPage, ListCall } from '../../../../proto/counters/service.t
 import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import type { ScriptCache } from './script-cache.ts';
+import type { Credentials } from '../../access/credentials.ts';
+import type { Grant } from '../../access/identity.ts';
 
 export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
 const OOM = error(OOM_MESSAGE);
@@ -33,8 +35,6 @@ export type ServerFacts = {
   /** Totals for INFO since the server started, which the interpreters count. */
   readonly received: { connections: number; commands: number };
   readonly scripts: ScriptCache;
-  /** Checks a password, given as a byte string. Undefined if none is required. */
-  readonly acceptsPassword: ((password: string) => boolean) | undefined;
 };
 
 /** What a command needs if it does not depend on its connection. */
@@ -43,15 +43,24 @@ export type CommandContext = {
   readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts'>;
 };
 
+/** Who a connection is. Only a `LoginPlan` changes it. */
+export type LoginState = {
+  /** Undefined until the connection has authenticated. */
+  readonly identity: Grant | undefined;
+  /** Whether the server has a users file. */
+  readonly hasUsers: boolean;
+  /** Whether a new connection of this caller would have the same identity. */
+  readonly isInitial: boolean;
+};
+
 /** The state of one connection that commands read and change. */
 export type Client = {
   readonly id: number;
   readonly server: ServerFacts;
-  readonly sentWrongPassword: () => void;
+  readonly login: LoginState;
   /** Reports a rejection that Valkey would not have given. The label is a command or `other`. */
   readonly sentUnsupported: (label: string) => void;
   protocol: Protocol;
-  isAuthenticated: boolean;
   name: string | undefined;
 };
 
@@ -66,6 +75,14 @@ export type OperationsPlan = {
 export type ScanPlan = {
   readonly query: Pick<ListCall, 'prefix' | 'position' | 'pageSize'>;
   readonly reply: (page: CounterPage) => Reply;
+};
+
+/** Changes the identity of a connection, after its earlier commands have completed. */
+export type LoginPlan = {
+  /** Undefined restores the identity of a new connection. */
+  readonly credentials: Credentials | undefined;
+  /** Called only if the login succeeds. */
+  readonly reply: () => Reply;
 };
 
 /** The source of a script, and its SHA-1 digest in lowercase hex. */
@@ -112,24 +129,26 @@ export type Plan = Reply | OperationsPlan | ScanPlan | LeaderPlan;
 /** The positions of keys in a request, as in COMMAND INFO. A `last` of -1 is the last argument. */
 type KeyRange = { readonly first?: number; readonly last: number; readonly step: number };
 
-export type Command<Context = Client> = {
+export type Command<Context = Client, Planned = Plan | LoginPlan> = {
   /** The length of a valid request. As in COMMAND INFO, -N stands for at least N. */
   readonly arity: number;
   /** Undefined if the command does not use keys, or if that depends on a script. */
   readonly access?: 'read' | 'write';
+  /** It writes no key, but changes something else that the users of a keyspace share. */
+  readonly changesKeyspace?: true;
   /** `first` is 1 by default. */
   readonly keys?: KeyRange;
   /** Counts a request towards the limit of a transaction, if its keys do not. */
   readonly countOperations?: (request: Request) => number;
   readonly isDeniedInScripts?: true;
   /** @throws CommandError if the request is invalid. */
-  readonly plan: (request: Request, context: Context) => Plan;
+  readonly plan: (request: Request, context: Context) => Planned;
 };
 
 /** Commands by their lowercase names. A subcommand is named `command|subcommand`, as in Redis. */
 export type Commands = Readonly<Record<string, Command>>;
 
-export type DataCommand = Command<CommandContext>;
+export type DataCommand = Command<CommandContext, Plan>;
 export type DataCommands = Readonly<Record<string, DataCommand>>;
 
 /** The traits of a command whose first argument is its only key. */

@@ -1,4 +1,6 @@
 // Commands that set up a connection.
+import { DEFAULT_USER } from '../../../../proto/security/users-file.ts';
+import { credentialsOfToken, type Credentials } from '../../access/credentials.ts';
 import {
   OK,
   array,
@@ -12,7 +14,7 @@ import {
 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { argument, integerOf, syntaxError } from './arguments.ts';
-import { CommandError, LimitError, type Client, type Commands } from './command.ts';
+import { CommandError, LimitError, type Client, type Commands, type LoginPlan } from './command.ts';
 import { REDIS_VERSION } from './server.ts';
 
 export const HANDSHAKE_COMMANDS: Commands = {
@@ -34,23 +36,25 @@ export const HANDSHAKE_COMMANDS: Commands = {
   'client|setinfo': { arity: 4, plan: setInfo },
 };
 
-const DEFAULT_USER = 'default';
+export const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
+
 /** Each CLIENT GETNAME of a pipeline repeats the name. */
 const NAME_BYTES_MAX = 1_024;
 const PRINTABLE = /^[!-~]*$/;
 
-type Credentials = { readonly user: string; readonly password: string };
-
-function hello(request: Request, client: Client): Reply {
+function hello(request: Request, client: Client): Reply | LoginPlan {
   const protocol = request[1] === undefined ? client.protocol : protocolOf(request[1]);
   const { credentials, name = client.name } = parseHelloOptions(request);
-  if (credentials !== undefined) authenticate(credentials, client);
-  if (!client.isAuthenticated) {
-    throw new CommandError(
-      'NOAUTH HELLO must be called with the client already authenticated; send AUTH first, or ' +
-        'HELLO <protocol> AUTH default <password>',
-    );
-  }
+  const reply = (): Reply => completeHello(client, protocol, name);
+  if (credentials !== undefined) return logIn({ credentials, reply }, client);
+  if (client.login.identity !== undefined) return reply();
+  throw new CommandError(
+    'NOAUTH HELLO must be called with the client already authenticated; send AUTH first, or ' +
+      'HELLO <protocol> AUTH <user> <password>',
+  );
+}
+
+function completeHello(client: Client, protocol: Protocol, name: string | undefined): Reply {
   client.protocol = protocol;
   client.name = name === '' ? undefined : name;
   return map(protocol, {
@@ -86,26 +90,25 @@ function parseHelloOptions(request: Request): { credentials?: Credentials; name?
   return options;
 }
 
-function auth(request: Request, client: Client): Reply {
+function auth(request: Request, client: Client): Reply | LoginPlan {
   if (request.length > 3) throw syntaxError();
-  const hasUser = request.length === 3;
-  if (!hasUser && client.server.acceptsPassword === undefined) {
+  const [, first = '', password] = request;
+  if (password === undefined && !client.login.hasUsers) {
     throw new CommandError(
       'ERR AUTH <password> called without any password configured for the default user. Are you ' +
         'sure your configuration is correct?',
     );
   }
-  const user = hasUser ? argument(request, 1) : DEFAULT_USER;
-  authenticate({ user, password: argument(request, request.length - 1) }, client);
-  return OK;
+  const credentials =
+    password === undefined ? credentialsOfToken(first) : { user: first, password };
+  return logIn({ credentials, reply: () => OK }, client);
 }
 
-function authenticate({ user, password }: Credentials, client: Client): void {
-  if (user !== DEFAULT_USER || client.server.acceptsPassword?.(password) === false) {
-    if (client.server.acceptsPassword !== undefined) client.sentWrongPassword();
-    throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
-  }
-  client.isAuthenticated = true;
+/** Without users, any password is right for `default`, as in Valkey. */
+function logIn(plan: LoginPlan, { login }: Client): Reply | LoginPlan {
+  if (login.hasUsers) return plan;
+  if (plan.credentials?.user === DEFAULT_USER) return plan.reply();
+  throw new CommandError(WRONG_PASSWORD);
 }
 
 function setName(request: Request, client: Client): Reply {

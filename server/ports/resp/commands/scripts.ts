@@ -32,7 +32,7 @@ export const SCRIPT_COMMANDS: DataCommands = {
   evalsha_ro: evalCommand(cachedScript, true),
   'script|load': { arity: 3, isDeniedInScripts: true, plan: planLoad },
   'script|exists': { arity: -3, isDeniedInScripts: true, plan: planExists },
-  'script|flush': { arity: -2, isDeniedInScripts: true, plan: planFlush },
+  'script|flush': { arity: -2, changesKeyspace: true, isDeniedInScripts: true, plan: planFlush },
   'script|kill': {
     arity: 2,
     isDeniedInScripts: true,

@@ -1,3 +1,4 @@
+import { permits, type Grant } from '../../access/identity.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import { arityError } from './arguments.ts';
 import { commandInfoCommands, type CommandTraits } from './command-info.ts';
@@ -60,6 +61,18 @@ export function fullNameOf(name: string, request: Request): string {
   if (name.includes('|')) return '';
   const subcommand = PARENTS.has(name) ? request[1] : undefined;
   return subcommand === undefined ? name : `${name}|${subcommand.toLowerCase()}`;
+}
+
+/** Returns why a caller may not send a request, in Valkey's words, if it may not. */
+export function checkPermission(
+  caller: Omit<Grant, 'keyspace'>,
+  command: Pick<Command, 'access' | 'changesKeyspace'>,
+  request: Request,
+): string | undefined {
+  const isWrite = command.access === 'write' || command.changesKeyspace === true;
+  if (permits(caller, isWrite ? 'write' : 'read')) return undefined;
+  const name = fullNameOf(request[0].toLowerCase(), request);
+  return `User ${caller.user} has no permissions to run the '${name}' command`;
 }
 
 /** Whether a connection can use a command with this lowercase name. */

@@ -151,7 +151,7 @@ export class StepEvaluator {
 
 function evaluateStep(step: Step, deps: StepRunDependencies): Outcome | 'blocked' {
   try {
-    return new StepRun(deps).evaluate(step);
+    return new StepRun(deps, step).evaluate();
   } catch (thrown) {
     if (thrown instanceof ReleasePending) return 'blocked';
     throw thrown;

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { ScriptCache } from '../commands/script-cache.ts';
 import type { Reply } from '../protocol/reply.ts';
-import { decodeOutcomes, encodeStep, type StepPlan } from './step.ts';
+import { decodeOutcomes, encodeStep, type Step, type StepPlan } from './step.ts';
 
 /** A procedure takes no further command once it has this many commands or bytes. */
 const COMMANDS_MAX = 256;
@@ -19,14 +19,16 @@ export class Procedure {
   /** The size of the requests. */
   bytes = 0;
   readonly #scripts: ScriptCache;
+  readonly #caller: Step['caller'];
   readonly #plans: (Reply | StepPlan)[] = [];
   #changesClient = false;
   /** Whether the leader lacks a script of the first step. */
   #suppliesScripts = false;
 
-  constructor(arrivedAt: number, scripts: ScriptCache) {
+  constructor(arrivedAt: number, scripts: ScriptCache, caller: Step['caller']) {
     this.arrivedAt = arrivedAt;
     this.#scripts = scripts;
+    this.#caller = caller;
   }
 
   get isOpen(): boolean {
@@ -57,7 +59,7 @@ export class Procedure {
       const { step } = plan;
       const digests = step.digests.filter((digest) => this.#scripts.get(digest) !== undefined);
       const sources = encoded === '' && this.#suppliesScripts ? this.#sourcesOf(digests) : [];
-      encoded += encodeStep({ ...step, digests, sources });
+      encoded += encodeStep({ ...step, caller: this.#caller, digests, sources });
     }
     return Buffer.from(encoded, 'latin1');
   }

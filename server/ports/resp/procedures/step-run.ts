@@ -1,6 +1,8 @@
 import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { isRead } from '../../../../proto/counters/operations/table.ts';
 import type { Result } from '../../../../proto/counters/results.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
+import { permits } from '../../access/identity.ts';
 import {
   AbortError,
   CommandError,
@@ -15,7 +17,13 @@ import {
   type ScriptCall,
 } from '../commands/command.ts';
 import type { ScriptCache } from '../commands/script-cache.ts';
-import { DATA_COMMANDS, fullNameOf, isSupported, labelOf } from '../commands/table.ts';
+import {
+  DATA_COMMANDS,
+  checkPermission,
+  fullNameOf,
+  isSupported,
+  labelOf,
+} from '../commands/table.ts';
 import { isKnownUnsupported, unsupportedError } from '../commands/unsupported.ts';
 import { versionsOf } from '../commands/watch.ts';
 import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
@@ -41,21 +49,24 @@ export type StepRunDependencies = {
 export class StepRun implements Leader {
   readonly wallTimeMs: number;
   readonly #deps: StepRunDependencies;
+  readonly #step: Step;
   readonly #server: CommandContext['server'];
   #operations = 0;
   #unsupported = '';
   /** The number of commands that have failed where Valkey would have executed them. */
   #limitsHit = 0;
 
-  constructor(deps: StepRunDependencies) {
+  constructor(deps: StepRunDependencies, step: Step) {
     const { draft, scripts } = deps;
     this.#deps = deps;
+    this.#step = step;
     this.wallTimeMs = draft.wallTimeMs;
     this.#server = { scripts, wallTimeMs: () => draft.wallTimeMs };
   }
 
   /** The caller rolls the draft back unless the status is `done`. */
-  evaluate(step: Step): Outcome {
+  evaluate(): Outcome {
+    const step = this.#step;
     const { scripts } = this.#deps;
     for (const source of step.sources) scripts.add(source);
     const lacksScript = step.digests.some((digest) => scripts.get(digest) === undefined);
@@ -71,6 +82,10 @@ export class StepRun implements Leader {
 
   execute(operations: readonly RowOperation[]): Result[] {
     this.#count(operations.length);
+    // The commands were checked by their traits. This stops one whose traits are wrong.
+    if (!permits(this.#step.caller, 'write') && !operations.every(isRead)) {
+      throw new AbortError('NOPERM this user may not write');
+    }
     const results = this.#deps.draft.execute(operations);
     if (results.some(isMemoryFull)) throw new AbortError(OOM_MESSAGE);
     return results;
@@ -135,6 +150,8 @@ export class StepRun implements Leader {
     if (command === undefined || command.isDeniedInScripts === true) {
       return error('ERR This Valkey command is not allowed from script');
     }
+    const denial = checkPermission(this.#step.caller, command, request);
+    if (denial !== undefined) return error(`ERR ACL failure in script: ${denial}`);
     if (isReadOnly && command.access === 'write') {
       return error('ERR Write commands are not allowed from read-only scripts.');
     }

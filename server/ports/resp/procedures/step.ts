@@ -1,6 +1,7 @@
 // A procedure of the Redis port is a sequence of steps from one connection. Its output has the
 // outcomes of the first steps. Both are encoded as RESP arrays of strings.
 import { Buffer } from 'node:buffer';
+import type { Grant } from '../../access/identity.ts';
 import type { Client, LeaderPlan } from '../commands/command.ts';
 import { ProtocolError } from '../protocol/protocol-error.ts';
 import { array, bulk, error, type Protocol, type Reply } from '../protocol/reply.ts';
@@ -8,6 +9,8 @@ import { RequestParser, type Request, type RequestLimits } from '../protocol/req
 
 /** One command or one transaction, which the leader evaluates atomically. */
 export type Step = {
+  /** Who has sent it. The leader checks the commands of its scripts. */
+  readonly caller: Omit<Grant, 'keyspace'>;
   /** The protocol of each request. HELLO can change it within a transaction. */
   readonly protocols: readonly Protocol[];
   readonly requests: readonly Request[];
@@ -36,13 +39,16 @@ export type Outcome = {
 
 /** How to execute a command or a transaction at the leader. */
 export type StepPlan = {
-  readonly step: Omit<Step, 'sources'>;
+  readonly step: Omit<Step, 'caller' | 'sources'>;
   readonly reply: (outcome: Outcome) => Reply;
   /** See `OperationsPlan`. */
   readonly changesClient?: boolean;
   /** The earlier commands of the connection must be applied before the step is sent. */
   readonly startsProcedure?: boolean;
 };
+
+/** In the header of a step, the watched keys follow the protocols, three counts and the caller. */
+const WATCHED_AT = 6;
 
 /** Above what a connection can cause: 1 MiB of requests, with watched keys and scripts. */
 const LIMITS: RequestLimits = { argumentsMax: 32_768, bytesMax: 4 << 20 };
@@ -64,9 +70,11 @@ export function stepPlanOf(
   };
 }
 
-export function encodeStep({ protocols, requests, watched, digests, sources }: Step): string {
+export function encodeStep(step: Step): string {
+  const { caller, protocols, requests, watched, digests, sources } = step;
   const counts = [protocols.join(''), requests.length, watched.length, digests.length].map(String);
-  return encode([...counts, ...watched, ...digests, ...sources]) + requests.map(encode).join('');
+  const header = [...counts, caller.user, caller.access, ...watched, ...digests, ...sources];
+  return encode(header) + requests.map(encode).join('');
 }
 
 /** @throws ProtocolError if the procedure is malformed. */
@@ -78,11 +86,13 @@ export function decodeSteps(procedure: Uint8Array): Step[] {
     if (count === undefined || watched === undefined || digests === undefined || !(count >= 0)) {
       throw new ProtocolError('a step has no valid header');
     }
-    const digestsAt = 4 + watched;
+    const [user = '', access] = header.slice(4, WATCHED_AT);
+    const digestsAt = WATCHED_AT + watched;
     steps.push({
+      caller: { user, access: access === 'ReadWrite' ? access : 'ReadOnly' },
       protocols: Array.from(header[0], (digit) => (digit === '3' ? 3 : 2)),
       requests: arrays.slice(at + 1, (at += 1 + count)),
-      watched: header.slice(4, digestsAt),
+      watched: header.slice(WATCHED_AT, digestsAt),
       digests: header.slice(digestsAt, digestsAt + digests),
       sources: header.slice(digestsAt + digests),
     });

@@ -13,7 +13,7 @@ import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { FakeAtomicNode } from '../../../support/atomic-node.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
-import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
+import { Identity } from '../../../../server/ports/access/identity.ts';
 
 class Call extends EventEmitter {
   readonly received: string[] = [];
@@ -48,7 +48,9 @@ function stream() {
   const core = new AtomicServiceCore({ node, stateMachine, clock, limits });
   const call = new Call();
   const origin = new OriginMetadata(() => ({ clusterId: '', lineage: '', incarnation: '' }));
-  new ReceiverStream(call, { core, service: core.serviceOf(DEFAULT_KEYSPACE), origin }, 'client');
+  const identity = new Identity({ user: 'app', keyspace: 'default', access: 'ReadWrite' });
+  const senderOf = (keyspace: string) => core.serviceOf(keyspace);
+  new ReceiverStream(call, { core, senderOf, origin }, 'client', identity);
   return { node, clock, core, call };
 }
 

@@ -10,7 +10,8 @@ import { Results } from '../../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';
 import { leaderSender } from '../../../support/leader-sender.ts';
 import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
-import { PasswordThrottle } from '../../../../server/ports/resp/password-throttle.ts';
+import { Users } from '../../../../server/ports/access/users.ts';
+import { PLAINTEXT_CALLER } from '../../../../server/ports/tls/caller-role.ts';
 import { TurnQueue, TurnQueues } from '../../../../server/ports/resources/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
@@ -44,9 +45,10 @@ class Server {
       },
     };
     const sender = leaderSender(clock, service, { batchBytesMax });
+    const facts = serverFacts();
     const turns = new TurnQueues(clock);
-    const limits = { memory: new MemoryBudget(), passwords: new PasswordThrottle(clock) };
-    this.context = { sender, clock, server: serverFacts(), turns, ...limits };
+    const limits = { memory: new MemoryBudget(), users: new Users(clock) };
+    this.context = { senderOf: () => sender, clock, serverOf: () => facts, turns, ...limits };
   }
 
   /** Describes the calls in flight, such as `write add get`. */
@@ -104,7 +106,7 @@ class Client {
         else this.#finishWrite = done;
       },
     });
-    this.connection = new Connection(this.socket, 1, server.context);
+    this.connection = new Connection(this.socket, 1, server.context, PLAINTEXT_CALLER);
   }
 
   write(...commands: string[]): void {
@@ -282,7 +284,7 @@ describe('merging', () => {
 
   it('fails a call that cannot be encoded, and continues', async () => {
     const { server, client } = connected();
-    server.context.sender.enqueue({
+    server.context.senderOf('default').enqueue({
       path: 'write',
       operations: [{ type: 'expire', key: 'k', ttlMs: NaN }],
       deadline: 2_800,

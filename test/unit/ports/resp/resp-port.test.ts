@@ -8,6 +8,7 @@ import { RespPort, type RespPortLimits } from '../../../../server/ports/resp/res
 import { newRespStats } from '../../../../server/ports/resp/stats.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
+import { usersWith } from '../../../support/users.ts';
 
 const PONG = '+PONG\r\n';
 const cleanups: (() => unknown)[] = [];
@@ -49,6 +50,12 @@ async function open(
   const clock = new ManualClock();
   const stats = newRespStats();
   const log: string[] = [];
+  const sender = leaderSender(clock, {});
+  const facts = serverFacts({
+    quorumSize: () => {
+      throw new Error('a bug');
+    },
+  });
   const port = new RespPort({
     clock,
     stats,
@@ -56,13 +63,12 @@ async function open(
     memory: new MemoryBudget(budgetBytes),
     onUnsupported: () => undefined,
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),
-    sender: leaderSender(clock, {}),
-    server: serverFacts({
-      quorumSize: () => {
-        throw new Error('a bug');
-      },
-      acceptsPassword: password === undefined ? undefined : (given) => given === password,
-    }),
+    senderOf: () => sender,
+    users: await usersWith(
+      clock,
+      password === undefined ? undefined : [{ name: 'default', password }],
+    ),
+    serverOf: () => facts,
     limits: {
       connectionsMax: 100,
       connectionsSetting: '--resp_connections_max',
@@ -115,7 +121,7 @@ describe('the RESP port', () => {
     const { client, clock, stats } = await open({}, 'pw');
     const guessers = await Promise.all(Array.from({ length: 10 }, client));
     for (const { socket } of guessers) socket.write('AUTH guess\r\n'.repeat(100));
-    await until(() => stats.wrongPasswords >= 21);
+    await until(() => stats.wrongPasswords === 21);
     const valid = await client();
     valid.socket.write('AUTH pw\r\n');
     await clock.advance(300, 100);

@@ -21,7 +21,7 @@ import { MESSAGE_BATCHES_MAX } from '../../../../../server/ports/grpc/counters/d
 import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import { STOPPING } from '../../../../../proto/counters/failure.ts';
 import type { Call, WriteCall } from '../../../../../proto/counters/service.ts';
-import { DEFAULT_KEYSPACE } from '../../../../../proto/model/keyspace.ts';
+import { Identity } from '../../../../../server/ports/access/identity.ts';
 
 const operations = encodeRows([{ type: 'exchange', key: 0n, value: 0n }]).bytes;
 const write = (count: number): SessionRequest =>
@@ -58,11 +58,9 @@ function stream(source: 'client' | 'member' = 'client') {
     seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
   });
   const service = core as unknown as AtomicServiceCore;
-  new ReceiverStream(
-    call as unknown as SessionCall,
-    { core: service, service: service.serviceOf(DEFAULT_KEYSPACE), origin },
-    source,
-  );
+  const identity = new Identity({ user: 'app', keyspace: 'default', access: 'ReadWrite' });
+  const group = { core: service, senderOf: (name: string) => service.serviceOf(name), origin };
+  new ReceiverStream(call as unknown as SessionCall, group, source, identity);
   return { call, seen, pending };
 }
 

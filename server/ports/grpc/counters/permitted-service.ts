@@ -1,0 +1,65 @@
+import { notProposed, type Failure } from '../../../../proto/counters/failure.ts';
+import type {
+  Call,
+  CloseCall,
+  CounterService,
+  ListCall,
+  ReadCall,
+  RegisterCall,
+  WriteCall,
+} from '../../../../proto/counters/service.ts';
+import { permits, type Identity, type Permission } from '../../access/identity.ts';
+
+/** The next attempt authenticates again, and may succeed. */
+export const IDENTITY_REVOKED: Failure = notProposed({
+  code: 'unavailable',
+  reason: 'EAGAIN',
+  message: 'the user was removed, or its keyspace or access has changed; connect again',
+});
+
+/** The only way from a gRPC call to a keyspace. It checks the permission of every call and batch. */
+export class PermittedService implements CounterService {
+  readonly #service: CounterService;
+  readonly #identity: Identity;
+
+  /** @param service - the service of the identity's keyspace. */
+  constructor(service: CounterService, identity: Identity) {
+    this.#service = service;
+    this.#identity = identity;
+  }
+
+  write(call: WriteCall): void {
+    if (this.#admits('write', call)) this.#service.write(call);
+  }
+
+  read(call: ReadCall): void {
+    if (this.#admits('read', call)) this.#service.read(call);
+  }
+
+  list(call: ListCall): void {
+    if (this.#admits('read', call)) this.#service.list(call);
+  }
+
+  registerSession(call: RegisterCall): void {
+    if (this.#admits('write', call)) this.#service.registerSession(call);
+  }
+
+  closeSession(call: CloseCall): void {
+    if (this.#admits('write', call)) this.#service.closeSession(call);
+  }
+
+  /** Fails the call unless it may proceed. */
+  #admits(permission: Permission, call: Pick<Call<never>, 'failed'>): boolean {
+    const identity = this.#identity;
+    if (!identity.isRevoked && permits(identity, permission)) return true;
+    call.failed(identity.isRevoked ? IDENTITY_REVOKED : readOnly(identity));
+    return false;
+  }
+}
+
+function readOnly({ user }: Identity): Failure {
+  const message =
+    `permission denied: the user ${user} is read-only; write, and use sessions and request IDs, ` +
+    'as a user with the access ReadWrite';
+  return notProposed({ code: 'denied', reason: 'EACCES', message });
+}

@@ -1,0 +1,176 @@
+import type { IncomingHttpHeaders } from 'node:http2';
+import { status } from '@grpc/grpc-js';
+import { RaftError } from '../../../../proto/model/error.ts';
+import {
+  DEFAULT_KEYSPACE,
+  KEYSPACE_METADATA,
+  checkKeyspaceName,
+} from '../../../../proto/model/keyspace.ts';
+import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
+import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
+import type { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
+import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
+import { credentialsOfHeader, type Credentials } from '../../access/credentials.ts';
+import { Identity } from '../../access/identity.ts';
+import type { Users } from '../../access/users.ts';
+import { checkRole } from '../../tls/caller-role.ts';
+import type { CallStatus } from './call-status.ts';
+import type { Caller } from './caller.ts';
+import type { MethodRule } from './method-rules.ts';
+
+const MISSING_SECRET =
+  'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
+const WRONG_SECRET =
+  "authentication failed: the caller's secret is wrong; compare its --auth_secret_file with the server's";
+const MISSING_CREDENTIALS =
+  'authentication required: send a user name and its password in the URL or in the authorization ' +
+  'metadata, or use a certificate that names a user';
+const MALFORMED_CREDENTIALS =
+  'authentication failed: the authorization metadata is not valid; send "Basic BASE64" or ' +
+  '"Bearer USER:PASSWORD"';
+const WRONG_PASSWORD =
+  "authentication failed: the user name or the password is wrong; compare them with the user's credentials";
+const CLOSING = 'too many wrong credentials were sent on this connection; open a new one';
+
+export type Denial = {
+  readonly type: 'deny';
+  readonly status: CallStatus;
+  readonly closesConnection?: boolean;
+};
+
+/** An admitted call has an identity if it uses a keyspace. */
+export type Decision = { readonly type: 'admit'; readonly identity?: Identity } | Denial;
+
+/** What the port does with a call. */
+export type Verdict = Decision | { readonly type: 'logIn'; readonly credentials: Credentials };
+
+const ADMIT: Decision = { type: 'admit' };
+
+export type AuthorizerDependencies = {
+  readonly traffic: TrafficLog;
+  readonly secret: SharedSecret | undefined;
+  readonly users: Users;
+  /** Returns the status of a call that a limit rejects and that may be retried. */
+  readonly limitStatus: (reason: string) => CallStatus;
+};
+
+/** Decides from the headers of a call who makes it and whether it may, and logs denials. */
+export class Authorizer {
+  readonly #deps: AuthorizerDependencies;
+
+  constructor(deps: AuthorizerDependencies) {
+    this.#deps = deps;
+  }
+
+  authorize(caller: Caller, rule: MethodRule, headers: IncomingHttpHeaders): Verdict {
+    const isPrivileged = rule.role !== 'client';
+    if (isPrivileged && caller.logins.isExhausted) return this.#closing(CLOSING);
+    const reason =
+      checkRole(caller.connection.role, rule.role) ??
+      (isPrivileged ? this.#checkSecret(caller, headers) : undefined);
+    if (reason !== undefined) return this.#deny(caller, headers, permissionDenied(reason));
+    if (rule.usesKeyspace !== true) return ADMIT;
+    return isPrivileged ? asAdministrator(headers) : this.#identify(caller, headers);
+  }
+
+  /** Completes the verdict `logIn`. `identity` is undefined if the credentials were wrong. */
+  afterLogin(
+    caller: Caller,
+    headers: IncomingHttpHeaders,
+    identity: Identity | undefined,
+  ): Decision {
+    if (identity !== undefined) return this.#asUser(caller, headers, identity);
+    return this.#deny(caller, headers, unauthenticated(WRONG_PASSWORD));
+  }
+
+  /** A password comes first, then an administrator's credentials, then the certificate's user. */
+  #identify(caller: Caller, headers: IncomingHttpHeaders): Verdict {
+    const { users } = this.#deps;
+    if (users.hasFile && headers.authorization !== undefined) {
+      return this.#byPassword(caller, headers, headers.authorization);
+    }
+    if (this.#claimsAdministrator(caller, headers)) {
+      if (caller.logins.isExhausted) return this.#closing(CLOSING);
+      const reason = this.#checkSecret(caller, headers);
+      if (reason === undefined) return asAdministrator(headers);
+      return this.#deny(caller, headers, unauthenticated(reason));
+    }
+    const identity = users.withoutPassword(caller.connection);
+    if (identity !== undefined) return this.#asUser(caller, headers, identity);
+    return this.#deny(caller, headers, unauthenticated(MISSING_CREDENTIALS));
+  }
+
+  #byPassword(caller: Caller, headers: IncomingHttpHeaders, authorization: string): Verdict {
+    if (caller.logins.isExhausted) return this.#closing(CLOSING);
+    const credentials = credentialsOfHeader(authorization);
+    if (credentials === undefined) {
+      return this.#deny(caller, headers, unauthenticated(MALFORMED_CREDENTIALS));
+    }
+    const identity = caller.logins.recognize(credentials);
+    if (identity === undefined) return { type: 'logIn', credentials };
+    return this.#asUser(caller, headers, identity);
+  }
+
+  /** Without users, a caller needs to be an administrator only to select a keyspace. */
+  #claimsAdministrator({ connection }: Caller, headers: IncomingHttpHeaders): boolean {
+    const { users, secret } = this.#deps;
+    if (!users.hasFile && headers[KEYSPACE_METADATA] === undefined) return false;
+    if (secret !== undefined && headers[SECRET_METADATA] === undefined) return false;
+    return checkRole(connection.role, 'admin') === undefined;
+  }
+
+  #asUser(caller: Caller, headers: IncomingHttpHeaders, identity: Identity): Decision {
+    const { user, keyspace } = identity;
+    if ((headers[KEYSPACE_METADATA] ?? keyspace) !== keyspace) {
+      const reason =
+        `permission denied: the user ${user} may use only the keyspace ${keyspace}; select no ` +
+        "keyspace, or use an administrator's credentials without a password";
+      return this.#deny(caller, headers, permissionDenied(reason));
+    }
+    const overLimit = caller.actAs(identity);
+    if (overLimit === undefined) return { type: 'admit', identity };
+    this.#deps.traffic.warn('denied', 'rejected a connection', caller.host, overLimit);
+    return this.#closing(overLimit);
+  }
+
+  #checkSecret(caller: Caller, headers: IncomingHttpHeaders): string | undefined {
+    const { secret } = this.#deps;
+    const given = headers[SECRET_METADATA];
+    if (secret === undefined) return undefined;
+    if (typeof given !== 'string') return MISSING_SECRET;
+    if (secret.accepts(given)) return undefined;
+    caller.logins.recordWrongSecret();
+    return WRONG_SECRET;
+  }
+
+  #deny(caller: Caller, headers: IncomingHttpHeaders, denial: CallStatus): Denial {
+    const fields = { peer: caller.host, caller: caller.connection.name, method: headers[':path'] };
+    this.#deps.traffic.warn('denied', 'denied a call', fields, denial.details);
+    return { type: 'deny', status: denial, closesConnection: caller.logins.isExhausted };
+  }
+
+  /** Behind a proxy, a valid caller can share the connection, so it must be able to retry. */
+  #closing(reason: string): Denial {
+    return { type: 'deny', status: this.#deps.limitStatus(reason), closesConnection: true };
+  }
+}
+
+/** Administrators and forwarding members select their keyspace. */
+function asAdministrator(headers: IncomingHttpHeaders): Decision {
+  const keyspace = String(headers[KEYSPACE_METADATA] ?? DEFAULT_KEYSPACE);
+  const fault = checkKeyspaceName(keyspace);
+  if (fault !== undefined) {
+    const invalid = new RaftError('EINVAL', `${KEYSPACE_METADATA}: ${fault}`);
+    return { type: 'deny', status: grpcErrorOf(invalid) };
+  }
+  const identity = new Identity({ user: 'administrator', keyspace, access: 'ReadWrite' });
+  return { type: 'admit', identity };
+}
+
+function permissionDenied(reason: string): CallStatus {
+  return grpcErrorOf(new RaftError('EACCES', reason));
+}
+
+function unauthenticated(reason: string): CallStatus {
+  return { ...permissionDenied(reason), code: status.UNAUTHENTICATED };
+}
