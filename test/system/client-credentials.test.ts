@@ -80,7 +80,7 @@ const failed = (code: number, cause: string) => ({
 });
 
 beforeAll(async () => {
-  const authority = await TestAuthority.create('test');
+  const authority = await TestAuthority.create('authority');
   const server = await authority.issue({ names: ['server.test'] });
   writeTlsFolder(files.tls, { ...server, ca: authority.cert });
   writeFileSync(files.secret, 'the secret of the administrator');
