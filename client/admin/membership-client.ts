@@ -329,8 +329,9 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   /**
-   * Deletes the keys, reservations, request IDs and sessions of a keyspace, and returns whether it
-   * existed. The next write of one of its users creates it again.
+   * Deletes the keys, reservations and sessions of a keyspace, and returns whether it existed. Its
+   * request IDs stay until they expire. The next write of one of its users creates it
+   * again.
    */
   async deleteKeyspace(keyspace: string): Promise<boolean> {
     const request = { group: this.#group, keyspace };

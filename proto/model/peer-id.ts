@@ -20,7 +20,10 @@ export const ANY_PEER = '0.0.0.0:0:0:0' as PeerId;
 
 /** A text with these may contain a password, so the reason does not quote it. */
 const URL_SIGNS = /@|:\/\//;
-const URL_GIVEN = { ok: false, reason: 'expected host:port[:index[:role]], not a URL' } as const;
+const URL_GIVEN = {
+  ok: false,
+  reason: 'a URL is not a peer id: expected host:port[:index[:role]]',
+} as const;
 
 /**
  * Parses `host:port[:index[:role]]` into the canonical four-field form. Follows braft's

@@ -1,5 +1,9 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { STOPPING, exhausted } from '../../proto/counters/failure.ts';
+import { hashPassword } from '../../proto/security/users-file.ts';
+import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
 import { AtomicGrpc } from '../support/atomic-grpc.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
@@ -22,8 +26,28 @@ const cluster = new ClusterProcess({
   flagsOf: (number) => (number === 1 ? ['--reflection'] : []),
 });
 
-beforeAll(() => cluster.start());
-afterAll(() => cluster.stop());
+/** A server with TLS and users. */
+const closed: ClusterProcess = new ClusterProcess({
+  size: 1,
+  firstPort: 27_737,
+  flagsOf: () => [
+    `--users_file=${join(closed.folder, 'users.json')}`,
+    `--tls_path=${join(closed.folder, 'tls')}`,
+    '--tls_peer_names=127.0.0.1',
+  ],
+});
+const PASSWORD = 'a b@:/é';
+
+beforeAll(async () => {
+  const authority = await TestAuthority.create('authority');
+  const server = await authority.issue({ names: ['127.0.0.1'] });
+  writeTlsFolder(join(closed.folder, 'tls'), { ...server, ca: authority.cert });
+  const passwordHashes = [await hashPassword(PASSWORD)];
+  const users = LANGUAGES.map(({ facility }) => ({ name: facility, passwordHashes }));
+  writeFileSync(join(closed.folder, 'users.json'), JSON.stringify({ users }));
+  await Promise.all([cluster.start(), closed.start()]);
+});
+afterAll(() => Promise.all([cluster.stop(), closed.stop()]));
 
 async function outputOf([program, ...args]: Command, ...more: readonly string[]): Promise<string> {
   return (await run(program, [...args, ...more])).stdout;
@@ -37,6 +61,17 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
   requires(facility)('counts and applies a rate limit', async () => {
     const output = await outputOf((await programs()).example, PUBLIC);
     expect(output.toLowerCase()).toMatch(new RegExp(`^page views: [12]\n${LOGINS}$`));
+  });
+
+  requires(facility)('connects with the password and the CA in ATOMIC_URL', async () => {
+    const { example } = await programs();
+    const outputWith = (password: string): Promise<string> => {
+      const login = `${facility}:${encodeURIComponent(password)}`;
+      const url = `atomicrafts://${login}@${closed.conf}?ca=${join(closed.folder, 'tls/ca.crt')}`;
+      return outputOf(['env', `ATOMIC_URL=${url}`, ...example]);
+    };
+    expect((await outputWith(PASSWORD)).toLowerCase()).toBe(`page views: 1\n${LOGINS}`);
+    await expect(outputWith('wrong')).rejects.toThrow('authentication failed');
   });
 
   requires(facility)(

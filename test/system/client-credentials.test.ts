@@ -202,7 +202,7 @@ describe('the command line', () => {
     [2, 'hosts are not valid', ['get', 'a', '--url=atomicraft://shop:hunter2']],
     [2, 'belongs in --url', ['get', 'a', '--conf', 'atomicraft://shop:hunter2@a:1']],
     [2, 'belongs in --url', ['atomicraft://shop:hunter2@a:1', 'get', 'a']],
-    [2, 'not a URL', ['get', 'a', '--conf=shop:hunter2@a:1']],
+    [2, 'a URL is not a peer id', ['get', 'a', '--conf=shop:hunter2@a:1']],
     [2, "unknown option '--password'", ['get', 'a', '--password=hunter2']],
     [255, 'takes no arguments', ['admin', 'hash_password', 'hunter2']],
   ])('exits with %i and "%s", without the password', async (code, cause, args) => {

@@ -134,7 +134,7 @@ describe('invalid input', () => {
     [['get', '1', '--conf=nonsense'], 2, '"nonsense" is not a peer id'],
     [['get', '1', '--conf='], 2, 'the list of servers is empty'],
     [['get', '1', '--timeout_ms=0'], 2, 'whole number from 1'],
-    [['get', '1', '--what=1'], 2, "unknown option '--what=1'"],
+    [['get', '1', '--what=1'], 2, "unknown option '--what'"],
     [['frobnicate'], 2, "unknown command 'frobnicate'"],
     [[], 2, 'missing command'],
     [['count', '--thread_num=0'], 2, 'whole number from 1'],

@@ -32,7 +32,7 @@ export function deleteKeyspaceCommand(terminal: Terminal): Command {
   const command = new Command('delete_keyspace')
     .alias('delete-keyspace')
     .description(
-      'Delete all keys, reservations, request IDs and sessions of a keyspace. Remove its users ' +
+      'Delete all keys, reservations and sessions of a keyspace. Remove its users ' +
         'first, because their next write creates it again.',
     )
     .requiredOption('--keyspace <name>', 'the keyspace to delete', keyspaceName)
@@ -41,7 +41,7 @@ export function deleteKeyspaceCommand(terminal: Terminal): Command {
     const flags = command.opts<DeleteFlags>();
     const { keyspace } = flags;
     if (flags.yes !== true) {
-      const cause = `delete_keyspace deletes all data of the keyspace ${keyspace}`;
+      const cause = `delete_keyspace deletes all keys of the keyspace ${keyspace}`;
       throw new CommandError(`${cause}; add --yes to confirm`, EXIT.badInput);
     }
     await using client = clientOf(flags);

@@ -75,7 +75,7 @@ describe('a password', () => {
     'is not in the error if %s is given as the servers',
     (servers) => {
       const text = inspect(thrownBy(() => connect({ servers })));
-      expect(text).toContain('not a URL');
+      expect(text).toContain('a URL is not a peer id');
       expect(text).not.toContain('hunter2');
     },
   );
