@@ -1,4 +1,5 @@
 import { SimulationRandom } from './random.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 
 /** Fault kinds for a group with fixed membership. Each seed draws a subset (swarm testing). */
 const STEADY_KINDS = [
@@ -96,6 +97,12 @@ export type Settings = {
   readonly forwardersMax: number;
   /** Maximum number of operations whose results the group stores for one such member. */
   readonly forwardWindowMax: number;
+  /** The keyspaces of the clients, which use the same keys and request IDs in each. */
+  readonly keyspaces: readonly string[];
+  /** Some servers desire these limits, some half of them and some none, so leaders change them. */
+  readonly keyspaceLimits: ReadonlyMap<string, number>;
+  /** The chance that a client outside the default keyspace deletes its keyspace instead of a call. */
+  readonly deleteChance: number;
 };
 
 const SERVER_COUNTS = [1, 3, 3, 3, 3, 3, 5, 5] as const;
@@ -105,6 +112,8 @@ const SNAPSHOT_LOG_BYTES = [400, 2_000, 20_000] as const;
 const APPEND_BYTES = [64, 1_024, 65_536] as const;
 
 const TURNS_MS = [0, 10, 50] as const;
+
+export const KEYSPACES = [DEFAULT_KEYSPACE, 'api', 'shop'] as const;
 
 const AMPLE_BYTES = 1 << 24;
 /** A request window that is longer than any client retries or any message is delayed. */
@@ -145,6 +154,8 @@ export function drawRecoverySettings(seed: number): Settings {
     ...steady,
     clients,
     recovery: true,
+    // Every client must write after a recovery, and a full keyspace rejects new request IDs.
+    keyspaceLimits: new Map(),
     servers: random.pick(SERVER_COUNTS_TO_LOSE) ?? 3,
     thinkMs: (clients * 1000) / random.integer(8, 16),
     faultIntervalMs: random.between(2_500, 8_000),
@@ -157,6 +168,7 @@ export function drawSteadySettings(seed: number): Settings {
   const clients = random.integer(3, 10);
   const leaderLease = random.chance(0.5);
   const electionTimeoutMs = 1000;
+  const counters = drawCounterSettings(new SimulationRandom(seed, 'counters'));
   return {
     seed,
     servers: random.pick(SERVER_COUNTS) ?? 3,
@@ -184,9 +196,25 @@ export function drawSteadySettings(seed: number): Settings {
     latencyMs: random.between(0.2, 5),
     syncMs: random.between(0.1, 3),
     turnMs: new SimulationRandom(seed, 'turns').pick(TURNS_MS) ?? 0,
-    ...drawCounterSettings(new SimulationRandom(seed, 'counters')),
+    ...counters,
+    ...drawKeyspaceSettings(new SimulationRandom(seed, 'keyspaces'), counters.memoryBudgetBytes),
     ...drawRedisSettings(new SimulationRandom(seed, 'redis')),
     ...drawBudgetSettings(new SimulationRandom(seed, 'budgets')),
+  };
+}
+
+/** The limits within a small budget can add up to more than it. */
+function drawKeyspaceSettings(random: SimulationRandom, budgetBytes: number) {
+  const keyspaces = KEYSPACES.slice(0, random.pick([1, 2, 3, 3]));
+  const drawLimit = (): number =>
+    budgetBytes === AMPLE_BYTES
+      ? random.integer(1_500, 6_000)
+      : Math.ceil((budgetBytes * random.integer(1, 3)) / 4);
+  const limited = keyspaces.slice(1).filter(() => random.chance(0.5));
+  return {
+    keyspaces,
+    keyspaceLimits: new Map(limited.map((name) => [name, drawLimit()])),
+    deleteChance: random.pick([0, 0.005, 0.03]) ?? 0,
   };
 }
 

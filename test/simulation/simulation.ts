@@ -37,6 +37,7 @@ import { SimulatedOperator } from './servers/simulated-operator.ts';
 import { OTHER_MS, SimulatedServer } from './servers/simulated-server.ts';
 import { DiskTracker } from './observers/disk-tracker.ts';
 import { Trace } from './runtime/trace.ts';
+import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 
 /** The result of one run. */
 export type SimulationResult = {
@@ -96,10 +97,22 @@ const BLACK_BOX_EVERY = 5;
  * The checker knows only the operations of the gRPC API, and reservations and rates only on keys of
  * their own. Each unknown outcome slows it down.
  */
-const BLACK_BOX_LIMITS: Partial<Settings> = { modifierShare: 0, overlapShare: 0, barriers: false };
+const BLACK_BOX_LIMITS: Partial<Settings> = {
+  modifierShare: 0,
+  overlapShare: 0,
+  barriers: false,
+  deleteChance: 0,
+};
 const RETRIES = ['none', 'session', 'requestId'] as const;
 /** The workload of the client that checks whether writes succeed. It works during an upgrade. */
-const PROBE = { thinkMs: 125, namedShare: 0, retries: 'none', anyMember: false } as const;
+const PROBE = {
+  thinkMs: 125,
+  namedShare: 0,
+  retries: 'none',
+  anyMember: false,
+  keyspace: DEFAULT_KEYSPACE,
+  deleteChance: 0,
+} as const;
 
 /** Runs one seed to completion. Returns a violation in the result instead of rejecting. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
@@ -129,7 +142,8 @@ class Simulation {
   readonly #operator: SimulatedOperator;
   readonly #recovery: RecoveryScenario | undefined;
   readonly #upgrade: RollingUpgrade;
-  readonly #blackBox: BlackBox | undefined;
+  /** One for each keyspace, or none if the run is not checked. */
+  readonly #blackBoxes: ReadonlyMap<string, BlackBox>;
   readonly #faults = new Map<FaultKind, number>();
   #toleranceChecks = 0;
   #staleMajorities = 0;
@@ -147,8 +161,8 @@ class Simulation {
     const { seed } = options;
     this.#options = options;
     const settings = { ...drawSettings(seed), ...options.settings };
-    this.#blackBox = blackBoxFor(settings);
-    this.#settings = this.#blackBox === undefined ? settings : { ...settings, ...BLACK_BOX_LIMITS };
+    this.#blackBoxes = blackBoxesFor(settings);
+    this.#settings = this.#blackBoxes.size === 0 ? settings : { ...settings, ...BLACK_BOX_LIMITS };
     this.#random = new SimulationRandom(seed, 'processes');
     this.#scheduler = new Scheduler(new SimulationRandom(seed, 'order'));
     this.#timers = new FaultTimers(this.#scheduler);
@@ -203,7 +217,9 @@ class Simulation {
       await this.#scheduler.run(endMs);
       await this.#checkTolerance();
       await this.#heal();
-      if (this.#verifier.failure() === undefined) this.#blackBox?.check();
+      if (this.#verifier.failure() === undefined) {
+        for (const box of this.#blackBoxes.values()) box.check();
+      }
       await this.#formStaleMajority();
       await this.#shutDownAll();
     } catch (error) {
@@ -295,14 +311,21 @@ class Simulation {
       trace: this.#trace,
       call: network.call,
       decide: this.#options.bug?.decide ?? decide,
-      record: (record: ClientRecord) => {
-        this.#blackBox?.record(record);
+      record: (record: ClientRecord, keyspace: string) => {
+        this.#blackBoxes.get(keyspace)?.record(record);
       },
       servers: () => this.#servers.map(({ peer }) => peer),
     };
     return (number, overrides) => {
+      // Each set of clients has one with each kind of retry, and the keyspaces take turns at the sets.
+      const { keyspaces, deleteChance } = this.#settings;
+      const set = Math.floor(number / RETRIES.length);
+      const keyspace = keyspaces[set % keyspaces.length] ?? DEFAULT_KEYSPACE;
       const profile = {
         number,
+        keyspace,
+        requestIdPrefix: String(Math.floor(set / keyspaces.length)),
+        deleteChance: keyspace === DEFAULT_KEYSPACE ? 0 : deleteChance,
         thinkMs,
         registers,
         leaseReads: leaderLease,
@@ -640,10 +663,11 @@ class Simulation {
 }
 
 /** A recovery may lose writes, and a retry after a short request window may repeat one. */
-function blackBoxFor(settings: Settings): BlackBox | undefined {
+function blackBoxesFor(settings: Settings): ReadonlyMap<string, BlackBox> {
   const { seed, recovery, requestWindowMs, clockRateError } = settings;
   const isChecked = seed % BLACK_BOX_EVERY === 0 && !recovery && requestWindowMs >= LONG_WINDOW_MS;
-  return isChecked ? new BlackBox(clockRateError) : undefined;
+  const checked = isChecked ? settings.keyspaces : [];
+  return new Map(checked.map((keyspace) => [keyspace, new BlackBox(clockRateError)]));
 }
 
 function sum<T>(from: readonly T[], of: (one: T) => number): number {

@@ -168,9 +168,13 @@ export class Requests {
   }
 }
 
+/** Whether the rows have writes, and all of those free memory. */
 function onlyFrees({ bytes }: Rows): boolean {
+  let frees = false;
   for (const row = new RowReader(bytes); row.next();) {
+    if (row.layout.isRead) continue;
     if (!FREEING.has(row.layout.type)) return false;
+    frees = true;
   }
-  return true;
+  return frees;
 }

@@ -1,7 +1,3 @@
-import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
-import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
-import { DONE, type Result } from '../../../proto/counters/results.ts';
-import type { CounterPage } from '../../../proto/counters/service.ts';
 import {
   SEPARATOR,
   describe,
@@ -11,17 +7,10 @@ import {
 } from '../clients/write-identity.ts';
 import { ServiceModel, type Execution } from '../model/service-model.ts';
 import { AtMostOnce } from './at-most-once.ts';
-import { CANARY } from './canary.ts';
 import { BarredWrites } from './barred-writes.ts';
 import { GroupTime, type RealTime } from './group-time.ts';
-import { LiveReservations, type Listed } from './live-reservations.ts';
+import { KeyspaceHistory } from './keyspace-history.ts';
 import { check } from './violation.ts';
-
-/** The commit indexes at the start and at the end of a call. */
-export type Span = { readonly calledAfter: number; readonly returnedAt: number };
-
-/** The state of a key from the log index `from` on, at which the group time was `timeMs`. */
-type Version = { readonly from: number; readonly timeMs: number; readonly state: KeyState };
 
 /** What is known about the unique writes, by identity. All lineages of a group share it. */
 type Attempts = {
@@ -31,24 +20,16 @@ type Attempts = {
   readonly executed: Set<string>;
 };
 
-const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
-
 /**
- * Replays the committed log on a reference model. Checks that each response matches the model
- * between its call and its return (Herlihy and Wing), and that each execution is acknowledged at
- * most once. This is stricter than searching for any order that explains the responses.
+ * Replays the committed log on a reference model, and checks the rules that span all keyspaces. The
+ * responses are checked against the history of their keyspace.
  */
 export class CounterHistory {
   readonly #model = new ServiceModel();
   readonly #atMostOnce = new AtMostOnce();
   readonly #barred = new BarredWrites();
-  readonly #reservations = new LiveReservations();
-  /** The number of keys from each log index on at which it changed. */
-  readonly #sizes = [{ from: 0, size: 0 }];
+  readonly #keyspaces = new Map<string, KeyspaceHistory>();
   readonly #time: GroupTime;
-  readonly #versions = new Map<Key, Version[]>();
-  /** Executions that have not been acknowledged to a client, by the identity of their write. */
-  readonly #unacknowledged = new Map<string, Execution[]>();
   readonly #attempts: Attempts;
   readonly #ticks = new Set<number>();
 
@@ -59,6 +40,12 @@ export class CounterHistory {
       before === undefined
         ? { calledAtMs: new Map(), rejected: new Set(), executed: new Set() }
         : before.#attempts;
+  }
+
+  of(keyspace: string): KeyspaceHistory {
+    const history = this.#keyspaces.get(keyspace) ?? new KeyspaceHistory();
+    this.#keyspaces.set(keyspace, history);
+    return history;
   }
 
   /** Whether the entry at `index` only advances the group time. */
@@ -72,12 +59,7 @@ export class CounterHistory {
     if (isTick) this.#ticks.add(index);
     if (stampMs !== undefined) this.#time.stamped(index, stampMs);
     for (const execution of executions.flatMap(splitMerged)) this.#executed(execution);
-    const { timeMs, size, reservations } = this.#model.keys;
-    this.#reservations.committed(index, reservations);
-    if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
-    for (const [key, state] of this.#model.keys.takeChanges()) {
-      append(this.#versions, key, { from: index, timeMs, state });
-    }
+    for (const [name, { keys }] of this.#model.keyspaces) this.of(name).committed(index, keys);
   }
 
   writeCalled(write: Write, nowMs: number): void {
@@ -101,101 +83,10 @@ export class CounterHistory {
     this.#barred.barred(identityOf(write));
   }
 
-  writeCompleted(write: Write, results: readonly Result[], span: Span): void {
-    const { calledAfter, returnedAt } = span;
-    const unacknowledged = this.#unacknowledged.get(identityOf(write)) ?? [];
-    // Match the earliest execution, which leaves the most candidates for later responses.
-    const at = unacknowledged.findIndex(
-      ({ index, results: expected }) =>
-        index > calledAfter &&
-        index <= returnedAt &&
-        expected.length === results.length &&
-        expected.every((one, position) => isSameResult(one, results[position])),
-    );
-    check(
-      at >= 0,
-      'linearizability',
-      () =>
-        `the response to ${describe(write)} between ${calledAfter} and ${returnedAt} is ` +
-        `${describe(results)}; the model has ` +
-        describe(unacknowledged.map((one) => ({ index: one.index, results: one.results }))),
-    );
-    unacknowledged.splice(at, 1);
-  }
-
-  readCompleted(key: Key, result: Result | undefined, span: Span): void {
-    const versions = this.#versionsIn(canonicalKey(key), span);
-    check(
-      result?.status === DONE && versions.some((version) => isVersion(version, result)),
-      'read safety',
-      () =>
-        `a read of ${key} between ${span.calledAfter} and ${span.returnedAt} returned ` +
-        `${describe(result ?? 'nothing')}; the model has ${describe(versions)}`,
-    );
-  }
-
-  countCompleted(result: Result | undefined, { calledAfter, returnedAt }: Span): void {
-    const sizes = this.#sizes
-      .slice(this.#sizes.findLastIndex(({ from }) => from <= calledAfter))
-      .filter(({ from }) => from <= returnedAt);
-    check(
-      sizes.some(({ size }) => BigInt(size) === result?.value),
-      'read safety',
-      () =>
-        `a count between ${calledAfter} and ${returnedAt} returned ` +
-        `${describe(result ?? 'nothing')}; the model has ${describe(sizes)}`,
-    );
-  }
-
-  /** Checks that a scan returned every key that existed throughout it, and no invented state. */
-  scanCompleted(prefix: string, counters: CounterPage['counters'], span: Span): void {
-    for (const { name, value, ttlMs } of counters) {
-      check(name.startsWith(prefix), 'list', () => `a scan of "${prefix}" returned ${name}`);
-      if (name === `${CANARY.key}`) continue;
-      this.readCompleted(name, { status: DONE, exists: true, value, ttlMs }, span);
-    }
-    for (const key of this.#versions.keys()) {
-      const mustAppear =
-        `${key}`.startsWith(prefix) &&
-        this.#versionsIn(key, span).every(({ state }) => state !== undefined);
-      check(
-        !mustAppear || counters.some(({ name }) => name === `${key}`),
-        'list',
-        () => `a scan between ${span.calledAfter} and ${span.returnedAt} missed ${key}`,
-      );
-    }
-  }
-
-  /**
-   * Compares all keys and reservations of a state machine after the entry at `index` with the model.
-   * This also covers writes whose response was lost, such as a transaction that was applied in part.
-   */
-  stateReached(
-    index: number,
-    read: (keys: readonly Key[]) => readonly Result[],
-    listed: Listed,
-  ): void {
-    this.#reservations.stateReached(index, listed);
-    const keys = [...this.#versions.keys()];
-    const results = keys.length === 0 ? [] : read(keys);
-    for (const [at, key] of keys.entries()) {
-      const [version = NEVER_WRITTEN] = this.#versionsIn(key, {
-        calledAfter: index,
-        returnedAt: index,
-      });
-      const result = results[at];
-      check(
-        result !== undefined && isVersion(version, result),
-        'reference model',
-        () => `after ${index}, ${key} is ${describe(result)}; the model has ${describe(version)}`,
-      );
-    }
-  }
-
   #executed(execution: Execution): void {
     const { write, index } = execution;
     const identity = identityOf(write);
-    append(this.#unacknowledged, identity, execution);
+    this.of(execution.keyspace).executed(execution);
     if (!isUnique(write)) return;
     const { calledAtMs, rejected, executed } = this.#attempts;
     check(
@@ -207,18 +98,6 @@ export class CounterHistory {
     this.#barred.executed(identity, execution);
     this.#atMostOnce.executed(identity, execution);
     this.#time.wasCalledAt(calledAtMs.get(identity) ?? 0);
-  }
-
-  /** Returns the versions that `key` had during `span`, newest first. */
-  #versionsIn(key: Key, { calledAfter, returnedAt }: Span): readonly Version[] {
-    const versions = this.#versions.get(key) ?? [];
-    const found: Version[] = [];
-    for (let at = versions.length - 1; at >= -1; at--) {
-      const version = versions[at] ?? NEVER_WRITTEN;
-      if (version.from <= returnedAt) found.push(version);
-      if (version.from <= calledAfter) break;
-    }
-    return found;
   }
 }
 
@@ -234,28 +113,4 @@ function splitMerged(execution: Execution): Execution[] {
     from = at + 1;
   }
   return parts.length === 0 ? [execution] : parts;
-}
-
-function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value): void {
-  const list = lists.get(name);
-  if (list === undefined) lists.set(name, [value]);
-  else list.push(value);
-}
-
-function isSameResult(expected: Result, found: Result | undefined): boolean {
-  const { status, value, exists, ttlMs } = expected;
-  return (
-    found?.status === status &&
-    found.value === value &&
-    found.exists === exists &&
-    found.ttlMs === ttlMs
-  );
-}
-
-/** The remaining TTL depends on when the key was read, so only its limits are known. */
-function isVersion({ state, timeMs }: Version, { value, exists, ttlMs }: Result): boolean {
-  if (value !== valueOf(state) || exists !== (state !== undefined)) return false;
-  const remainingMaxMs = expiresAtOf(state) - timeMs;
-  if (ttlMs === undefined) return remainingMaxMs === Infinity;
-  return ttlMs > 0 && ttlMs <= remainingMaxMs && remainingMaxMs < Infinity;
 }

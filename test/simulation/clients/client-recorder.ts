@@ -1,19 +1,20 @@
 import type { CounterPage } from '../../../proto/counters/service.ts';
 import { ClientLineage } from '../checkers/client-lineage.ts';
 import { type ClientRecord, type Seen } from './client-record.ts';
+import type { ClientProfile } from './client-workload.ts';
 import type { CounterOperation, CounterRequest } from './counter-service.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Trace } from '../runtime/trace.ts';
-import type { Span } from '../checkers/counter-history.ts';
+import type { Span } from '../checkers/keyspace-history.ts';
 import { describe } from './write-identity.ts';
 
 export type RecorderDependencies = {
   readonly scheduler: Scheduler;
   readonly lineages: Lineages;
   readonly trace: Trace;
-  readonly record: (record: ClientRecord) => void;
+  readonly record: (record: ClientRecord, keyspace: string) => void;
 };
 
 /** The time and commit indexes at the start of the first attempt that may have taken effect. */
@@ -26,9 +27,11 @@ export type OperationStart = {
 export class ClientRecorder {
   readonly #deps: RecorderDependencies;
   readonly #client: number;
+  readonly #keyspace: string;
   readonly #lineage: ClientLineage;
 
-  constructor(deps: RecorderDependencies, client: number) {
+  constructor(deps: RecorderDependencies, { number: client, keyspace }: ClientProfile) {
+    this.#keyspace = keyspace;
     this.#deps = deps;
     this.#client = client;
     this.#lineage = new ClientLineage(`client ${client}`);
@@ -51,21 +54,22 @@ export class ClientRecorder {
     const { scheduler, lineages, trace } = this.#deps;
     const client = this.#client;
     const record = { client, request, calledAtMs, returnedAtMs: scheduler.now(), outcome };
-    this.#deps.record(record);
+    this.#deps.record(record, this.#keyspace);
     trace.event(`client ${client}`, () => `${describe(request)}: ${describe(outcome)}`);
     lineages.verifier.verify(() => {
       const { counters } = observer;
       if (outcome.type === 'rejected' && request.type === 'write') counters.writeRejected(request);
       if (outcome.type !== 'results') return;
       this.#lineage.accepted(observer);
+      const history = counters.of(this.#keyspace);
       const span = spanOf({ committed }, observer);
       if (request.type === 'write') {
-        counters.writeCompleted(request, outcome.results, span);
+        history.writeCompleted(request, outcome.results, span);
         return;
       }
       for (const [at, { type, key }] of request.operations.entries()) {
-        if (type === 'count') counters.countCompleted(outcome.results[at], span);
-        else counters.readCompleted(key, outcome.results[at], span);
+        if (type === 'count') history.countCompleted(outcome.results[at], span);
+        else history.readCompleted(key, outcome.results[at], span);
       }
     });
   }
@@ -79,7 +83,9 @@ export class ClientRecorder {
     this.#deps.trace.event(`client ${this.#client}`, () => `scan: ${describe(counters)}`);
     this.#deps.lineages.verifier.verify(() => {
       this.#lineage.accepted(observer);
-      observer.counters.scanCompleted(start.prefix, counters, spanOf(start, observer));
+      observer.counters
+        .of(this.#keyspace)
+        .scanCompleted(start.prefix, counters, spanOf(start, observer));
     });
   }
 }

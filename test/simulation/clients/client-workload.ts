@@ -25,6 +25,11 @@ import { uniqueValue } from './write-identity.ts';
 
 export type ClientProfile = {
   readonly number: number;
+  readonly keyspace: string;
+  /** The start of its request IDs. Only clients of other keyspaces have the same. */
+  readonly requestIdPrefix: string;
+  /** The chance that it deletes its keyspace instead of making a call. */
+  readonly deleteChance: number;
   readonly thinkMs: number;
   readonly registers: number;
   readonly leaseReads: boolean;

@@ -18,6 +18,7 @@ export type CounterRequest =
   | CounterOperation
   | ListRequest
   | { readonly type: 'registerSession' }
+  | { readonly type: 'deleteKeyspace' }
   | { readonly type: 'closeSession'; readonly sessionId: number };
 
 export type CounterOperation =
@@ -55,6 +56,8 @@ export type CallOutcome = CounterResponse | { readonly type: 'noResponse' };
 /** A request with the client's lineage metadata, as in real calls. */
 export type RequestEnvelope = {
   readonly request: CounterRequest;
+  /** Stands for the client's credentials. */
+  readonly keyspace: string;
   readonly caller: Metadata;
   /** The highest commit position that the client has seen, as text. */
   readonly position: string | undefined;

@@ -96,7 +96,7 @@ export class SimulatedClient {
     this.#profile = profile;
     this.#random = random;
     this.#workload = new ClientWorkload(profile, random);
-    this.#recorder = new ClientRecorder(deps, profile.number);
+    this.#recorder = new ClientRecorder(deps, profile);
     this.#watchGuard();
     this.#routes.updateConfiguration(GROUP, deps.servers().join(','));
   }
@@ -174,12 +174,16 @@ export class SimulatedClient {
 
   async #operate(): Promise<void> {
     const sessionId = this.#session.id();
+    const { deleteChance } = this.#profile;
     if (sessionId === undefined && this.#profile.retries === 'session') {
       await this.#call(() => ({ type: 'registerSession' }));
     } else if (sessionId !== undefined && this.#random.chance(CLOSE_SESSION_CHANCE)) {
       const request: CounterRequest = { type: 'closeSession', sessionId };
       await this.#attempt(request, firstAttempt(request));
       this.#session.close();
+    } else if (deleteChance > 0 && this.#random.chance(deleteChance)) {
+      const request: CounterRequest = { type: 'deleteKeyspace' };
+      await this.#attempt(request, firstAttempt(request));
     } else {
       const scan = this.#workload.drawScan();
       await (scan === undefined ? this.#call(this.#workload.draw()) : this.#scan(scan));
@@ -246,7 +250,7 @@ export class SimulatedClient {
       }
       case 'requestId':
         if (!this.#random.chance(REUSE_ID_CHANCE)) this.#requestIds++;
-        return { ...request, requestId: `${this.#profile.number}-${this.#requestIds}` };
+        return { ...request, requestId: `${this.#profile.requestIdPrefix}-${this.#requestIds}` };
     }
   }
 
@@ -255,7 +259,8 @@ export class SimulatedClient {
     const target = this.#targetOf(request);
     const { seen: origin } = this.#guard;
     const position = this.#positions.textFor(origin.lineage);
-    const envelope = { request, position, caller: callMetadata(GROUP, origin) };
+    const { keyspace } = this.#profile;
+    const envelope = { request, keyspace, position, caller: callMetadata(GROUP, origin) };
     const checkOrigin = this.#guard.beginCall(target);
     const reply = await call(target, envelope, ATTEMPT_TIMEOUT_MS);
     const mismatch = reply.server && checkOrigin(reply.server);

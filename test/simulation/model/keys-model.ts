@@ -110,6 +110,18 @@ export class KeysModel {
     return { results, hasChanged };
   }
 
+  usedBytes(): number {
+    let bytes = this.#reservations.size === 0 ? 0 : GENERATION_BYTES;
+    for (const [key, { holds }] of this.#stored) bytes += keyBytes(key, holds.length > 0);
+    for (const [id, { call }] of this.#reservations) bytes += reservationBytes(id, call.holds);
+    return bytes;
+  }
+
+  clear(): void {
+    this.#stored = new Map();
+    this.#reservations = new Map();
+  }
+
   sweep(): void {
     for (const key of this.#stored.keys()) {
       if (this.#live(key) === undefined) this.#stored.delete(key);
@@ -214,7 +226,7 @@ export class KeysModel {
     }
     const expiresAt = this.#timeMs + call.ttlMs;
     this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call });
-    return { status: this.#usedBytes() <= this.budgetBytes ? DONE : MEMORY_FULL };
+    return { status: this.usedBytes() <= this.budgetBytes ? DONE : MEMORY_FULL };
   }
 
   /** The value of the first result is the number of the reservation's keys. */
@@ -255,14 +267,7 @@ export class KeysModel {
 
   #fits(key: Key, pendingBytes = 0): boolean {
     if (this.#stored.has(key)) return true;
-    return this.#usedBytes() + pendingBytes + keyBytes(key, false) <= this.budgetBytes;
-  }
-
-  #usedBytes(): number {
-    let bytes = this.#reservations.size === 0 ? 0 : GENERATION_BYTES;
-    for (const [key, { holds }] of this.#stored) bytes += keyBytes(key, holds.length > 0);
-    for (const [id, { call }] of this.#reservations) bytes += reservationBytes(id, call.holds);
-    return bytes;
+    return this.usedBytes() + pendingBytes + keyBytes(key, false) <= this.budgetBytes;
   }
 
   #live(key: Key): HeldCounter | undefined {

@@ -22,6 +22,10 @@ export function requestBytes(requestId: string, operations: number): number {
   return RECORD_BYTES + BYTES_PER_WORD * (wordsOf(requestId) + 2 + 5 * operations);
 }
 
+export function sessionBytes(results: number): number {
+  return 1_024 + 35 * results;
+}
+
 function keyWords(key: Key): number {
   return typeof key === 'bigint' ? 2 : wordsOf(key);
 }

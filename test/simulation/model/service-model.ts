@@ -2,15 +2,16 @@ import { MEMORY_FULL, type Result } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
 import type { Settings } from '../../../server/atomic/state/settings.ts';
-import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
+import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
 import { check } from '../checkers/violation.ts';
 import { identityOf, type Write } from '../clients/write-identity.ts';
-import { KeysModel } from './keys-model.ts';
+import { KeyspaceModel } from './keyspace-model.ts';
 import { requestBytes } from './logical-size.ts';
-import { SessionsModel } from './sessions-model.ts';
+import { allowanceOf, clientSessionBytesMax, type Allowance } from './memory-model.ts';
 
 /** A write that passed all duplicate checks and ran at the log index `index`. */
 export type Execution = {
+  readonly keyspace: string;
   readonly index: number;
   readonly timeMs: number;
   readonly write: Write;
@@ -26,21 +27,23 @@ export type Applied = {
 };
 
 const POSITIONS = 2 ** 32;
+const FREEING: readonly string[] = ['delete', 'settle', 'settlement'];
 
 /** A reference model of the replicated state. It shares only the decoders with the server. */
 export class ServiceModel {
-  readonly keys = new KeysModel();
-  readonly #sessions = new SessionsModel();
-  /** Includes expired request IDs, which use capacity until they are swept. */
-  readonly #requests = new Map<string, { readonly expiresAt: number; readonly bytes: number }>();
-  #requestBytes = 0;
+  /** Simulated groups have few keyspaces, so an empty one is as good as an absent one. */
+  readonly keyspaces = new Map<string, KeyspaceModel>();
+  #timeMs = 0;
   #settings: Settings | undefined;
 
   /** Applies the data of an entry. Must be called in log order. */
   apply(index: number, data: Uint8Array): Applied {
     const command = decodeCommand(data);
     const stampMs = 'stampMs' in command ? command.stampMs : undefined;
-    if (stampMs !== undefined) this.keys.stamp(stampMs);
+    if (stampMs !== undefined) {
+      this.#timeMs = Math.max(this.#timeMs, stampMs);
+      for (const { keys } of this.keyspaces.values()) keys.stamp(stampMs);
+    }
     return { stampMs, isTick: command.type === 'tick', executions: this.#run(index, command) };
   }
 
@@ -55,13 +58,17 @@ export class ServiceModel {
         break;
       case 'configure':
         this.#settings = command.settings;
-        this.keys.budgetBytes = command.settings.memoryBudgetBytes;
+        for (const keyspace of this.keyspaces.values()) this.#limitSessions(keyspace);
         break;
       case 'registerSession':
-        this.#sessions.register(command);
+        this.#open(command.keyspace).sessions.register(command);
+        this.#limitSessions(this.#open(command.keyspace));
         break;
       case 'closeSession':
-        this.#sessions.close(command.sessionId);
+        this.#open(command.keyspace).sessions.close(command.sessionId);
+        break;
+      case 'deleteKeyspace':
+        this.#open(command.keyspace).delete();
         break;
       case 'checkpoint':
       case 'verdict':
@@ -70,41 +77,48 @@ export class ServiceModel {
     return [];
   }
 
-  #runBatch(index: number, batch: WriteBatch): Execution | undefined {
+  #open(name: string): KeyspaceModel {
+    const keyspace = this.keyspaces.get(name) ?? new KeyspaceModel(name);
+    if (!this.keyspaces.has(name)) keyspace.keys.stamp(this.#timeMs);
+    this.keyspaces.set(name, keyspace);
+    return keyspace;
+  }
+
+  #runBatch(index: number, batch: LoggedBatch): Execution | undefined {
     const { rows, writeId, requestId } = batch;
+    const keyspace = this.#open(batch.keyspace);
     const write = { operations: decodeRows(rows), transaction: batch.transaction === true };
-    if (!this.#sessions.admits(writeId, identityOf(write))) return undefined;
-    if (requestId !== undefined && !this.#admitsRequest(requestId, rows.count)) return undefined;
-    const { results, hasChanged } = this.keys.execute(write);
-    return {
-      index,
-      write,
-      timeMs: this.keys.timeMs,
-      results,
-      repeatableAtMs:
-        requestId === undefined ? Infinity : this.#record(requestId, results, hasChanged),
-    };
+    if (!keyspace.sessions.admits(writeId, identityOf(write))) return undefined;
+    const executed = this.#execute(keyspace, write, requestId);
+    keyspace.sessions.record(writeId, rows.count);
+    this.#limitSessions(keyspace);
+    return executed && { ...executed, keyspace: keyspace.name, index, write, timeMs: this.#timeMs };
   }
 
-  #admitsRequest(requestId: string, operations: number): boolean {
-    if ((this.#requests.get(requestId)?.expiresAt ?? 0) > this.keys.timeMs) return false;
-    this.#forget(requestId);
-    const fits = (): boolean =>
-      this.#requestBytes + requestBytes(requestId, operations) <=
-      (this.#settings?.requestBytesMax ?? 0);
-    if (!fits()) this.#sweepRequests();
-    return fits();
+  #execute(
+    keyspace: KeyspaceModel,
+    write: Write,
+    requestId: string | undefined,
+  ): Pick<Execution, 'results' | 'repeatableAtMs'> | undefined {
+    const settings = this.#settings;
+    if (settings === undefined) throw new Error('a write precedes the settings');
+    const allowance = allowanceOf(keyspace, [...this.keyspaces.values()], settings);
+    if (requestId !== undefined && !admits(keyspace, { requestId, write }, allowance)) {
+      return undefined;
+    }
+    keyspace.keys.budgetBytes = allowance.keys;
+    const { results, hasChanged } = keyspace.keys.execute(write);
+    if (requestId === undefined) return { results, repeatableAtMs: Infinity };
+    const isFull = !hasChanged && results.some(({ status }) => status === MEMORY_FULL);
+    if (isFull) return { results, repeatableAtMs: this.#timeMs };
+    const expiresAt = this.#timeMs + settings.requestWindowMs;
+    keyspace.remember(requestId, expiresAt, requestBytes(requestId, results.length));
+    return { results, repeatableAtMs: expiresAt };
   }
 
-  /** Returns the time until which the request is remembered. */
-  #record(requestId: string, results: readonly Result[], hasChanged: boolean): number {
-    const { timeMs } = this.keys;
-    if (!hasChanged && results.some(({ status }) => status === MEMORY_FULL)) return timeMs;
-    const expiresAt = timeMs + (this.#settings?.requestWindowMs ?? 0);
-    const bytes = requestBytes(requestId, results.length);
-    this.#requests.set(requestId, { expiresAt, bytes });
-    this.#requestBytes += bytes;
-    return expiresAt;
+  #limitSessions({ name, sessions }: KeyspaceModel): void {
+    if (this.#settings === undefined) return;
+    sessions.evictClientsBeyond(clientSessionBytesMax(name, this.#settings));
   }
 
   /** The model has no key hash. It needs none, because a leader sweeps a small table as a whole. */
@@ -115,18 +129,26 @@ export class ServiceModel {
       'reference model',
       () => 'a tick sweeps a part of a small table',
     );
-    this.keys.sweep();
-    this.#sweepRequests();
-  }
-
-  #sweepRequests(): void {
-    for (const [requestId, { expiresAt }] of this.#requests) {
-      if (expiresAt <= this.keys.timeMs) this.#forget(requestId);
+    for (const keyspace of this.keyspaces.values()) {
+      keyspace.keys.sweep();
+      keyspace.sweepRequests();
     }
   }
+}
 
-  #forget(requestId: string): void {
-    this.#requestBytes -= this.#requests.get(requestId)?.bytes ?? 0;
-    this.#requests.delete(requestId);
-  }
+/** Returns whether a request ID is new and fits. */
+function admits(
+  keyspace: KeyspaceModel,
+  { requestId, write }: { readonly requestId: string; readonly write: Write },
+  allowance: Allowance,
+): boolean {
+  if (keyspace.remembers(requestId)) return false;
+  keyspace.forget(requestId);
+  const bytes = requestBytes(requestId, write.operations.length);
+  if (keyspace.requestBytes + bytes > allowance.requests) keyspace.sweepRequests();
+  const writes = write.operations.filter(({ type }) => type !== 'get' && type !== 'count');
+  const isFreeing = writes.length > 0 && writes.every(({ type }) => FREEING.includes(type));
+  return (
+    keyspace.requestBytes + bytes <= (isFreeing ? allowance.freeingRequests : allowance.requests)
+  );
 }

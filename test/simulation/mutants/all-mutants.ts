@@ -6,6 +6,7 @@ import { DISKS } from './disks.ts';
 import { ELECTIONS } from './elections.ts';
 import { FOLLOWER_LOGS } from './follower-logs.ts';
 import { HEALTH } from './health.ts';
+import { ISOLATION } from './isolation.ts';
 import { LINEAGES } from './lineages.ts';
 import { LEADERSHIP } from './leadership.ts';
 import { MEMBERSHIPS } from './memberships.ts';
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENTS,
   ...COUNTERS,
   ...BUDGETS,
+  ...ISOLATION,
   ...LINEAGES,
   ...HEALTH,
 ];

@@ -3,6 +3,7 @@ import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
+import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import type { Keyspace } from '../../../server/atomic/state/keyspace.ts';
 import { decodeCommand } from '../../../server/atomic/state/command.ts';
 import { Counters } from '../../../server/atomic/state/counters.ts';
@@ -111,8 +112,10 @@ function rewritingRows(
   return rewriting((batch) => ({ ...batch, rows: encodeRows(decodeRows(batch.rows).map(change)) }));
 }
 
-/** Changes the state before each stamp is applied. All members still agree. */
-function beforeStamp(change: (keyspace: Keyspace, stampMs: number) => void) {
+/** Changes each keyspace before each stamp is applied. All members still agree. */
+export function beforeStamp(
+  change: (keyspace: Keyspace, stampMs: number, state: AtomicState) => void,
+) {
   return (machine: AtomicStateMachine): StateMachine<Proposal> =>
     replaced(machine, {
       onApply: (iterator) => {
@@ -120,7 +123,8 @@ function beforeStamp(change: (keyspace: Keyspace, stampMs: number) => void) {
         const data = (): Uint8Array => {
           const command = decodeCommand(iterator.data());
           if ('stampMs' in command && changedAt !== iterator.index()) {
-            for (const keyspace of machine.state.keyspaces.all) change(keyspace, command.stampMs);
+            for (const keyspace of machine.state.keyspaces.all)
+              change(keyspace, command.stampMs, machine.state);
           }
           changedAt = iterator.index();
           return iterator.data();

@@ -32,8 +32,8 @@ export type Bug = {
   readonly service?: (service: CounterService) => CounterService;
   /** Replaces the sender's barrier. */
   readonly barrier?: (sender: CounterService) => (call: Call<ResultColumns>) => void;
-  /** Wraps the local service, which receives the senders' calls. */
-  readonly local?: (local: LinkService) => LinkService;
+  /** Wraps a keyspace's local service, which receives the senders' calls. It also gets that of `default`. */
+  readonly local?: (local: LinkService, inDefault: LinkService) => LinkService;
   /** Replaces the fault tolerance that a leader reports. */
   readonly faultTolerance?: ReportedTolerance;
   /** Replaces the handler of the `reset_peer` command. */

@@ -1,5 +1,6 @@
 import type { Bug } from './bug.ts';
 import type { Settings } from '../settings.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 
 /** A variant of the product with one injected bug. */
 export type Mutant = {
@@ -20,6 +21,9 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   namedShare: 0.2,
   modifierShare: 0,
   budgetShare: 0,
+  keyspaces: [DEFAULT_KEYSPACE],
+  keyspaceLimits: new Map(),
+  deleteChance: 0,
   barriers: false,
   upgradeAfter: undefined,
   staleMajority: false,

@@ -16,7 +16,7 @@ import type { ProcessGate } from './process-gate.ts';
 
 /** The part of a running server that other members forward calls to. */
 export type ForwardingTarget = {
-  readonly local: LinkService;
+  readonly localOf: (keyspace: string) => LinkService;
   readonly clock: Clock;
   readonly node: Pick<NodeApi<unknown>, 'origin' | 'commitPosition'>;
 };
@@ -53,19 +53,7 @@ class SimulatedConnection implements LeaderConnection {
   /** Oldest first. */
   readonly #open = new Set<OpenCall>();
   #receivedAt = 0;
-  readonly #stream: LeaderStream = {
-    write: (call) => this.#send(call, ({ local }, reply) => local.write({ ...call, ...reply })),
-    read: (call) => this.#send(call, ({ local }, reply) => local.read({ ...call, ...reply })),
-    evaluate: (call) =>
-      this.#send(call, ({ local }, reply) => local.evaluate({ ...call, ...reply })),
-    list: (call) => this.#send(call, ({ local }, reply) => local.list({ ...call, ...reply })),
-    registerSession: (call) =>
-      this.#send(call, ({ local }, reply) => local.registerSession({ ...call, ...reply })),
-    closeSession: (call) =>
-      this.#send(call, ({ local }, reply) => local.closeSession({ ...call, ...reply })),
-    ping: (call) =>
-      this.#send(call, ({ node }, reply) => reply.succeeded(undefined, node.commitPosition())),
-  };
+  readonly #streams = new Map<string, LeaderStream>();
 
   constructor(member: Member, leader: PeerId, { lineage, clusterId }: Origin) {
     this.#member = member;
@@ -74,8 +62,10 @@ class SimulatedConnection implements LeaderConnection {
     this.#metadata = callMetadata('simulated', origin);
   }
 
-  stream(): LeaderStream {
-    return this.#stream;
+  stream(keyspace: string): LeaderStream {
+    const stream = this.#streams.get(keyspace) ?? this.#newStream(keyspace);
+    this.#streams.set(keyspace, stream);
+    return stream;
   }
 
   silentMs(): number {
@@ -89,6 +79,29 @@ class SimulatedConnection implements LeaderConnection {
     const open = [...this.#open];
     this.#open.clear();
     for (const { failed } of open) failed(CONNECTION_LOST);
+  }
+
+  #newStream(keyspace: string): LeaderStream {
+    return {
+      write: (call) =>
+        this.#send(call, ({ localOf }, reply) => localOf(keyspace).write({ ...call, ...reply })),
+      read: (call) =>
+        this.#send(call, ({ localOf }, reply) => localOf(keyspace).read({ ...call, ...reply })),
+      evaluate: (call) =>
+        this.#send(call, ({ localOf }, reply) => localOf(keyspace).evaluate({ ...call, ...reply })),
+      list: (call) =>
+        this.#send(call, ({ localOf }, reply) => localOf(keyspace).list({ ...call, ...reply })),
+      registerSession: (call) =>
+        this.#send(call, ({ localOf }, reply) =>
+          localOf(keyspace).registerSession({ ...call, ...reply }),
+        ),
+      closeSession: (call) =>
+        this.#send(call, ({ localOf }, reply) =>
+          localOf(keyspace).closeSession({ ...call, ...reply }),
+        ),
+      ping: (call) =>
+        this.#send(call, ({ node }, reply) => reply.succeeded(undefined, node.commitPosition())),
+    };
   }
 
   #send<Value>(call: Call<Value>, invoke: Invoke<Value>): void {

@@ -20,7 +20,7 @@ import { AtomicServiceCore } from '../../../server/atomic/service/service-core.t
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { SelfCheck, type SelfCheckOptions } from '../../../server/atomic/self-check.ts';
 import { OriginMetadata } from '../../../server/ports/grpc/counters/origin.ts';
-import { silentLogger, type Clock, type Problems } from '../../../server/raft/index.ts';
+import { fail, silentLogger, type Clock, type Problems } from '../../../server/raft/index.ts';
 import type { Node } from '../../../server/raft/node/node.ts';
 import { OpenCalls } from '../checkers/open-calls.ts';
 import type { Verifier } from '../checkers/verifier.ts';
@@ -50,6 +50,7 @@ export type FrontParts = {
   readonly fetchHash: SelfCheckOptions['fetchHash'];
   readonly problems: Problems;
   readonly settings: Settings;
+  readonly keyspaceLimits: Settings['keyspaceLimits'];
   readonly hashSeed: Uint8Array;
   readonly drawSessionId: () => number;
   readonly onBarred: (write: Write) => void;
@@ -57,18 +58,20 @@ export type FrontParts = {
   readonly bug: Bug;
 };
 
+/** What the calls of one keyspace's clients pass through. */
+type Entrance = { readonly service: CounterService; readonly barriers: Barriers | undefined };
+
 /** The layers of one server above its Raft node: the local service, the router and the self-check. */
 export class CounterFront {
   readonly core: AtomicServiceCore;
   readonly origin: OriginMetadata;
   /** The local service as the routers see it. */
-  readonly local: LinkService;
+  readonly localOf: (keyspace: string) => LinkService;
   readonly #availability: Availability;
   readonly #router: ForwardingRouter;
-  readonly #service: CounterService;
+  readonly #entrances: ReadonlyMap<string, Entrance>;
   readonly #calls: OpenCalls;
   readonly #selfCheck: SelfCheck;
-  readonly #barriers: Barriers | undefined;
   #cancelWatch: (() => void) | undefined;
 
   constructor({
@@ -79,6 +82,7 @@ export class CounterFront {
     fetchHash,
     problems,
     settings,
+    keyspaceLimits,
     hashSeed,
     drawSessionId,
     onBarred,
@@ -96,10 +100,13 @@ export class CounterFront {
       drawSessionId,
       limits: { clientSessionsMax: sessionsMax, memberSessionsMax: settings.forwardersMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
+      keyspaceLimits: () => keyspaceLimits,
     });
     this.origin = new OriginMetadata(() => node.origin());
-    const local = this.core.serviceOf(DEFAULT_KEYSPACE);
-    this.local = bug.local?.(local) ?? local;
+    this.localOf = (keyspace) => {
+      const local = this.core.serviceOf(keyspace);
+      return bug.local?.(local, this.core.serviceOf(DEFAULT_KEYSPACE)) ?? local;
+    };
     this.#availability = new Availability({
       node,
       problems,
@@ -111,19 +118,22 @@ export class CounterFront {
     this.#router = new ForwardingRouter({
       node,
       clock,
-      local: () => this.local,
+      local: this.localOf,
       connect: forwarding,
       availability: this.#availability,
       limits: { window: settings.forwardWindowMax },
     });
     // A merged call carries no position, which only a run with stale copies of disks needs.
     const mayLoseHistory = settings.staleMajority || settings.faultKinds.has('staleCopy');
-    const sender = this.#router.senderOf(DEFAULT_KEYSPACE);
-    const service = mayLoseHistory ? sender : withMerging(sender, clock);
-    this.#service = bug.service?.(service) ?? service;
     this.#calls = new OpenCalls(node.peer, verifier);
-    const barrier = this.#barrierOf(bug);
-    this.#barriers = settings.barriers ? new Barriers({ clock, barrier, onBarred }) : undefined;
+    const entranceOf = (keyspace: string): Entrance => {
+      const sender = this.#router.senderOf(keyspace);
+      const service = mayLoseHistory ? sender : withMerging(sender, clock);
+      const barrier = this.#barrierOf(sender, bug);
+      const barriers = settings.barriers ? new Barriers({ clock, barrier, onBarred }) : undefined;
+      return { service: bug.service?.(service) ?? service, barriers };
+    };
+    this.#entrances = new Map(settings.keyspaces.map((name) => [name, entranceOf(name)]));
     this.#selfCheck = new SelfCheck({
       node,
       stateMachine: machine,
@@ -163,7 +173,7 @@ export class CounterFront {
 
   /** Does the work of the gRPC adapter. */
   handle(
-    { request, caller, position }: RequestEnvelope,
+    { request, keyspace, caller, position }: RequestEnvelope,
     respond: Call<CounterResponse>['succeeded'],
   ): void {
     const failed = (failure: Failure): void => {
@@ -179,11 +189,14 @@ export class CounterFront {
     }
     const deadline = this.core.deadlineAfter(REQUEST_TIMEOUT_MS);
     const seen = parsePosition(position);
-    this.#submit(request, this.#calls.track({ deadline, seen, succeeded: respond, failed }));
+    this.#submit(
+      keyspace,
+      request,
+      this.#calls.track({ deadline, seen, succeeded: respond, failed }),
+    );
   }
 
-  #barrierOf(bug: Bug): (call: Call<ResultColumns>) => void {
-    const sender = this.#router.senderOf(DEFAULT_KEYSPACE);
+  #barrierOf(sender: Sender, bug: Bug): (call: Call<ResultColumns>) => void {
     const barrier =
       bug.barrier?.(sender) ??
       ((call): void => {
@@ -194,7 +207,9 @@ export class CounterFront {
     };
   }
 
-  #submit(request: CounterRequest, reply: Call<CounterResponse>): void {
+  #submit(keyspace: string, request: CounterRequest, reply: Call<CounterResponse>): void {
+    const { service, barriers } =
+      this.#entrances.get(keyspace) ?? fail(`no client is in ${keyspace}`);
     const callOf = <Value>(convert: (value: Value) => CounterResponse): Call<Value> => ({
       ...reply,
       succeeded: (value, position) => {
@@ -207,26 +222,32 @@ export class CounterFront {
         const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
         const call = callOf(resultsOf);
         const isSentOnce = writeId === undefined && requestId === undefined && isUnique(request);
-        const watched = isSentOnce ? this.#barriers?.watch(request, call) : undefined;
-        this.#service.write({ ...(watched ?? call), batch });
+        const watched = isSentOnce ? barriers?.watch(request, call) : undefined;
+        service.write({ ...(watched ?? call), batch });
         return;
       }
       case 'read': {
         const rows = encodeRows(request.operations);
-        this.#service.read({ ...callOf(resultsOf), rows, consistency: request.consistency });
+        service.read({ ...callOf(resultsOf), rows, consistency: request.consistency });
         return;
       }
       case 'list':
-        this.#service.list({
+        service.list({
           ...request,
           ...callOf((page: CounterPage) => ({ type: 'page', page })),
         });
         return;
       case 'registerSession':
-        this.#service.registerSession(callOf((sessionId) => ({ type: 'registered', sessionId })));
+        service.registerSession(callOf((sessionId) => ({ type: 'registered', sessionId })));
         return;
+      case 'deleteKeyspace': {
+        // The model follows the log, so the client need not know the outcome.
+        const respond = (): void => reply.succeeded({ type: 'closed' });
+        this.core.deleteKeyspace(keyspace).then(respond, respond);
+        return;
+      }
       case 'closeSession':
-        this.#service.closeSession({ ...request, ...callOf(() => ({ type: 'closed' })) });
+        service.closeSession({ ...request, ...callOf(() => ({ type: 'closed' })) });
     }
   }
 

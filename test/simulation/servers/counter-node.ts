@@ -9,6 +9,7 @@ import { CounterFront, type FrontParts } from './counter-front.ts';
 import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
+import type { Keyspace } from '../../../server/atomic/state/keyspace.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { silentLogger } from '../../../proto/model/logger.ts';
 import { positionText } from '../../../proto/model/commit-position.ts';
@@ -97,7 +98,7 @@ export class CounterNode {
     const { node, front, held } = parts;
     this.node = node;
     this.machine = parts.machine;
-    this.forwardingTarget = { local: front.local, clock: held.clock, node };
+    this.forwardingTarget = { localOf: front.localOf, clock: held.clock, node };
     this.#parts = parts;
   }
 
@@ -163,18 +164,17 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const checkState = (index: number): void => {
     if (server.corruptStates.has(machine.state)) return;
     if (settings.faultKinds.has('memoryFlip'))
-      checkCanary(peer, readKeys(machine, [CANARY.key])[0]);
+      checkCanary(peer, readKeys(defaultOf(machine.state), [CANARY.key])[0]);
     const { state } = machine;
     const { machines, counters } = tracker.observer;
     const isFirst = machines.stateReached(peer, index, state.hash().toString(16));
     if (!isFirst) return;
-    const { reservations } = defaultOf(state).listReservations({
-      prefix: '',
-      position: 0,
-      pageSize: Infinity,
-    });
-    const listed = { timeMs: state.timeMs, reservations };
-    counters.stateReached(index, (keys) => readKeys(machine, keys), listed);
+    for (const name of settings.keyspaces) {
+      const keyspace = state.keyspaces.view(name);
+      const query = { prefix: '', position: 0, pageSize: Infinity };
+      const listed = { timeMs: state.timeMs, ...keyspace.listReservations(query) };
+      counters.of(name).stateReached(index, (keys) => readKeys(keyspace, keys), listed);
+    }
   };
   const audit = { peer, tracker, verifier, checkState, onError: parts.onError };
   const checkTruncation = (): void => checkErasedTail(server.disk, server.suffered);
@@ -200,6 +200,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     node,
     machine,
     problems,
+    keyspaceLimits: limitsOf(settings, server.number + server.starts),
     clock: clock.withTurnsOf(settings.turnMs),
     onBarred: (write) => {
       tracker.observer.counters.writeBarred(write);
@@ -221,11 +222,16 @@ function observedProblems({ clock, onProblem }: CounterNodeParts): Problems {
   });
 }
 
-function readKeys({ state }: AtomicStateMachine, keys: readonly Key[]): readonly Result[] {
-  const { results } = defaultOf(state).read(
-    encodeRows(keys.map((key) => ({ type: 'get', key }))),
-    state.timeMs,
-  );
+/** Returns all, half or none of the limits, in turn. */
+function limitsOf({ keyspaceLimits }: Settings, turn: number): Settings['keyspaceLimits'] {
+  if (turn % 3 === 2) return new Map();
+  const divisor = 1 + (turn % 3);
+  return new Map(Array.from(keyspaceLimits, ([name, bytes]) => [name, Math.ceil(bytes / divisor)]));
+}
+
+function readKeys(keyspace: Keyspace, keys: readonly Key[]): readonly Result[] {
+  const rows = encodeRows(keys.map((key) => ({ type: 'get', key })));
+  const { results } = keyspace.read(rows, keyspace.timeMs);
   return keys.map((_, at) => resultAt(results, at));
 }
 

@@ -1,0 +1,173 @@
+import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
+import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
+import { DONE, type Result } from '../../../proto/counters/results.ts';
+import type { CounterPage } from '../../../proto/counters/service.ts';
+import { describe, identityOf, type Write } from '../clients/write-identity.ts';
+import type { KeysModel } from '../model/keys-model.ts';
+import type { Execution } from '../model/service-model.ts';
+import { CANARY } from './canary.ts';
+import { LiveReservations, type Listed } from './live-reservations.ts';
+import { check } from './violation.ts';
+
+/** The commit indexes at the start and at the end of a call. */
+export type Span = { readonly calledAfter: number; readonly returnedAt: number };
+
+/** The state of a key from the log index `from` on, at which the group time was `timeMs`. */
+type Version = { readonly from: number; readonly timeMs: number; readonly state: KeyState };
+
+const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
+
+/**
+ * The states that the model of one keyspace has had. Checks that each response matches the model
+ * between its call and its return (Herlihy and Wing), and that each execution is acknowledged at
+ * most once. This is stricter than searching for any order that explains the responses.
+ */
+export class KeyspaceHistory {
+  readonly #reservations = new LiveReservations();
+  /** The number of keys from each log index on at which it changed. */
+  readonly #sizes = [{ from: 0, size: 0 }];
+  readonly #versions = new Map<Key, Version[]>();
+  /** Executions that have not been acknowledged to a client, by the identity of their write. */
+  readonly #unacknowledged = new Map<string, Execution[]>();
+
+  /** Records the model's keys after the entry at `index`. */
+  committed(index: number, keys: KeysModel): void {
+    const { timeMs, size, reservations } = keys;
+    this.#reservations.committed(index, reservations);
+    if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
+    for (const [key, state] of keys.takeChanges()) {
+      append(this.#versions, key, { from: index, timeMs, state });
+    }
+  }
+
+  executed(execution: Execution): void {
+    append(this.#unacknowledged, identityOf(execution.write), execution);
+  }
+
+  writeCompleted(write: Write, results: readonly Result[], span: Span): void {
+    const { calledAfter, returnedAt } = span;
+    const unacknowledged = this.#unacknowledged.get(identityOf(write)) ?? [];
+    // Match the earliest execution, which leaves the most candidates for later responses.
+    const at = unacknowledged.findIndex(
+      ({ index, results: expected }) =>
+        index > calledAfter &&
+        index <= returnedAt &&
+        expected.length === results.length &&
+        expected.every((one, position) => isSameResult(one, results[position])),
+    );
+    check(
+      at >= 0,
+      'linearizability',
+      () =>
+        `the response to ${describe(write)} between ${calledAfter} and ${returnedAt} is ` +
+        `${describe(results)}; the model has ` +
+        describe(unacknowledged.map((one) => ({ index: one.index, results: one.results }))),
+    );
+    unacknowledged.splice(at, 1);
+  }
+
+  readCompleted(key: Key, result: Result | undefined, span: Span): void {
+    const versions = this.#versionsIn(canonicalKey(key), span);
+    check(
+      result?.status === DONE && versions.some((version) => isVersion(version, result)),
+      'read safety',
+      () =>
+        `a read of ${key} between ${span.calledAfter} and ${span.returnedAt} returned ` +
+        `${describe(result ?? 'nothing')}; the model has ${describe(versions)}`,
+    );
+  }
+
+  countCompleted(result: Result | undefined, { calledAfter, returnedAt }: Span): void {
+    const sizes = this.#sizes
+      .slice(this.#sizes.findLastIndex(({ from }) => from <= calledAfter))
+      .filter(({ from }) => from <= returnedAt);
+    check(
+      sizes.some(({ size }) => BigInt(size) === result?.value),
+      'read safety',
+      () =>
+        `a count between ${calledAfter} and ${returnedAt} returned ` +
+        `${describe(result ?? 'nothing')}; the model has ${describe(sizes)}`,
+    );
+  }
+
+  /** Checks that a scan returned every key that existed throughout it, and no invented state. */
+  scanCompleted(prefix: string, counters: CounterPage['counters'], span: Span): void {
+    for (const { name, value, ttlMs } of counters) {
+      check(name.startsWith(prefix), 'list', () => `a scan of "${prefix}" returned ${name}`);
+      if (name === `${CANARY.key}`) continue;
+      this.readCompleted(name, { status: DONE, exists: true, value, ttlMs }, span);
+    }
+    for (const key of this.#versions.keys()) {
+      const mustAppear =
+        `${key}`.startsWith(prefix) &&
+        this.#versionsIn(key, span).every(({ state }) => state !== undefined);
+      check(
+        !mustAppear || counters.some(({ name }) => name === `${key}`),
+        'list',
+        () => `a scan between ${span.calledAfter} and ${span.returnedAt} missed ${key}`,
+      );
+    }
+  }
+
+  /**
+   * Compares all keys and reservations of a state machine after the entry at `index` with the model.
+   * This also covers writes whose response was lost, such as a transaction that was applied in part.
+   */
+  stateReached(
+    index: number,
+    read: (keys: readonly Key[]) => readonly Result[],
+    listed: Listed,
+  ): void {
+    this.#reservations.stateReached(index, listed);
+    const keys = [...this.#versions.keys()];
+    const results = keys.length === 0 ? [] : read(keys);
+    for (const [at, key] of keys.entries()) {
+      const [version = NEVER_WRITTEN] = this.#versionsIn(key, {
+        calledAfter: index,
+        returnedAt: index,
+      });
+      const result = results[at];
+      check(
+        result !== undefined && isVersion(version, result),
+        'reference model',
+        () => `after ${index}, ${key} is ${describe(result)}; the model has ${describe(version)}`,
+      );
+    }
+  }
+
+  /** Returns the versions that `key` had during `span`, newest first. */
+  #versionsIn(key: Key, { calledAfter, returnedAt }: Span): readonly Version[] {
+    const versions = this.#versions.get(key) ?? [];
+    const found: Version[] = [];
+    for (let at = versions.length - 1; at >= -1; at--) {
+      const version = versions[at] ?? NEVER_WRITTEN;
+      if (version.from <= returnedAt) found.push(version);
+      if (version.from <= calledAfter) break;
+    }
+    return found;
+  }
+}
+
+function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value): void {
+  const list = lists.get(name);
+  if (list === undefined) lists.set(name, [value]);
+  else list.push(value);
+}
+
+function isSameResult(expected: Result, found: Result | undefined): boolean {
+  const { status, value, exists, ttlMs } = expected;
+  return (
+    found?.status === status &&
+    found.value === value &&
+    found.exists === exists &&
+    found.ttlMs === ttlMs
+  );
+}
+
+/** The remaining TTL depends on when the key was read, so only its limits are known. */
+function isVersion({ state, timeMs }: Version, { value, exists, ttlMs }: Result): boolean {
+  if (value !== valueOf(state) || exists !== (state !== undefined)) return false;
+  const remainingMaxMs = expiresAtOf(state) - timeMs;
+  if (ttlMs === undefined) return remainingMaxMs === Infinity;
+  return ttlMs > 0 && ttlMs <= remainingMaxMs && remainingMaxMs < Infinity;
+}
