@@ -9,6 +9,7 @@ import {
   GetRequest,
   Consistency,
   MaintenanceServiceClient,
+  MaintenanceServiceService,
   OutcomeDetail_Outcome,
   type BackupResponse,
   type BatchResult,
@@ -27,6 +28,7 @@ import { OTHER, peer } from '../support/atomic-node.ts';
 import { int64Values, writes, type Write } from '../support/atomic-writes.ts';
 import { LEADER_STATUS } from '../support/leader-status.ts';
 import { SnapshotFolder } from '../support/snapshot-folder.ts';
+import { unaryCall } from '../../proto/grpc/unary-call.ts';
 
 const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
 const ANY = Consistency.CONSISTENCY_UNSPECIFIED;
@@ -344,6 +346,38 @@ describe('example.AtomicService', () => {
 });
 
 describe('atomic.v1.MaintenanceService', () => {
+  it('lists keyspaces with their usage, and deletes one', async () => {
+    const keyspaceLimits = new Map([['shop', 4_096]]);
+    const unused = () => Promise.reject(new Error('unused'));
+    const maintained = {
+      node: { status: () => LEADER_STATUS, readIndex: unused, snapshot: unused },
+      stateMachine: new AtomicStateMachine(),
+      desiredSettings: DEFAULT_SETTINGS,
+      openSnapshot: unused,
+    };
+    await using rig = await AtomicGrpc.start(22_040, maintained, {
+      keyspaceLimits: () => keyspaceLimits,
+    });
+    const { state } = rig.machine;
+    state.setSettings({ ...DEFAULT_SETTINGS, keyspaceLimits });
+    for (const name of ['shop', 'old']) state.keyspaces.open(name)?.counters.set(1n, 1n);
+    const client = new MaintenanceServiceClient(rig.address, credentials.createInsecure());
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => client.close());
+    const { listKeyspaces, deleteKeyspace } = MaintenanceServiceService;
+    const options = { timeoutMs: 30_000 };
+    const list = () => unaryCall(client, listKeyspaces, { group: 'Atomic' }, options);
+    const remove = (keyspace: string) =>
+      unaryCall(client, deleteKeyspace, { group: 'Atomic', keyspace }, options);
+
+    const usage = { keys: 1, reservations: 0, usedBytes: 74 };
+    const shop = { ...usage, name: 'shop', limitBytes: 4_096 };
+    expect(await list()).toEqual({ keyspaces: [{ ...usage, name: 'old', limitBytes: 0 }, shop] });
+    expect(await remove('old')).toEqual({ existed: true });
+    expect(await list()).toEqual({ keyspaces: [shop] });
+    await expect(remove('Old')).rejects.toMatchObject({ code: status.INVALID_ARGUMENT });
+  });
+
   it('returns state hashes and streams the newest snapshot', async () => {
     await using folder = await SnapshotFolder.create();
     const big = Buffer.alloc(600_000, 'x');

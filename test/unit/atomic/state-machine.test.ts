@@ -96,7 +96,7 @@ describe('entries that stop the node', () => {
     ['an unknown operation', Uint8Array.of(99), /index 9 .* operation 99 is unknown/],
     ['an empty entry', new Uint8Array(0), /index 9 .* is empty/],
     ['a corrupt request', Uint8Array.of(2, 8), /index 9 .* corrupt/],
-    ['a corrupt batch', Uint8Array.of(33, 1), /index 9 .* truncated/],
+    ['a corrupt batch', Uint8Array.of(49, 1), /index 9 .* truncated/],
   ])('%s', (_, data, message) => {
     const machine = new AtomicStateMachine();
     applyBatch(machine, 8, [['exchange', 1n, 1n]]);

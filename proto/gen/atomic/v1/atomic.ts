@@ -6153,9 +6153,9 @@ export const MaintenanceServiceService = {
     responseDeserialize: (value: Buffer): ListKeyspacesResponse => ListKeyspacesResponse.decode(value),
   },
   /**
-   * Deletes the keys, reservations, request IDs and sessions of a keyspace. Only the leader serves
-   * it; another member fails with UNAVAILABLE and the `raft-error` EPERM. The next write of one of
-   * its users creates the keyspace again.
+   * Deletes the keys, reservations and sessions of a keyspace. It stays listed until its request IDs
+   * have expired, and the next write of one of its users creates it again. A member that is not the
+   * leader fails with FAILED_PRECONDITION.
    */
   deleteKeyspace: {
     path: "/atomic.v1.MaintenanceService/DeleteKeyspace" as const,
@@ -6189,9 +6189,9 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    */
   listKeyspaces: handleUnaryCall<ListKeyspacesRequest, ListKeyspacesResponse>;
   /**
-   * Deletes the keys, reservations, request IDs and sessions of a keyspace. Only the leader serves
-   * it; another member fails with UNAVAILABLE and the `raft-error` EPERM. The next write of one of
-   * its users creates the keyspace again.
+   * Deletes the keys, reservations and sessions of a keyspace. It stays listed until its request IDs
+   * have expired, and the next write of one of its users creates it again. A member that is not the
+   * leader fails with FAILED_PRECONDITION.
    */
   deleteKeyspace: handleUnaryCall<DeleteKeyspaceRequest, DeleteKeyspaceResponse>;
 }
@@ -6262,9 +6262,9 @@ export interface MaintenanceServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListKeyspacesResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Deletes the keys, reservations, request IDs and sessions of a keyspace. Only the leader serves
-   * it; another member fails with UNAVAILABLE and the `raft-error` EPERM. The next write of one of
-   * its users creates the keyspace again.
+   * Deletes the keys, reservations and sessions of a keyspace. It stays listed until its request IDs
+   * have expired, and the next write of one of its users creates it again. A member that is not the
+   * leader fails with FAILED_PRECONDITION.
    */
   deleteKeyspace(
     request: DeleteKeyspaceRequest,
