@@ -365,7 +365,7 @@ describe('atomic.v1.MaintenanceService', () => {
     using cleanup = new DisposableStack();
     cleanup.defer(() => client.close());
     const { listKeyspaces, deleteKeyspace } = MaintenanceServiceService;
-    const options = { timeoutMs: 30_000 };
+    const options = { metadata: new Metadata(), timeoutMs: 30_000 };
     const list = () => unaryCall(client, listKeyspaces, { group: 'Atomic' }, options);
     const remove = (keyspace: string) =>
       unaryCall(client, deleteKeyspace, { group: 'Atomic', keyspace }, options);

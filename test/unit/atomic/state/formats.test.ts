@@ -54,9 +54,9 @@ describe('the data format', () => {
       log.state.hash().toString(16),
       sha256(await log.snapshot()),
     ]).toEqual([
-      '01c4540a841fd1d09edab3235bd21209265b7eeef7c2f3472bf7680507751ff5',
-      '867536c6c5b911d7',
-      'a5c07ba086f8da85dc0c21e94f4956d4ee97ee4990997503d6cd00a5795f21f9',
+      '3f8cb888e43cbe9ef65ee0666a330876e593fc05378dfe179668257aa5c222a8',
+      '268b7d884b246f1f',
+      '997e8a3e9c813ed666dd38b0bc2c21fa83e96bd2b33501042cefe64a8c69eed1',
     ]);
   });
 

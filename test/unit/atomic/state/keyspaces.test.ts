@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { Readable } from 'node:stream';
 import type { RowOperation } from '../../../../proto/counters/operation.ts';
 import {
   DONE,
@@ -23,7 +24,6 @@ import { KeyVersions } from '../../../../server/atomic/state/key-versions.ts';
 import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/quota.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
 import type { Settings } from '../../../../server/atomic/state/settings.ts';
-import { Readable } from 'node:stream';
 import { StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
 
 const KIB = 1_024;
@@ -88,7 +88,7 @@ class Group extends StateLog {
     return sessions.freeze().some(({ id }) => id === sessionId);
   }
 
-  names(): string[] {
+  existing(): string[] {
     return this.state.keyspaces.all.map(({ name }) => name);
   }
 }
@@ -104,7 +104,7 @@ describe('keyspaces', () => {
     group.status('a', settle('job'));
     expect(['a', 'b', 'c'].map((name) => group.value(name, 'k'))).toEqual([10n, 21n, undefined]);
     expect(group.write([{ type: 'count', key: 0n }], { keyspace: 'a' })[0]?.value).toBe(1n);
-    expect(group.names()).toEqual(['a', 'b']);
+    expect(group.existing()).toEqual(['a', 'b']);
   });
 
   it("cannot use or close each other's sessions", () => {
@@ -341,7 +341,7 @@ describe('deleting a keyspace', () => {
     group.nowMs = 1_000;
     group.tick();
     expect(group.status('shop', [increment('k')], { writeId })).toBe(SESSION_UNKNOWN);
-    expect(group.names()).toEqual(['other']);
+    expect(group.existing()).toEqual(['other']);
   });
 
   it('does not affect a snapshot that is being saved', async () => {
