@@ -6,15 +6,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
+import { status } from '@grpc/grpc-js';
 import { Redis } from 'ioredis';
+import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
+import { hashPassword } from '../../proto/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
+import { GrpcCaller } from '../support/grpc-caller.ts';
+import { writeUsersFile } from '../support/users.ts';
 
 const FIRST_PORT = 21_300;
 const PASSWORD = ' ä b ';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-resp-'));
-const passwordFile = join(folder, 'password');
+const usersFile = join(folder, 'users.json');
 const authority = await TestAuthority.create('trusted');
 const ca = authority.cert;
 const certify = async (name: string, by = authority) => ({
@@ -23,7 +28,8 @@ const certify = async (name: string, by = authority) => ({
 });
 const app = await certify('app.test');
 writeTlsFolder(join(folder, 'tls'), await certify('server.test'));
-writeFileSync(passwordFile, `${PASSWORD}\n`);
+writeFileSync(join(folder, 'secret'), 'the secret of this group');
+await writeUsersFile(usersFile, [{ name: 'default', password: PASSWORD }]);
 
 const cluster = new ClusterProcess({
   size: 1,
@@ -33,7 +39,7 @@ const cluster = new ClusterProcess({
     `--tls_path=${join(folder, 'tls')}`,
     '--tls_peer_names=server.test',
     '--tls_client_names=app.test',
-    `--resp_password_file=${passwordFile}`,
+    `--users_file=${usersFile}`,
   ],
 });
 const clients: Redis[] = [];
@@ -100,7 +106,8 @@ describe('the RESP port with TLS and a password', () => {
   it('reloads the passwords and the certificate, and logs no password', async () => {
     const next = await TestAuthority.create('next');
     writeTlsFolder(join(folder, 'tls'), { ...(await certify('server.test')), ca: ca + next.cert });
-    writeFileSync(passwordFile, `newer\r\n${PASSWORD}`);
+    const passwordHashes = await Promise.all(['newer', PASSWORD].map(hashPassword));
+    await writeUsersFile(usersFile, [{ name: 'default', passwordHashes }, { name: 'shop' }]);
     const renewed = await certify('app.test', next);
     await cluster.until('both are accepted', async () => {
       return (await exchange(`AUTH newer\r\n${login}`, renewed)) === '+OK\r\n+OK\r\n';
@@ -111,31 +118,61 @@ describe('the RESP port with TLS and a password', () => {
   it('also accepts plaintext with --tls_mode=prefer', async () => {
     const server = cluster.server(0);
     await cluster.kill(server);
-    cluster.restart(server, ['--tls_mode=prefer']);
+    cluster.restart(server, ['--tls_mode=prefer', `--auth_secret_file=${join(folder, 'secret')}`]);
     await cluster.serving(server);
     expect(await exchange(`GET c\r\n${login}INCR c\r\n`)).toMatch(/^-NOAUTH.*\r\n\+OK\r\n:1\r\n$/);
     expect(await exchange(`${login}INCR c\r\n`, app)).toBe('+OK\r\n:2\r\n');
   });
 });
 
+describe('both ports without --tls_client_names', () => {
+  beforeAll(async () => {
+    const server = cluster.server(0);
+    await cluster.kill(server);
+    cluster.restart(server, ['--tls_client_names=']);
+    await cluster.serving(server);
+  });
+
+  /** Returns the name of the status of a call that needs a keyspace. */
+  async function list(tls: { readonly ca: string }, headers: object = {}) {
+    using caller = new GrpcCaller({ port: FIRST_PORT, tls });
+    const { code } = await caller.call(AtomicServiceService.list.path, new Uint8Array(), headers);
+    return status[code];
+  }
+
+  it('accept a password without a certificate, but no certificate of another CA', async () => {
+    expect(await exchange(`GET d\r\n${login}INCR d\r\n`, { ca })).toMatch(
+      /^-NOAUTH.*\r\n\+OK\r\n:1\r\n$/,
+    );
+    expect(await list({ ca }, { authorization: 'Bearer newer' })).toBe('OK');
+    expect(await list({ ca })).toBe('UNAUTHENTICATED');
+    const foreign = await certify('shop', await TestAuthority.create('foreign'));
+    expect(await exchange(`${login}INCR d\r\n`, foreign)).toBe('');
+  });
+
+  it('identify a user by its certificate, which RESET returns to', async () => {
+    const shop = await certify('shop');
+    const replies = await exchange(`INCRBY e 7\r\n${login}INCR e\r\nRESET\r\nINCR e\r\n`, shop);
+    expect(replies).toBe(':7\r\n+OK\r\n:1\r\n+RESET\r\n:8\r\n');
+    expect(await list(shop, { 'atomicraft-keyspace': 'shop' })).toBe('OK');
+  });
+
+  it('grant no keyspace to a certificate that names no user', async () => {
+    expect(await exchange('GET e\r\n', app)).toMatch(/^-NOAUTH/);
+    expect(await list(app)).toBe('UNAUTHENTICATED');
+  });
+});
+
 describe('a server with an unusable RESP setting', () => {
-  const start = (...flags: string[]) =>
+  const start = () =>
     runProgram('server/main.ts', [
       `--port=${FIRST_PORT + 10}`,
       `--data_path=${join(folder, 'data')}`,
       `--resp_port=${cluster.server(0).respPort}`,
-      ...flags,
     ]);
 
   it('exits with 69 if the port is in use', async () => {
     const stderr = expect.stringMatching(/the port is in use.*--resp_port/);
     expect(await start()).toMatchObject({ code: 69, stderr });
-  });
-
-  it('exits with 64 if the password file is blank', async () => {
-    writeFileSync(join(folder, 'blank'), ' \n');
-    const stderr = expect.stringMatching(/--resp_password_file: .*it is empty; provide/);
-    const end = await start(`--resp_password_file=${join(folder, 'blank')}`);
-    expect(end).toMatchObject({ code: 64, stderr });
   });
 });

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -16,7 +15,9 @@ import { CliServiceService as Cli } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService as Raft } from '../../proto/gen/raft/v1/raft.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
-import { grpcFrame, openHttp2 } from '../support/greedy-callers.ts';
+import { grpcFrame } from '../support/greedy-callers.ts';
+import { GrpcCaller } from '../support/grpc-caller.ts';
+import { writeUsersFile } from '../support/users.ts';
 
 const PORT = 22_835;
 const SECRET = 'the secret of this group';
@@ -40,47 +41,17 @@ const cluster: ClusterProcess = new ClusterProcess({
     '--tls_client_names=app.test',
     `--tls_path=${join(cluster.folder, 'tls')}`,
     `--auth_secret_file=${join(cluster.folder, 'secret')}`,
-    `--resp_password_file=${join(cluster.folder, 'secret')}`,
+    `--users_file=${join(cluster.folder, 'users.json')}`,
   ],
 });
 
 beforeAll(async () => {
   writeTlsFolder(join(cluster.folder, 'tls'), await certify('server.test'));
   writeFileSync(join(cluster.folder, 'secret'), SECRET);
+  await writeUsersFile(join(cluster.folder, 'users.json'), [], true);
   await cluster.start();
 });
 afterAll(() => cluster.stop());
-
-/** One HTTP/2 connection. */
-class Caller implements Disposable {
-  readonly session: ClientHttp2Session;
-
-  constructor(...how: Parameters<typeof openHttp2> | []) {
-    this.session = how.length === 0 ? openHttp2({ port: PORT }) : openHttp2(...how);
-  }
-
-  begin(path: string, headers: object = {}): ClientHttp2Stream {
-    const usual = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
-    return this.session.request({ ...usual, ...headers }).on('error', () => undefined);
-  }
-
-  /** Resolves with the status of a call. Without `message`, the call sends only its headers. */
-  async call(path: string, message?: Uint8Array, headers: object = {}) {
-    const stream = this.begin(path, headers).resume();
-    if (message !== undefined) stream.end(grpcFrame(message));
-    const ending: IncomingHttpHeaders = {};
-    for (const event of ['response', 'trailers']) {
-      stream.on(event, (received: IncomingHttpHeaders) => Object.assign(ending, received));
-    }
-    await once(stream, 'end');
-    const details = decodeURI(String(ending['grpc-message']));
-    return { code: Number(ending['grpc-status']), details };
-  }
-
-  [Symbol.dispose](): void {
-    this.session.destroy();
-  }
-}
 
 /** Waits until the log has at least `count` lines with the message and the text, and returns them. */
 async function logged(message: string, containing: string, count = 1): Promise<unknown[]> {
@@ -95,7 +66,7 @@ async function logged(message: string, containing: string, count = 1): Promise<u
 
 describe('an error that quotes its input', () => {
   it.each([Cli.getLeader, Cli.listPeers])('can cut a surrogate pair in $path', async (method) => {
-    using caller = new Caller();
+    using caller = new GrpcCaller({ port: PORT });
     const request = method.requestSerialize({ groupId, peerId: `${'a'.repeat(99)}😀` });
     expect(await caller.call(method.path, request)).toMatchObject({
       code: status.INVALID_ARGUMENT,
@@ -104,7 +75,7 @@ describe('an error that quotes its input', () => {
   });
 
   it('is short enough for any client', async () => {
-    using caller = new Caller();
+    using caller = new GrpcCaller({ port: PORT });
     const request = Cli.getLeader.requestSerialize({ groupId: '😀'.repeat(4_000) });
     const { code, details } = await caller.call(Cli.getLeader.path, request);
     expect(code).toBe(status.NOT_FOUND);
@@ -119,14 +90,14 @@ describe('a caller without the secret', () => {
     .concat(Counters.listReservations.path);
 
   it('is denied every method of administrators and peers before it sends a message', async () => {
-    using caller = new Caller();
+    using caller = new GrpcCaller({ port: PORT });
     for (const path of restricted) {
       expect([path, (await caller.call(path)).code]).toEqual([path, status.PERMISSION_DENIED]);
     }
   });
 
   it('is logged at a limited rate', async () => {
-    using caller = new Caller({ port: PORT, tls: await certify('mallory.test') });
+    using caller = new GrpcCaller({ port: PORT, tls: await certify('mallory.test') });
     for (let count = 0; count < 200; count++) await caller.call(Raft.streamFrames.path);
     await cluster.until('the denial is logged', async () => {
       await caller.call(Raft.streamFrames.path);
@@ -141,17 +112,17 @@ describe('a caller without the secret', () => {
     using callers = new DisposableStack();
     for (let count = 0; count < 40; count++) {
       await callers
-        .use(new Caller())
+        .use(new GrpcCaller({ port: PORT }))
         .call(Raft.streamFrames.path)
         .catch(() => undefined);
     }
-    using admin = new Caller();
+    using admin = new GrpcCaller({ port: PORT });
     const request = Cli.getReplica.requestSerialize({ groupId, peerId: '', verify: false });
     expect(await admin.call(Cli.getReplica.path, request, WITH_SECRET)).toMatchObject({ code: 0 });
   });
 
   it('loses its connection after a few guesses', async () => {
-    using caller = new Caller();
+    using caller = new GrpcCaller({ port: PORT });
     const guess = (secret: string) =>
       caller.call(Cli.snapshot.path, undefined, { 'atomic-auth': secret });
     const closed = once(caller.session, 'close');
@@ -182,7 +153,7 @@ describe('a Redis client without the password', () => {
 
 describe('the audit log', () => {
   it('has a line for every administrative call, however many there are', async () => {
-    using admin = new Caller({ port: PORT, tls: ada });
+    using admin = new GrpcCaller({ port: PORT, tls: ada });
     const readonly = Cli.setReadonly.requestSerialize({ groupId, peerId: '', readonly: false });
     for (let count = 0; count < 50; count++)
       await admin.call(Cli.setReadonly.path, readonly, WITH_SECRET);
@@ -209,14 +180,14 @@ describe('the audit log', () => {
   });
 
   it('has the result of a call whose response is never read', async () => {
-    using admin = new Caller({ port: PORT, tls: ada }, { initialWindowSize: 0 });
+    using admin = new GrpcCaller({ port: PORT, tls: ada }, { initialWindowSize: 0 });
     const request = Cli.getReplica.requestSerialize({ groupId, peerId: '', verify: true });
     admin.begin(Cli.getReplica.path, WITH_SECRET).end(grpcFrame(request));
     expect(await logged('administrative call', 'verify\\":true')).toMatchObject([{ result: 'OK' }]);
   });
 
   it('combines repeated status queries', async () => {
-    using admin = new Caller({ port: PORT, tls: ada });
+    using admin = new GrpcCaller({ port: PORT, tls: ada });
     const request = Cli.getStatus.requestSerialize({ groupId, peerId: '', linearizable: false });
     for (let count = 0; count < 5; count++)
       await admin.call(Cli.getStatus.path, request, WITH_SECRET);
@@ -234,10 +205,10 @@ describe('backups that are not read', () => {
     );
     await client.close();
     const request = Maintenance.backup.requestSerialize({ group: groupId, allowStale: false });
-    using other = new Caller();
+    using other = new GrpcCaller({ port: PORT });
     const backUp = () => other.call(Maintenance.backup.path, request, WITH_SECRET);
     {
-      using stalled = new Caller({ port: PORT }, { initialWindowSize: 0 });
+      using stalled = new GrpcCaller({ port: PORT }, { initialWindowSize: 0 });
       for (let count = 0; count < 2; count++) {
         await once(
           stalled.begin(Maintenance.backup.path, WITH_SECRET).end(grpcFrame(request)),
@@ -257,7 +228,7 @@ describe('the list of reservations', () => {
     ['app.test', status.PERMISSION_DENIED],
   ])('ends for %s, who has the secret, with the status %d', async (name, code) => {
     await cluster.leader();
-    using caller = new Caller({ port: PORT, tls: await certify(name) });
+    using caller = new GrpcCaller({ port: PORT, tls: await certify(name) });
     const { path } = Counters.listReservations;
     expect(await caller.call(path, new Uint8Array(), WITH_SECRET)).toMatchObject({ code });
   });

@@ -125,10 +125,10 @@ describe('the RESP port', () => {
     const valid = await client();
     valid.socket.write('AUTH pw\r\n');
     await clock.advance(300, 100);
-    expect([stats.wrongPasswords, valid.received]).toEqual([24, '']);
-    await clock.advance(3_000, 100);
-    await until(() => valid.received === '+OK\r\n');
-    expect(stats.wrongPasswords).toBe(26);
+    await until(() => stats.wrongPasswords > 21);
+    expect(valid.received).toBe('');
+    while (valid.received === '') await Promise.all([clock.advance(100, 100), pause(2)]);
+    expect([stats.wrongPasswords, valid.received]).toEqual([30, '+OK\r\n']);
   });
 
   it('leaves descriptors free, and closes the newest connections if there are fewer', async () => {

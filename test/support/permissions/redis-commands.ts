@@ -1,0 +1,97 @@
+// The class of every Redis command. It is written by hand, independently of the server's table.
+import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
+import { KEY, RESERVATION, SCRIPT, VALUE } from './victim.ts';
+
+/** Each request is valid, and aims at the victim's data if the command can. */
+export type ClassifiedCommand = { readonly name: string; readonly request: readonly string[] } & (
+  | { readonly class: 'write' | 'connection' | 'login' }
+  /** `absent` matches the reply in an empty keyspace, and not the reply in the victim's. */
+  | { readonly class: 'read'; readonly absent: RegExp }
+);
+
+const NIL = /^\$-1\r\n$/;
+const ZERO = /^:0\r\n$/;
+const NO_TTL = /^:-2\r\n$/;
+const NO_SCRIPT = /^-NOSCRIPT/;
+const DIGEST = digestOf(SCRIPT);
+const LATER_S = 4_000_000_000;
+
+const WRITES = [
+  `incr ${KEY}`,
+  `decr ${KEY}`,
+  `incrby ${KEY} 2`,
+  `decrby ${KEY} 2`,
+  `increx ${KEY}`,
+  `cl.throttle ${KEY} 1 1 1`,
+  `atomic.reserve ${RESERVATION} 1000 KEEP ${KEY} 1 1000000`,
+  `atomic.settle ${RESERVATION} 1`,
+  `atomic.extend ${RESERVATION} 1`,
+  `set ${KEY} 1`,
+  `setex ${KEY} 9 1`,
+  `psetex ${KEY} 9000 1`,
+  'setnx new 1',
+  `getset ${KEY} 1`,
+  `mset ${KEY} 1`,
+  'msetnx new 1',
+  `getdel ${KEY}`,
+  `del ${KEY}`,
+  `unlink ${KEY}`,
+  `delifeq ${KEY} ${VALUE}`,
+  `rename ${KEY} new`,
+  `renamenx ${KEY} new`,
+  `expire ${KEY} 0`,
+  `pexpire ${KEY} 0`,
+  `expireat ${KEY} ${LATER_S}`,
+  `pexpireat ${KEY} ${LATER_S}000`,
+  `persist ${KEY}`,
+  `getex ${KEY} PERSIST`,
+  'script|flush',
+];
+
+const READS: readonly (readonly [string | readonly string[], RegExp])[] = [
+  [`get ${KEY}`, NIL],
+  [`type ${KEY}`, /^\+none/],
+  [`strlen ${KEY}`, ZERO],
+  [`memory|usage ${KEY}`, NIL],
+  [`mget ${KEY}`, /^\*1\r\n\$-1\r\n$/],
+  [`exists ${KEY}`, ZERO],
+  ['dbsize', ZERO],
+  [`ttl ${KEY}`, NO_TTL],
+  [`pttl ${KEY}`, NO_TTL],
+  [`expiretime ${KEY}`, NO_TTL],
+  [`pexpiretime ${KEY}`, NO_TTL],
+  ['scan 0 COUNT 1000', /^\*2\r\n\$1\r\n0\r\n\*0\r\n$/],
+  ['info keyspace', /# Keyspace\r\n\r\n$/],
+  [['eval', SCRIPT, '0'], NIL],
+  [['eval_ro', SCRIPT, '0'], NIL],
+  [`evalsha ${DIGEST} 0`, NO_SCRIPT],
+  [`evalsha_ro ${DIGEST} 0`, NO_SCRIPT],
+  [`script|exists ${DIGEST}`, /^\*1\r\n:0\r\n$/],
+];
+
+/** They need an identity, but return no data. */
+const CONNECTION = [
+  ...['multi', 'exec', 'discard', `watch ${KEY}`, 'unwatch', 'ping', 'echo a', 'select 0', 'time'],
+  ...['script|load return(1)', 'script|kill', 'script|help', 'hello 2', 'readonly', 'readwrite'],
+  ...['client|help', 'client|id', 'client|getname', 'client|setname a', 'client|setinfo lib-ver 1'],
+  ...['wait 0 0', 'waitaof 0 0 0', 'command', 'command|count', 'command|list', 'command|info get'],
+  ...['command|docs', 'command|getkeys get a'],
+];
+
+/** They need no identity. */
+const LOGIN = ['auth other other-password', 'quit', 'reset'];
+
+/** These only have subcommands. */
+export const PARENT_COMMANDS = ['client', 'memory', 'script'];
+
+export const REDIS_COMMANDS: readonly ClassifiedCommand[] = [
+  ...WRITES.map((text) => ({ ...parse(text), class: 'write' as const })),
+  ...READS.map(([text, absent]) => ({ ...parse(text), class: 'read' as const, absent })),
+  ...CONNECTION.map((text) => ({ ...parse(text), class: 'connection' as const })),
+  ...LOGIN.map((text) => ({ ...parse(text), class: 'login' as const })),
+];
+
+function parse(text: string | readonly string[]): Pick<ClassifiedCommand, 'name' | 'request'> {
+  const [name = '', ...rest] = typeof text === 'string' ? text.split(' ') : text;
+  return { name, request: [...name.split('|'), ...rest] };
+}

@@ -1,0 +1,16 @@
+// The data that the callers of the permission test try to read and to change.
+
+export const KEY = 'victim';
+/** braft's service has only numeric keys. */
+export const ID = 7n;
+export const VALUE = 424_242n;
+export const RESERVATION = 'held';
+export const SCRIPT = `return redis.call('GET', '${KEY}')`;
+
+/** The Redis commands that create the data. */
+export const SEED: readonly (readonly string[])[] = [
+  ['SET', KEY, String(VALUE), 'EX', '100000'],
+  ['SET', String(ID), String(VALUE)],
+  ['ATOMIC.RESERVE', RESERVATION, '100000000', 'RELEASE', 'stock', '5', '10'],
+  ['SCRIPT', 'LOAD', SCRIPT],
+];
