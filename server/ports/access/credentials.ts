@@ -1,10 +1,21 @@
 import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
-import { DEFAULT_USER } from '../../../proto/security/users-file.ts';
+import { DEFAULT_USER, PASSWORD_BYTES_MAX } from '../../../proto/security/users-file.ts';
 
 /** Byte strings, as a caller has sent them. Never log either: a mistake can swap them. */
 export type Credentials = { readonly user: string; readonly password: string };
 
 const AUTHORIZATION = /^(basic|bearer) +(.*)$/is;
+
+/**
+ * Returns a small copy that is right exactly if the credentials are. The originals may be long, or
+ * slices that keep a caller's whole input in memory.
+ */
+export function boundedCopyOf({ user, password }: Credentials): Credentials {
+  return structuredClone({
+    user: checkKeyspaceName(user) === undefined ? user : '',
+    password: password.slice(0, PASSWORD_BYTES_MAX + 1),
+  });
+}
 
 /** Parses `user:password`. Text that does not start with a name and a colon is a bare password. */
 export function credentialsOfToken(token: string): Credentials {

@@ -51,8 +51,7 @@ export class Passwords {
       const matches = await verifyPassword(password, hash ?? decoyHash(1));
       // The file may have changed meanwhile.
       if (!matches || hash === undefined || !this.#hasHash(user, hash)) continue;
-      // The name is a slice that would keep the caller's whole input in memory.
-      this.#verified.set(this.digestOf(credentials), { user: structuredClone(user), hash });
+      this.#verified.set(this.digestOf(credentials), { user, hash });
       return;
     }
     await verifyPassword(password, decoyHash(remainingIterations + 1));

@@ -1,8 +1,8 @@
-import { DEFAULT_KEYSPACE, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { User, UsersFile } from '../../../proto/security/users-file.ts';
 import type { Clock } from '../../raft/clock/clock.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
-import type { Credentials } from './credentials.ts';
+import { boundedCopyOf, type Credentials } from './credentials.ts';
 import { HashingQueue } from './hashing-queue.ts';
 import { Identity, type Grant } from './identity.ts';
 import { PasswordThrottle } from './password-throttle.ts';
@@ -79,10 +79,10 @@ export class Users {
    * Checks credentials from the address `host`. It may call `listener` synchronously. Even a known
    * password waits at the throttle, or a prompt response would confirm a guess at any rate.
    */
-  logIn(credentials: Credentials, host: string, listener: LoginListener): PendingLogin {
+  logIn(sent: Credentials, host: string, listener: LoginListener): PendingLogin {
+    const credentials = boundedCopyOf(sent);
     const digest = this.digestOf(credentials);
-    const isName = checkKeyspaceName(credentials.user) === undefined;
-    const source = structuredClone(`${host} ${isName ? credentials.user : ''}`);
+    const source = `${host} ${credentials.user}`;
     let state: 'throttled' | 'checking' | 'cancelled' = 'throttled';
     let mayRetry = true;
     const check = async (): Promise<boolean> => {

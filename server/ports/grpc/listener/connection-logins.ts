@@ -5,7 +5,7 @@ import type { PendingLogin, Users } from '../../access/users.ts';
 /** A connection is closed after this many wrong passwords and secrets. */
 const WRONG_MAX = 5;
 /** A proxy may send the credentials of several users on one connection. */
-const PENDING_MAX = 16;
+const PENDING_MAX = 8;
 
 type Waiter = (identity: Identity | undefined) => void;
 type Pending = { readonly waiters: Set<Waiter>; login?: PendingLogin };
