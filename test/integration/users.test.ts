@@ -116,9 +116,9 @@ describe('a password', () => {
     );
     const values = await Promise.all(Array.from({ length: 50 }, () => add(caller, 'b', headers)));
     expect(new Set(values)).toEqual(new Set(Array.from({ length: 50 }, (_, at) => BigInt(at + 1))));
-    expect(api.SessionResponse.decode((await streamed).response).results[0]?.statuses).toHaveLength(
-      500,
-    );
+    const { response, ...ending } = await streamed;
+    expect(ending).toEqual({ code: status.OK, details: 'OK' });
+    expect(api.SessionResponse.decode(response).results[0]?.statuses).toHaveLength(500);
   });
 
   it('that is wrong changes no identity, closes a gRPC connection in the end, and is not logged', async () => {

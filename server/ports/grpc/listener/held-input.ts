@@ -32,7 +32,11 @@ export class HeldInput {
     this.#call.isReceiving = false;
     this.#call.release(this.#bytes);
     const chunks = this.#chunks.splice(0);
-    if (dispatch()) for (const chunk of chunks) stream.push(chunk);
+    if (dispatch()) {
+      // The stream itself holds what arrived before the call started. Reading passes it to the reader.
+      while (stream.readableLength > 0) stream.read();
+      for (const chunk of chunks) stream.push(chunk);
+    }
     if (!this.#hasEnded) return;
     stream.push(null);
     // A stream is destroyed only after its end has been read.
