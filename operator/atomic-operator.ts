@@ -9,7 +9,7 @@ import { clusterKeyOfBackup } from './backup/backup-object.ts';
 import { BackupReconciler } from './backup/backup-reconciler.ts';
 import { ClusterMetrics } from './reconciler/cluster-metrics.ts';
 import { ClusterStores, clusterKeyOf, clusterKeyOfRecovery } from './reconciler/cluster-stores.ts';
-import { ClusterReconciler } from './reconciler/reconcile.ts';
+import { ClusterReconciler, type ReconcilerOptions } from './reconciler/reconcile.ts';
 import { connectReplica, type ConnectReplica } from './observation/replicas.ts';
 import { ApiClient, type KubernetesApi } from './controller/api-client.ts';
 import { systemClock, type Clock } from './controller/clock.ts';
@@ -82,7 +82,7 @@ export async function runOperator(
 }
 
 /** The operator's external dependencies, which tests replace. */
-export type OperatorDependencies = {
+export type OperatorDependencies = Pick<ReconcilerOptions, 'hashPassword'> & {
   readonly api: KubernetesApi;
   readonly clock: Clock;
   readonly connect: ConnectReplica;

@@ -6,7 +6,7 @@ import {
   approvalsGuard,
   approverRole,
   deletionsGuard,
-  replicasGuards,
+  installationGuards,
   type Guard,
   type GuardObject,
 } from '../operator/api/guard-policy.ts';
@@ -70,7 +70,7 @@ function plainGuards(): string {
   const guards = [
     approvalsGuard(),
     deletionsGuard(),
-    ...replicasGuards({
+    ...installationGuards({
       prefix: 'atomicraft-system-atomic-operator',
       operator: 'system:serviceaccount:atomicraft-system:atomic-operator',
     }),
@@ -79,14 +79,14 @@ function plainGuards(): string {
   return `${NOTICE}${GUARDS_NOTICE}${yaml([...objects, approverRole()])}`;
 }
 
-const GUARDS_NOTICE = `# deploy/operator.yaml includes these policies. The replica policies apply to that operator only.
-# To render them for another installation:
+const GUARDS_NOTICE = `# deploy/operator.yaml includes these policies. Those for replicas and Secrets apply to that operator
+# only. To render them for another installation:
 # helm template NAME helm/atomic-operator -n NAMESPACE --set watchNamespace=WATCHED_NAMESPACE \\
 #   --set guardPolicies.enabled=true --show-only templates/guard-policies.yaml
 `;
 
 function chartGuards(): string {
-  const limited = replicasGuards({
+  const limited = installationGuards({
     prefix: '{{ .Release.Namespace }}-{{ .Release.Name }}',
     operator: 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}',
   });

@@ -10,6 +10,7 @@ import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
+import { LIMIT_SUM_RULE, usersSchema, usersStatusSchema } from './users.ts';
 import { REPLICAS_MAX } from './voters.ts';
 import { rule } from './validation-rule.ts';
 
@@ -230,32 +231,12 @@ const tlsSchema = z
 
 const respSchema = z
   .object({
-    enabled: flag(false, 'Serve Redis clients on port 6379 of the client and leader Services.'),
-    passwordSecret: z
-      .object({
-        name: z
-          .string()
-          .max(253)
-          .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/)
-          .meta({ description: 'Name of a Secret in this namespace.' }),
-        key: z
-          .string()
-          .max(253)
-          .regex(/^[-._A-Za-z0-9]+$/)
-          .default('password')
-          .meta({ description: 'Key of the password in the Secret.' }),
-      })
-      .optional()
-      .meta({
-        description:
-          'The password that Redis clients must send; it does not protect the gRPC port. Changing ' +
-          "the Secret's content needs no restart. Ignored unless enabled is set. Default: none.",
-      }),
+    enabled: flag(true, 'Serve Redis clients on port 6379 of the client and leader Services.'),
   })
   .meta({
     description:
-      'The Redis protocol (RESP) port, to which tls and networkPolicy apply as to the gRPC port. ' +
-      'Changing these settings causes a rolling restart.',
+      'The Redis protocol (RESP) port, to which users, tls and networkPolicy apply as to the gRPC ' +
+      'port. Changing these settings causes a rolling restart.',
   });
 
 const podSchema = z
@@ -410,6 +391,12 @@ export const atomicClusterSpecSchema = z
       })
       .optional()
       .meta({ description: 'The service account that the operator creates for the pods.' }),
+    users: usersSchema,
+    allowAnonymous: flag(
+      false,
+      "Let callers without credentials, such as braft's clients, read and write the keyspace " +
+        'default. Changing it restarts no pod.',
+    ),
     tls: tlsSchema,
     resp: respSchema.prefault({}),
     service: z
@@ -472,6 +459,7 @@ export const atomicClusterSpecSchema = z
           'change or remove image.digest too',
       ),
       BOOTSTRAP_RULE,
+      LIMIT_SUM_RULE,
     ],
   });
 
@@ -657,6 +645,7 @@ export const atomicClusterStatusSchema = z
         'The last evidence that the group lost committed entries. Until it is accepted or a ' +
         'recovery starts a new lineage, the operator keeps all disks and the watermark.',
     }),
+    users: usersStatusSchema.optional(),
     backup: backupSummarySchema.optional(),
     restore: restoreStatusSchema.optional(),
     lastGoodRevision: z

@@ -75,8 +75,7 @@ export const CONDITIONS = {
     reasons: {
       Progressing: 'Reconciliation is not blocked.',
       SpecInvalid:
-        'The operator rejects a field or the Secret that it refers to. The message names the ' +
-        'field; the pods keep their template.',
+        'The operator rejects a field, which the message names; the pods keep their template.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       CopiedVolumes:
@@ -230,6 +229,21 @@ export const CONDITIONS = {
       Switching: 'Some members do not use TLS yet, so the others accept both TLS and plaintext.',
       Renewing: 'Some members still present a different certificate from the one in the Secret.',
       Unknown: 'The operator has not checked the certificates yet.',
+    },
+  },
+  UsersReady: {
+    meaning:
+      "Every member has the users and passwords of the spec, and the users' Secrets are up to " +
+      'date. This condition does not affect Ready.',
+    reasons: {
+      Applied: 'The message gives the revision of the users file that all members report.',
+      Propagating:
+        'Some members do not respond or have not loaded the change; the kubelet takes up to two ' +
+        "minutes to deliver it. The users' Secrets keep their passwords until then.",
+      SecretUnusable:
+        'A Secret of a user is missing, invalid, unreadable or has another owner; status.users ' +
+        'gives the cause. That user keeps its passwords, and the others are not affected.',
+      Unknown: 'The operator is paused, or could not write the Secrets that all users share.',
     },
   },
   Monitored: {

@@ -1,4 +1,4 @@
-import { LABELS, OPERATOR } from './names.ts';
+import { LABELS, OPERATOR, USERS_SECRET_TYPE } from './names.ts';
 import {
   APPROVE_VERB,
   ATOMIC_CLUSTER_RECOVERY,
@@ -132,20 +132,49 @@ export function deletionsGuard(): Guard {
   });
 }
 
+/** Identifies one installation of the operator. */
+type Installation = {
+  /** Prefix of the policy names. */
+  readonly prefix: string;
+  /** The user name of the operator. */
+  readonly operator: string;
+};
+
+/** Returns the policies that refer to the user of one installation. */
+export function installationGuards(installation: Installation): readonly Guard[] {
+  return [...replicasGuards(installation), secretsGuard(installation)];
+}
+
+/**
+ * Returns the policy that confines the operator's updates and deletions of Secrets to its own type,
+ * which RBAC cannot express. Labels would not do, because an update can set them.
+ */
+function secretsGuard({ prefix, operator }: Installation): Guard {
+  return guardOf(`${prefix}-secrets`, {
+    failurePolicy: 'Fail',
+    matchConstraints: {
+      ...MATCH_DEFAULTS,
+      resourceRules: [ruleOf('', 'secrets', ['UPDATE', 'DELETE'])],
+    },
+    matchConditions: [
+      { name: 'is-the-operator', expression: `request.userInfo.username == '${operator}'` },
+    ],
+    validations: [
+      {
+        expression: `oldObject.type == '${USERS_SECRET_TYPE}'`,
+        message: `the operator may update and delete only Secrets of the type ${USERS_SECRET_TYPE}`,
+        reason: 'Forbidden',
+      },
+    ],
+  });
+}
+
 /**
  * Returns the policies that let only the operator change the replica count of its StatefulSets,
  * because a member that is merely stopped still counts towards the quorum. They fail open: they
  * also see unrelated StatefulSets, and the mistake that they prevent loses no data.
  */
-export function replicasGuards({
-  prefix,
-  operator,
-}: {
-  /** Prefix of the policy names. */
-  readonly prefix: string;
-  /** The user name of the operator. */
-  readonly operator: string;
-}): readonly Guard[] {
+function replicasGuards({ prefix, operator }: Installation): readonly Guard[] {
   const unchanged = (absent: number): readonly object[] => [
     {
       expression: `object.spec.?replicas.orValue(${absent}) == oldObject.spec.?replicas.orValue(${absent}) || request.userInfo.username == '${operator}'`,

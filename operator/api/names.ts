@@ -23,6 +23,12 @@ export const CONTAINERS = { server: 'server', reader: 'reader', job: 'job' } as 
 
 export const OPERATOR = 'atomicraft-operator';
 
+/** The type of the Secrets that the operator may update and delete. A Secret's type is immutable. */
+export const USERS_SECRET_TYPE = 'atomicraft.dev/users';
+
+/** The key of the users file in the Secret that the members mount. */
+export const USERS_FILE = 'users.json';
+
 export const LABELS = {
   /** Standard Kubernetes label for the tool that manages an object. */
   managedBy: 'app.kubernetes.io/managed-by',
@@ -80,6 +86,12 @@ export const leaderServiceName = (name: string): string => `${name}-leader`;
 export const readServiceName = (name: string): string => `${name}-read`;
 export const connectionName = (name: string): string => `${name}-connection`;
 export const authSecretName = (name: string): string => `${name}-auth`;
+/** The Secret with the users file, which the members mount. It holds only hashes. */
+export const usersSecretName = (name: string): string => `${name}-users`;
+/** The Secret in which the operator keeps the passwords of that file. No pod mounts it. */
+export const usersStateSecretName = (name: string): string => `${name}-users-state`;
+/** The Secret with the credentials of one user, for its applications. */
+export const userSecretName = (name: string, user: string): string => `${name}-user-${user}`;
 export const podName = (name: string, ordinal: number): string => `${name}-${ordinal}`;
 export const claimName = (name: string, ordinal: number): string => `data-${name}-${ordinal}`;
 
@@ -145,9 +157,14 @@ export function peerAddress({ namespace, name }: ClusterName, ordinal: number): 
   return `${memberServiceName(name, ordinal)}.${namespace}.svc:${PORTS.grpc}`;
 }
 
+/** Returns the host name of the cluster's client Service. */
+export function clientHost({ namespace, name }: ClusterName): string {
+  return `${name}.${namespace}.svc`;
+}
+
 /** Returns `host:port` of the cluster's client Service. */
-export function clientAddress({ namespace, name }: ClusterName): string {
-  return `${name}.${namespace}.svc:${PORTS.grpc}`;
+export function clientAddress(cluster: ClusterName): string {
+  return `${clientHost(cluster)}:${PORTS.grpc}`;
 }
 
 /** Returns the peer ID of an ordinal, in the form that servers report. */

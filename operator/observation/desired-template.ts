@@ -19,16 +19,11 @@ type DesiredTemplate = {
 };
 
 /**
- * Returns the pod template that a cluster should run. While the spec has a rejected override or
- * an unusable password Secret, that is the template which the StatefulSet already has, so that no
- * member restarts and repairs go on.
+ * Returns the pod template that a cluster should run. While the spec has a rejected override, that
+ * is the template which the StatefulSet already has, so that no member restarts and repairs go on.
  */
-export function desiredTemplate(
-  source: PodSource,
-  objects: ClusterObjects,
-  passwordProblem?: string,
-): DesiredTemplate {
-  const specRejection = overrideRejection(source.spec) ?? passwordProblem;
+export function desiredTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
+  const specRejection = overrideRejection(source.spec);
   if (specRejection === undefined) return acceptedTemplate(source, objects);
   return { ...presentTemplate(source, objects), specRejection };
 }

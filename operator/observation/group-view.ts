@@ -21,6 +21,7 @@ export function memberReport(cluster: ClusterName, status: ReplicaStatus): Membe
       (peer) => ordinalOfPeer(cluster, peer) ?? [],
     ),
     version: status.version,
+    usersRevision: status.usersRevision,
   };
 }
 

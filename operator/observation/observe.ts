@@ -9,7 +9,7 @@ import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
 import { terminationsOf, withCauses, withForeignData, withOldImage } from './pod-causes.ts';
-import { desiredTls, transportOf } from './pod-tls.ts';
+import { desiredTls, offersTls, transportOf } from './pod-tls.ts';
 import { problemViews, type ProblemReport } from './problems.ts';
 import type { InspectedReplica, Replicas } from './replicas.ts';
 import { exposesResp } from './resp-port.ts';
@@ -35,7 +35,6 @@ export async function observe(
     expansionRejection,
     monitored,
     certificate,
-    passwordProblem,
     recovery,
     image,
     now,
@@ -44,8 +43,6 @@ export async function observe(
     readonly fence: number | undefined;
     readonly monitored: Observed['monitored'];
     readonly certificate?: Observed['certificate'];
-    /** Why the Secret of `spec.resp.passwordSecret` cannot be used. */
-    readonly passwordProblem?: string | undefined;
     /** The current or most recent recovery, as it was before this reconciliation. */
     readonly recovery?: Observed['recovery'];
     readonly expansionRejection: (size: string) => string | undefined;
@@ -60,7 +57,7 @@ export async function observe(
   const status = cluster.status ?? {};
   const tls = desiredTls(objects, spec, certificate);
   const source = { namespace, name, spec, image: image(spec, status), tls };
-  const desired = desiredTemplate(source, objects, passwordProblem);
+  const desired = desiredTemplate(source, objects);
   const servers = await queryServers(objects, replicas);
   const observation: Observation = {
     namespace,
@@ -70,6 +67,7 @@ export async function observe(
     fence,
     ...desired,
     transport: transportOf(objects, desired.template.spec),
+    offersTls: spec.tls !== undefined && offersTls(objects, desired.template.spec),
     exposesResp: exposesResp(objects, spec),
     monitored,
     certificate,

@@ -4,6 +4,7 @@ import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';
 import type { BackupSummary } from '../api/backup-spec.ts';
 import type { ReasonOf } from '../api/condition-reasons.ts';
+import type { UserStatus } from '../api/users.ts';
 import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pod-tls.ts';
 import type { RestoreJobView } from './restore-jobs.ts';
@@ -30,6 +31,8 @@ export type Observed = {
   readonly specRejection?: string | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */
   readonly transport?: Transport;
+  /** True if the spec has TLS and every member accepts it, so that clients can be told to use it. */
+  readonly offersTls?: boolean;
   /** True if the Services and the NetworkPolicy have the Redis protocol port. */
   readonly exposesResp?: boolean;
   /** Why the desired pod template is rejected. Such a template is not applied. */
@@ -51,6 +54,8 @@ export type Observed = {
   readonly monitored: Monitored | undefined;
   /** Result of the last certificate check, if TLS is enabled and has been checked. */
   readonly certificate?: CertificateView | undefined;
+  /** State of the users of the spec, once they are applied. It affects only the status. */
+  readonly users?: UsersView | undefined;
   /** State of the backups. It affects only the status, never the plan. */
   readonly backup?: BackupReport | undefined;
   /** The current or most recent recovery; undefined if there is none. */
@@ -61,6 +66,15 @@ export type Observed = {
   readonly facts: ReadonlyMap<string, Fact>;
   /** Wall clock, ISO 8601. */
   readonly now: string;
+};
+
+export type UsersView = {
+  /** Revision of the users file in the Secret that the members mount. */
+  readonly revision: string;
+  /** The users of the spec, and removed ones whose Secret could not be deleted. */
+  readonly users: readonly UserStatus[];
+  /** True if the file and the users' Secrets have their final passwords. */
+  readonly isComplete: boolean;
 };
 
 /** The objects of a restore, read from the API server instead of the caches. */
@@ -184,6 +198,8 @@ export type MemberReport = {
   /** Ordinals of the voters in the latest configuration, including outgoing voters. */
   readonly voters: readonly number[];
   readonly version: string;
+  /** Identifies the users file that the server has loaded. */
+  readonly usersRevision?: string | undefined;
 };
 
 export type ClaimView = {

@@ -49,10 +49,19 @@ export function desiredTls(
 
 /** Returns what the gRPC ports of the existing pods, and of pods with `desired`, accept. */
 export function transportOf(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec): Transport {
-  const specs = [desired, ...memberPods(objects).map(({ spec }) => spec)];
-  const modes = specs.map((spec) => currentTls(spec)?.mode);
+  const modes = modesOf(objects, desired);
   if (modes.every((mode) => mode === undefined)) return 'plaintext';
   return modes.every((mode) => mode === 'require') ? 'tls' : 'mixed';
+}
+
+/** Returns whether the existing pods, and pods with `desired`, all accept TLS. */
+export function offersTls(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec): boolean {
+  return modesOf(objects, desired).every((mode) => mode !== undefined);
+}
+
+function modesOf(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec) {
+  const specs = [desired, ...memberPods(objects).map(({ spec }) => spec)];
+  return specs.map((spec) => currentTls(spec)?.mode);
 }
 
 /** Returns the TLS settings in a pod spec, or undefined if the pod does not use TLS. */

@@ -2,9 +2,6 @@ import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { PORTS } from '../api/names.ts';
 import { serverContainerOf, type ClusterObjects } from './kubernetes-objects.ts';
 
-/** Begins the message of every problem with the password's Secret. */
-export const PASSWORD_FIELD = 'spec.resp.passwordSecret';
-
 /**
  * Returns whether clients are given the Redis protocol port. The spec alone does not decide, because
  * a template with the port may have been rejected or rolled back.

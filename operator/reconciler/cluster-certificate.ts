@@ -1,7 +1,7 @@
 import type { TlsIdentity } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import { identityIn, type SecretObject } from '../resources/secret-content.ts';
+import { identityIn, textIn, type SecretObject } from '../resources/secret-content.ts';
 import type { ClusterName } from '../api/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
@@ -22,6 +22,7 @@ const HANDSHAKE_TIMEOUT_MS = 1_000;
 export class ClusterCertificate {
   readonly #cluster: ClusterName;
   #identity: TlsIdentity | undefined;
+  #authority = '';
   #view: CertificateView | undefined;
   #secretName = '';
   #readAtMs = -Infinity;
@@ -35,6 +36,11 @@ export class ClusterCertificate {
     if (this.#identity === undefined)
       throw new Error('cannot connect to members: no usable certificate has been loaded');
     return this.#identity;
+  }
+
+  /** The CA certificates of the last usable certificate, in PEM; empty if there has been none. */
+  get authority(): string {
+    return this.#authority;
   }
 
   /** Result of the last check; undefined before the first. */
@@ -82,6 +88,7 @@ export class ClusterCertificate {
     }
     try {
       this.#identity = identityIn(secret, names);
+      this.#authority = textIn(secret, 'ca.crt');
       return undefined;
     } catch (error) {
       const why = messageOf(error);

@@ -1,4 +1,5 @@
 import { messageOf } from '../../proto/model/error.ts';
+import { hashPassword } from '../../proto/security/users-file.ts';
 import {
   ATOMIC_CLUSTER,
   atomicClusterSpecSchema,
@@ -24,8 +25,7 @@ import {
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
 import { imageReference, serverImage, type ImageName } from '../resources/image.ts';
-import { authSecretName, OPERATOR } from '../api/names.ts';
-import { passwordSecretOf } from '../resources/resp.ts';
+import { authSecretName, OPERATOR, usersSecretName } from '../api/names.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { Action, Plan } from '../cluster/plan/action.ts';
@@ -58,7 +58,7 @@ import type { GuardCheck } from '../recovery/guard-check.ts';
 import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
-import { PasswordCheck } from './password-check.ts';
+import { ClusterUsers } from '../users/cluster-users.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
@@ -85,6 +85,8 @@ export type ReconcilerOptions = {
   readonly recorder: Pick<EventRecorder, 'event'>;
   readonly clock: Clock;
   readonly connect: ConnectReplica;
+  /** Replaces the thread pool, which a simulated clock does not wait for. */
+  readonly hashPassword?: typeof hashPassword;
   /** Unique ID of this operator process; never reused. */
   readonly instance: string;
   /** Namespace of the operator's pods, which NetworkPolicies must allow. */
@@ -107,7 +109,7 @@ type Memory = {
   readonly replicas: Replicas;
   readonly secret: AuthSecret;
   readonly certificate: ClusterCertificate;
-  readonly password: PasswordCheck;
+  readonly users: ClusterUsers;
   readonly diagnosis: PodDiagnosis;
   readonly recoveries: Recoveries;
   writeFailures: WriteFailures;
@@ -186,7 +188,6 @@ export class ClusterReconciler {
       fence: memory.fence,
       monitored: memory.monitor?.monitored,
       certificate: memory.certificate.view,
-      passwordProblem: memory.password.problem,
       recovery: viewOf(currentOf(stores.recoveriesOf(cluster))),
       expansionRejection: (size) => expansionRejectionOf(memory, size, clock.now()),
       image: (spec, status) => serverImage(spec, status, this.#options.image),
@@ -200,14 +201,17 @@ export class ClusterReconciler {
     const observed = { ...observation, facts, recovery: recovered.view, restore };
     let next = this.#rollSlots.plan(keyText(cluster.metadata), observed);
     context.signal.throwIfAborted();
-    if (!observed.deleting && !observed.spec.paused) {
+    const isActive = !observed.deleting && !observed.spec.paused;
+    if (isActive) {
       await maintain(observed, { api, stores, objects, owner, attempts, operatorNamespace });
       await this.#reconcileSecret(reconciliation);
+      await this.#reconcileUsers(observed, reconciliation);
       await this.#reconcileMonitor(observed, reconciliation);
       next = await this.#act(observation, next, reconciliation);
       next = this.#reportWriteFailures(next, reconciliation);
     }
-    await this.#updateStatus(cluster, observed, next);
+    const users = isActive ? memory.users.view : undefined;
+    await this.#updateStatus(cluster, { ...observed, users }, next);
     const { requeueAfterMs = next.requeueAfterMs } = recovered;
     return { requeueAfterMs: Math.min(requeueAfterMs, next.requeueAfterMs) };
   }
@@ -265,11 +269,11 @@ export class ClusterReconciler {
     return withWriteFailures(next, attempts.failures);
   }
 
-  /** Reads the Secrets with the shared secret, the certificate and the password. */
+  /** Reads the Secrets with the shared secret and the certificate. */
   async #readSecrets({ memory, objects, attempts }: Reconciliation): Promise<void> {
     const { api, clock } = this.#options;
     const { cluster, statefulSet, pods } = objects;
-    const { tls, resp } = atomicClusterSpecSchema.parse(cluster.spec ?? {});
+    const { tls } = atomicClusterSpecSchema.parse(cluster.spec ?? {});
     if (statefulSet !== undefined) {
       const what = `Secret ${authSecretName(cluster.metadata.name)}`;
       await attempts.write(what, () => memory.secret.read(api, clock.now()));
@@ -279,9 +283,18 @@ export class ClusterReconciler {
       await attempts.write(`Secret ${tls.secretName}`, read);
     }
     await memory.certificate.compare(pods, memory.replicas);
-    const source = passwordSecretOf(resp);
-    const read = () => memory.password.read(api, source, clock.now());
-    await attempts.write(`Secret ${source?.name ?? ''}`, read);
+  }
+
+  async #reconcileUsers(
+    observed: Observed,
+    { memory, owner, attempts, context: { signal } }: Reconciliation,
+  ): Promise<void> {
+    const { api, clock, hashPassword: hash = hashPassword } = this.#options;
+    const authority = observed.spec.tls === undefined ? '' : memory.certificate.authority;
+    const deps = { api, owner, signal, hashPassword: hash };
+    await attempts.write(`Secret ${usersSecretName(observed.name)}`, () =>
+      memory.users.reconcile(observed, { authority, nowMs: clock.now() }, deps),
+    );
   }
 
   async #reconcileSecret({
@@ -332,9 +345,10 @@ export class ClusterReconciler {
     if (action === undefined) return next;
     const { memory, objects, owner, context, attempts } = reconciliation;
     const { cluster, statefulSet } = objects;
-    // Pods must not run under the ServiceAccount of another owner. The write failure gives the cause.
+    // Pods must not run with the ServiceAccount or the users file of another owner. The write
+    // failure gives the cause.
     const lacksAccount = attempts.failures.has(`${SERVICE_ACCOUNTS.kind} ${observation.name}`);
-    if (lacksAccount && leadsToNewPods(action, observation))
+    if ((lacksAccount || !memory.users.hasUsersFile) && leadsToNewPods(action, observation))
       return { requeueAfterMs: WRITE_RETRY_MS };
     const { logger } = context;
     logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
@@ -470,7 +484,7 @@ export class ClusterReconciler {
     const memory: Memory = {
       uid,
       certificate,
-      password: new PasswordCheck(namespace),
+      users: new ClusterUsers(),
       facts: new FactMemory(),
       diagnosis: new PodDiagnosis(this.#options.api),
       replicas: new Replicas({ namespace, name }, (address, withTls) =>

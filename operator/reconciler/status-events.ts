@@ -3,7 +3,7 @@ import type { RecordedEvent } from '../controller/event-recorder.ts';
 import type { NewCondition } from '../controller/status-writer.ts';
 
 type StatusEvent = Omit<RecordedEvent, 'regarding'>;
-type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict'> & {
+type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict' | 'users'> & {
   readonly conditions?: readonly NewCondition[] | undefined;
 };
 
@@ -19,7 +19,23 @@ export function statusEvents(before: Status, after: Status): readonly StatusEven
     ...ofMembers,
     ...conflictEvents(before.historyConflict, after.historyConflict),
     ...restoreEvents(before, after),
+    ...userEvents(before, after),
   ];
+}
+
+/** Reports each new problem of a user, and each password that replaces another in its Secret. */
+function userEvents(before: Status, { users = [] }: Status): readonly StatusEvent[] {
+  return users.flatMap(({ name, secretName, passwordKey, message }): readonly StatusEvent[] => {
+    const old = before.users?.find((user) => user.name === name);
+    if (message !== undefined && message !== old?.message) {
+      return [
+        { type: 'Warning', reason: 'SecretUnusable', action, note: `user ${name}: ${message}` },
+      ];
+    }
+    if (secretName === undefined || (old?.passwordKey ?? passwordKey) === passwordKey) return [];
+    const note = `user ${name}: the Secret ${secretName} has the password named ${passwordKey ?? ''}`;
+    return [{ type: 'Normal', reason: 'PasswordRotated', action, note }];
+  });
 }
 
 /** Reports the end of a restore, and each new reason why it cannot continue. */

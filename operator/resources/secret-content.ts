@@ -2,7 +2,10 @@ import { identityFrom, type TlsIdentity } from '../../client/index.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 
 /** A Secret as the API server returns it, with base64-encoded values. */
-export type SecretObject = KubernetesObject & { readonly data?: Readonly<Record<string, string>> };
+export type SecretObject = KubernetesObject & {
+  readonly type?: string;
+  readonly data?: Readonly<Record<string, string>>;
+};
 
 /**
  * Returns the shared secret to send to servers, or an empty string if there is none. During
@@ -27,6 +30,6 @@ export function identityIn(object: SecretObject | undefined, names: string): Tls
 }
 
 /** Returns the decoded value of a key, or an empty string if it is missing. */
-function textIn(object: SecretObject | undefined, key: string): string {
+export function textIn(object: SecretObject | undefined, key: string): string {
   return Buffer.from(object?.data?.[key] ?? '', 'base64').toString('utf8');
 }

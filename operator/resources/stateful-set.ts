@@ -12,12 +12,13 @@ import {
   peerServiceName,
   PORTS,
   selectorLabels,
+  USERS_FILE,
+  usersSecretName,
   type ClusterName,
 } from '../api/names.ts';
 import { claimMetadata } from './custom-metadata.ts';
 import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
 import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';
-import { respSettings } from './resp.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
 import { serverLimitsOf, withOverride } from './template-override.ts';
 import { memberCertificateName, TLS_FOLDER, TLS_VOLUME, type PodTls } from './tls.ts';
@@ -33,6 +34,8 @@ const STARTUP_PROBES_MAX = 600;
 const CATCH_UP_TIMEOUT_MS = 45_000;
 /** Enough for an idle server. Without requests, the kubelet would evict members first. */
 const DEFAULT_REQUESTS = { cpu: '100m', memory: '128Mi' };
+const USERS_VOLUME = 'users';
+const USERS_FOLDER = '/etc/atomicraft/users';
 
 /** The inputs of a cluster's pod template. */
 export type PodSource = ClusterName & {
@@ -86,7 +89,10 @@ function baseTemplate(source: PodSource): PodTemplate {
       ...(pod.priorityClassName !== undefined && { priorityClassName: pod.priorityClassName }),
       topologySpreadConstraints: spreadConstraints(name, spec),
       containers: [serverContainer(source)],
-      volumes: [...clientAccess(source, tls).volumes, ...respSettings(spec.resp).volumes],
+      volumes: [
+        ...clientAccess(source, tls).volumes,
+        secretVolume(USERS_VOLUME, usersSecretName(name)),
+      ],
     },
   };
 }
@@ -167,7 +173,6 @@ function secretVolume(name: string, secretName: string): object {
 function serverContainer({ namespace, name, spec, image, tls }: PodSource): object {
   const names = memberCertificateName({ namespace, name });
   const access = clientAccess({ namespace, name }, tls);
-  const resp = respSettings(spec.resp);
   return {
     name: CONTAINERS.server,
     image,
@@ -176,7 +181,6 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       'server',
       ...serverFlags(namespace, spec),
       ...(tls ? tlsFlags(tls, names, spec.tls) : ['--tls_mode=off']),
-      ...resp.flags,
     ],
     env: [
       { name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
@@ -187,7 +191,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       { name: 'grpc', containerPort: PORTS.grpc },
       { name: 'http', containerPort: PORTS.http },
       { name: 'health', containerPort: PORTS.health },
-      ...resp.ports,
+      ...(spec.resp.enabled ? [{ name: 'resp', containerPort: PORTS.resp }] : []),
     ],
     resources: withDefaultRequests(spec),
     // The end of the log tells the operator about a full disk or an exhausted heap.
@@ -201,7 +205,12 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
     readinessProbe: { ...probeOf('readiness'), periodSeconds: 2, failureThreshold: 2 },
     lifecycle: { preStop: { sleep: { seconds: ENDPOINT_DRAIN_SECONDS } } },
     securityContext: RESTRICTED_CONTAINER,
-    volumeMounts: [{ name: 'data', mountPath: '/data' }, ...access.mounts, ...resp.mounts],
+    volumeMounts: [
+      { name: 'data', mountPath: '/data' },
+      ...access.mounts,
+      // The kubelet would not update a file that is mounted with subPath.
+      { name: USERS_VOLUME, mountPath: USERS_FOLDER, readOnly: true },
+    ],
   };
 }
 
@@ -269,7 +278,7 @@ function probeOf(service: 'startup' | 'liveness' | 'readiness'): object {
 }
 
 function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly string[] {
-  const { raft, lifecycle } = spec;
+  const { raft, lifecycle, resp } = spec;
   // Each member's Service has the same name as its pod.
   const host = `$(POD_NAME).${namespace}.svc`;
   return [
@@ -283,6 +292,8 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     // A server with a corrupt disk stays up and reports the cause instead of crash-looping.
     '--inspect_on_corruption',
     '--auth_secret_file=/etc/atomicraft/auth/secret',
+    `--users_file=${USERS_FOLDER}/${USERS_FILE}`,
+    ...optionalFlag('resp_port', resp.enabled ? PORTS.resp : undefined),
     `--election_timeout_ms=${durationMs(raft.electionTimeout)}`,
     `--catch_up_timeout_ms=${CATCH_UP_TIMEOUT_MS}`,
     `--snapshot_interval=${Math.ceil(durationMs(raft.snapshotInterval) / SECONDS)}`,

@@ -3,7 +3,7 @@
 // RE2 and in JavaScript.
 
 /** Volumes that the operator defines. */
-export const MANAGED_VOLUMES = ['data', 'auth', 'tls', 'resp-password'];
+export const MANAGED_VOLUMES = ['data', 'auth', 'tls', 'users'];
 
 /** Matches the claim of a member of any cluster. */
 export const MEMBER_CLAIM = '^data-.+-[0-9]+$';
@@ -72,11 +72,10 @@ export const REASONS = {
   volumeType:
     'this volume type is not allowed: use configMap, secret, emptyDir, downwardAPI, projected ' +
     'or persistentVolumeClaim',
-  managedVolume:
-    'the operator manages the volumes data, auth, tls and resp-password: choose another name',
+  managedVolume: 'the operator manages the volumes data, auth, tls and users: choose another name',
   memberClaim: "a claim named data-NAME-N holds a member's data: use another claim",
   managedMount:
-    'the volumes data, auth, tls and resp-password can be mounted only by other containers, with readOnly: true',
+    'the volumes data, auth, tls and users can be mounted only by other containers, with readOnly: true',
   serverField:
     'the operator sets this field of the server container: remove it; spec.image and ' +
     'spec.version select the image, and env sets variables',

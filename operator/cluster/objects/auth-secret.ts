@@ -54,8 +54,7 @@ export class AuthSecret {
 
   /**
    * Recreates the Secret if it was found missing. An existing Secret, created by a user or left by
-   * a former cluster, is used but not adopted, because the operator has no permission to update
-   * Secrets.
+   * a former cluster, is used but not adopted, because the operator never updates it.
    *
    * @returns whether the recreated Secret has the same or another value; undefined if none was
    * created.

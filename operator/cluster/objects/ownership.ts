@@ -51,18 +51,20 @@ export function isControlledBy(object: KubernetesObject | undefined, uid: string
 export class ForeignObject extends Error {
   override readonly name = 'ForeignObject';
 
-  constructor({ kind }: ResourceType, object: KubernetesObject) {
-    const controller = controllerOf(object);
-    const cause =
-      controller === undefined
-        ? 'it has no controller and lacks the labels of this cluster'
-        : `it is controlled by ${controller.kind} ${controller.name}`;
+  constructor({ kind }: ResourceType, object: KubernetesObject, cause = ownerText(object)) {
     const advice = 'delete or rename it, or give the AtomicCluster another name';
     super(
       `${kind} ${keyText(object.metadata)} does not belong to this cluster and is left ` +
         `unchanged: ${cause}; ${advice}`,
     );
   }
+}
+
+function ownerText(object: KubernetesObject): string {
+  const controller = controllerOf(object);
+  return controller === undefined
+    ? 'it has no controller and lacks the labels of this cluster'
+    : `it is controlled by ${controller.kind} ${controller.name}`;
 }
 
 /** Thrown when an object is being deleted. The operator recreates it once it is gone. */
@@ -75,7 +77,11 @@ export class TerminatingObject extends Error {
 }
 
 /** @throws ForeignObject or TerminatingObject unless the cluster may write to the object. */
-function checkWritable(type: ResourceType, object: KubernetesObject, owner: OwnerReference): void {
+export function checkWritable(
+  type: ResourceType,
+  object: KubernetesObject,
+  owner: OwnerReference,
+): void {
   const ownership = ownershipOf(object, owner);
   if (ownership === 'foreign') throw new ForeignObject(type, object);
   if (ownership === 'terminating') throw new TerminatingObject(type, object);

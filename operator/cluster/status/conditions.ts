@@ -16,6 +16,7 @@ import { cutOffMembers, dataIntact, limitReached, stalledSyncs } from './problem
 import { restored } from './restore-condition.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
+import { usersReady } from './users-condition.ts';
 
 /** Computes all conditions of a cluster that was observed successfully. */
 export function conditionsOf(observed: Observed, plan: Plan): readonly ConditionState[] {
@@ -35,6 +36,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     limitReached(observed),
     spreadDegraded(observed),
     tlsReady(observed),
+    usersReady(observed),
     monitored(observed),
     restored(observed, plan),
     backedUp(observed),

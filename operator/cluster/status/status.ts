@@ -56,6 +56,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
       respEndpoint: `${name}.${namespace}.svc:${PORTS.resp}`,
     }),
     ...historyOf(observed),
+    ...usersOf(observed),
     ...(status.restore !== undefined && { restore: status.restore }),
     ...(backup !== undefined && { backup }),
     ...revisionsOf(observed),
@@ -95,6 +96,11 @@ function withoutStoppedVoters(observed: Observed): Observed {
     return runs ? voter : { ...voter, participating: false };
   });
   return { ...observed, group: { ...group, voters } };
+}
+
+function usersOf({ users: view, status }: Observed): Pick<AtomicClusterStatus, 'users'> {
+  const users = view?.users ?? status.users;
+  return users === undefined ? {} : { users: [...users] };
 }
 
 function updatedPods(observed: Observed): number {

@@ -17,7 +17,6 @@ import { observe, type Observation } from '../../observation/observe.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { plan } from '../../cluster/plan/plan.ts';
 import { isCertificateReason, desiredTls } from '../../observation/pod-tls.ts';
-import { PASSWORD_FIELD } from '../../observation/resp-port.ts';
 import { statusOf } from '../../cluster/status/status.ts';
 import { viewOf } from '../../recovery/recovery-object.ts';
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
@@ -72,7 +71,6 @@ export async function observeCluster(
     now: deps.clock.wallTime(),
     expansionRejection: () => expansionRejection(cluster),
     certificate: reportedCertificate(cluster),
-    passwordProblem: reportedPasswordProblem(cluster),
     recovery,
     image: (spec, status) => serverImage(spec, status, liveImage(objects.statefulSet)),
   });
@@ -183,12 +181,6 @@ function expansionRejection({ status }: AtomicClusterObject): string | undefined
 function reportedCertificate({ status }: AtomicClusterObject): Observed['certificate'] {
   const { reason = '', message = '' } = conditionOf(status, 'TLSReady') ?? {};
   return isCertificateReason(reason) ? { reason, message } : undefined;
-}
-
-/** Takes the state of the password's Secret from the status too. */
-function reportedPasswordProblem({ status }: AtomicClusterObject): string | undefined {
-  const { message } = conditionOf(status, 'MembersUpToDate') ?? {};
-  return message?.startsWith(PASSWORD_FIELD) === true ? message : undefined;
 }
 
 /** Returns the StatefulSet's image, which is the operator's default if the spec names none. */

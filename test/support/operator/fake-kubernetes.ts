@@ -10,6 +10,8 @@ import type { Clock } from '../../../operator/controller/clock.ts';
 import { EVENTS, type EventObject } from '../../../operator/controller/event-recorder.ts';
 import { LEASES } from '../../../operator/controller/leader-election.ts';
 import * as types from '../../../operator/resources/resource-types.ts';
+import { USERS_FILE, usersSecretName } from '../../../operator/api/names.ts';
+import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { FakeApiServer, type FakeKind, type FakeRequest } from '../kubernetes/fake-api-server.ts';
 import { FakeMembers } from './fake-members.ts';
 import { FakeWorkloads } from './fake-workloads.ts';
@@ -49,17 +51,34 @@ export class FakeKubernetes {
   servesServiceMonitors = true;
   /** Whether the AtomicCluster CRD is installed. */
   servesAtomicClusters = true;
+  /** The users files of the pods whose kubelet does not deliver changes, by pod name. */
+  readonly staleUsersFiles = new Map<string, string>();
+  /** Can fail a request before it takes effect. */
+  beforeRequest: (request: FakeRequest) => ApiError | undefined = () => undefined;
+  /** Can fail a request after it took effect. */
+  afterRequest: (request: FakeRequest) => ApiError | undefined = () => undefined;
 
   constructor(clock: Clock) {
     this.api = new FakeApiServer({
       clock,
       kinds: KINDS,
-      before: (request) => this.#rejection(request) ?? 'proceed',
+      before: (request) => this.beforeRequest(request) ?? this.#rejection(request) ?? 'proceed',
       after: (request) => {
         this.#workloads.react(this.api, request);
-        return 'proceed';
+        return this.afterRequest(request) ?? 'proceed';
       },
     });
+    this.members.usersFileOf = (pod) =>
+      this.staleUsersFiles.get(pod) ??
+      this.secret(usersSecretName(pod.replace(/-\d+$/, '')))?.[USERS_FILE] ??
+      '';
+  }
+
+  /** Returns the decoded values of a Secret. */
+  secret(name: string): Readonly<Record<string, string>> | undefined {
+    const secret = this.api.peek<SecretObject>(types.SECRETS, { namespace: NAMESPACE, name });
+    const keys = Object.keys(secret?.data ?? {});
+    return secret && Object.fromEntries(keys.map((key) => [key, textIn(secret, key)]));
   }
 
   /** Applies AtomicClusters `c0`, `c1` and so on. */

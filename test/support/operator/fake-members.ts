@@ -1,5 +1,6 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
+import { usersRevisionOf } from '../../../proto/security/users-file.ts';
 import type { ConnectReplica, Replica } from '../../../operator/observation/replicas.ts';
 import { PORTS, peerId, podName, type ClusterName } from '../../../operator/api/names.ts';
 import { bootstrapGroup, hasVoter, type FakeDisk, type FakeGroup } from './fake-group.ts';
@@ -24,6 +25,8 @@ export class FakeMembers {
   readonly silent = new Set<string>();
   /** The problems that each server reports, by pod name. */
   readonly problems = new Map<string, ReplicaStatus['problems']>();
+  /** Returns the text of the users file that a pod has mounted. */
+  usersFileOf: (pod: string) => string = () => '';
   calls = 0;
 
   /** Starts a server at `ip`, with an empty disk if the member has none yet. */
@@ -150,7 +153,14 @@ export class FakeMembers {
 
   #statusOf(disk: FakeDisk, linearizable: boolean): ReplicaStatus {
     const { peer, incarnation, group, reset } = disk;
-    const own = { peerId: peer, incarnation, formatVersion: 1, version: '1.0.0', firstIndex: 1 };
+    const own = {
+      peerId: peer,
+      incarnation,
+      formatVersion: 1,
+      version: '1.0.0',
+      firstIndex: 1,
+      usersRevision: usersRevisionOf(this.usersFileOf(disk.pod)),
+    };
     if (group === undefined || !hasVoter(group, disk)) {
       return { ...EMPTY, ...own, state: 'UNINITIALIZED' };
     }

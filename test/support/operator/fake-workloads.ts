@@ -113,8 +113,10 @@ function grow(api: FakeApiServer, key: ObjectKey): void {
 function encodeSecret(api: FakeApiServer, key: ObjectKey): void {
   type Entries = Readonly<Record<string, string>>;
   type Secret = KubernetesObject & { readonly stringData?: Entries; readonly data?: Entries };
-  const { stringData = {}, ...secret } = api.peek<Secret>(SECRETS, key) ?? { metadata: key };
+  const { stringData = {}, ...secret }: Secret = api.peek<Secret>(SECRETS, key) ?? {
+    metadata: key,
+  };
   const data = Object.entries(stringData).map(([name, text]) => [name, btoa(text)] as const);
-  const encoded: Secret = { ...secret, data: Object.fromEntries(data) };
+  const encoded: Secret = { ...secret, data: { ...secret.data, ...Object.fromEntries(data) } };
   api.put(SECRETS, encoded, 'server');
 }

@@ -101,7 +101,7 @@ export const REJECTED_AT_ADMISSION: readonly Rejected[] = [
     ['--raft_sync=false'],
     ['--tls_mode=off'],
     ['--resp_port=6379'],
-    ['--resp_password_file='],
+    ['--users_file='],
     ['--peer=other:8100'],
     ['--config=/mnt/flags.yaml'],
     ['--log_level', '--accept_lost_vote'],

@@ -1,7 +1,15 @@
+import { pbkdf2Sync, randomBytes } from 'node:crypto';
 import { assembleOperator, type OperatorDependencies } from '../../../operator/atomic-operator.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
 import type { ImageName } from '../../../operator/resources/image.ts';
 import { recordingLogger } from '../kubernetes/recording-logger.ts';
+
+/** Hashes without the thread pool, so that a fake clock cannot run ahead of a reconciliation. */
+function hashPassword(password: string | Uint8Array): Promise<string> {
+  const salt = randomBytes(16);
+  const key = pbkdf2Sync(password, salt, 1_000, 32, 'sha256').toString('base64url');
+  return Promise.resolve(`pbkdf2-sha256$1000$${salt.toString('base64url')}$${key}`);
+}
 
 /** The real operator, watching all namespaces and without leader election. */
 export class RunningOperator {
@@ -28,7 +36,7 @@ export class RunningOperator {
         logFormat: 'json',
         podName: 'operator',
       },
-      { logger: recordingLogger(), metrics: createControllerMetrics(), ...deps },
+      { logger: recordingLogger(), metrics: createControllerMetrics(), hashPassword, ...deps },
     );
     this.#end = manager.run(this.#stop.signal).then(() => recorder.flush());
   }

@@ -70,9 +70,12 @@ describe('an operator with many clusters', () => {
     const asked = kubernetes.members.calls;
     await clock.advance(5 * MINUTES);
     expect(kubernetes.members.calls).toBeGreaterThan(asked + CLUSTERS * 50);
-    const verbs = kubernetes.api.requests.slice(length).map(({ verb }) => verb);
     // The operator reopens the watches that the server closes periodically.
-    expect(verbs.filter((verb) => verb !== 'watch')).toEqual([]);
+    const requests = kubernetes.api.requests.slice(length).filter(({ verb }) => verb !== 'watch');
+    // It cannot watch the three Secrets of each cluster's users, and reads them once.
+    expect(requests.map(({ verb, type }) => `${verb} ${type.kind}`)).toEqual(
+      Array.from({ length: CLUSTERS * 3 }, () => 'get Secret'),
+    );
   });
 
   it('writes nothing after a relist', async () => {
@@ -92,8 +95,8 @@ describe('an operator with many clusters', () => {
 
   it('makes few API calls per reconciliation', () => {
     const [first = 0, ...others] = calls;
-    // The first reconciliation creates eleven objects in addition to the pods.
-    expect(first).toBeLessThanOrEqual(17);
+    // The first reconciliation creates fourteen objects in addition to the pods.
+    expect(first).toBeLessThanOrEqual(23);
     expect(Math.max(...others)).toBeLessThanOrEqual(7);
   });
 

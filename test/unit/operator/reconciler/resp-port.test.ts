@@ -3,7 +3,6 @@ import type { KubernetesObject } from '../../../../operator/controller/kubernete
 import type { StatefulSetObject } from '../../../../operator/observation/kubernetes-objects.ts';
 import {
   NETWORK_POLICIES,
-  SECRETS,
   SERVICES,
   STATEFUL_SETS,
 } from '../../../../operator/resources/resource-types.ts';
@@ -13,9 +12,6 @@ import { RunningOperator } from '../../../support/operator/running-operator.ts';
 import { stepUntilSettled } from '../../../support/operator/settling.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'c0' };
-const SECRET = { namespace: 'demo', name: 'access' };
-const PASSWORD = 'a-password-for-this-test';
-const WITH_PASSWORD = { resp: { enabled: true, passwordSecret: { name: SECRET.name } } };
 
 type WithSpec = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 
@@ -34,11 +30,6 @@ afterEach(() => operator.stop());
 
 const template = () =>
   kubernetes.api.peek<StatefulSetObject>(STATEFUL_SETS, CLUSTER)?.spec?.template;
-
-function putSecret(data: Readonly<Record<string, string>>): void {
-  const secret = { metadata: SECRET, data };
-  kubernetes.api.put(SECRETS, secret, 'user');
-}
 
 async function settleOn(spec: object): Promise<void> {
   kubernetes.applyClusters(1, spec);
@@ -65,14 +56,15 @@ function exposures(): readonly string[] {
 const EXPOSED = ['NetworkPolicy c0', 'Service c0', 'Service c0-leader', 'c0.demo.svc:6379'];
 
 describe('the Redis protocol port', () => {
-  it('is exposed only while it is enabled, and disabling it restores the template', async () => {
+  it('is exposed unless it is disabled, and enabling it restores the template', async () => {
     await settleOn({});
     const before = template();
+    expect(exposures()).toEqual(EXPOSED);
+    await settleOn({ resp: { enabled: false } });
     expect(exposures()).toEqual([]);
+    expect(JSON.stringify(template())).not.toContain('resp');
     await settleOn({ resp: { enabled: true } });
     expect(exposures()).toEqual(EXPOSED);
-    await settleOn({ resp: { enabled: false, passwordSecret: { name: 'missing' } } });
-    expect(exposures()).toEqual([]);
     expect(template()).toEqual(before);
   });
 
@@ -81,54 +73,6 @@ describe('the Redis protocol port', () => {
     kubernetes.applyClusters(1, { resp: { enabled: true }, hibernate: true });
     await runFor(10);
     expect(kubernetes.condition('Hibernated')?.status).toBe('True');
-    expect(exposures()).toEqual(EXPOSED);
-  });
-});
-
-describe('an unusable password Secret', () => {
-  it.each([
-    ['does not exist: create it with the key password', undefined],
-    ['has no key password: add it', { other: btoa(PASSWORD) }],
-    ['is empty: store a password', { password: btoa('\n') }],
-  ])('changes no pod until it is corrected: %s', async (problem, data) => {
-    await settleOn({});
-    const before = template();
-    if (data !== undefined) putSecret(data);
-    kubernetes.applyClusters(1, WITH_PASSWORD);
-    await runFor(15);
-    expect(kubernetes.condition('Stalled')).toMatchObject({
-      status: 'True',
-      reason: 'SpecInvalid',
-      message: expect.stringMatching(`^spec.resp.passwordSecret: .*${problem}`),
-    });
-    expect(kubernetes.condition('Available')?.status).toBe('True');
-    expect(template()).toEqual(before);
-    expect(exposures()).toEqual([]);
-
-    putSecret({ password: btoa(PASSWORD) });
-    await runFor(20);
-    expect(kubernetes.condition('Ready')?.status).toBe('True');
-    expect(exposures()).toEqual(EXPOSED);
-    expect(JSON.stringify([template(), kubernetes.cluster(0)])).not.toContain(PASSWORD);
-  });
-
-  it('starts no cluster, which would be open or unable to run', async () => {
-    kubernetes.applyClusters(1, WITH_PASSWORD);
-    await runFor(15);
-    expect(template()).toBeUndefined();
-    expect(kubernetes.condition('Stalled')?.reason).toBe('SpecInvalid');
-  });
-
-  it('is reported if it is deleted later, and holds back updates but keeps the port', async () => {
-    putSecret({ password: btoa(PASSWORD) });
-    await settleOn(WITH_PASSWORD);
-    const before = template();
-    kubernetes.api.remove(SECRETS, SECRET);
-    await runFor(70);
-    kubernetes.applyClusters(1, { ...WITH_PASSWORD, version: '2' });
-    await runFor(10);
-    expect(kubernetes.condition('Stalled')?.message).toContain('access does not exist');
-    expect(template()).toEqual(before);
     expect(exposures()).toEqual(EXPOSED);
   });
 });

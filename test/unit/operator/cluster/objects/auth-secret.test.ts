@@ -64,7 +64,7 @@ function write(content: string): void {
 
 function readCount(): number {
   const { requests } = kubernetes.api;
-  return requests.filter(({ verb, type }) => verb === 'get' && type === SECRETS).length;
+  return requests.filter(({ verb, key }) => verb === 'get' && key?.name === SECRET.name).length;
 }
 
 function events(): readonly (string | undefined)[] {

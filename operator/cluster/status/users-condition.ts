@@ -1,0 +1,31 @@
+import { podName } from '../../api/names.ts';
+import type { Observed } from '../../observation/observed.ts';
+import { membersWithout } from '../../observation/users-revision.ts';
+import { type ConditionState, condition } from './condition-state.ts';
+
+/** Computes the UsersReady condition from the users' Secrets and the members' reports. */
+export function usersReady(observed: Observed): ConditionState {
+  const { yes, no, unknown } = condition('UsersReady');
+  const { users: view, spec, name } = observed;
+  if (view === undefined) {
+    const cause = spec.paused ? 'spec.paused is set' : 'see the Ready condition';
+    return unknown('Unknown', `the operator has not applied the users: ${cause}`);
+  }
+  const problems = view.users.flatMap(({ name: user, message }) =>
+    message === undefined ? [] : [`user ${user}: ${message}`],
+  );
+  const behind = membersWithout(observed, view.revision).map((ordinal) => podName(name, ordinal));
+  const waiting =
+    behind.length === 0
+      ? []
+      : [`waiting for ${behind.join(', ')} to report the users revision ${view.revision}`];
+  if (problems.length > 0) return no('SecretUnusable', [...waiting, ...problems].join('; '));
+  if (behind.length > 0 || !view.isComplete) {
+    return no('Propagating', waiting[0] ?? 'the operator is replacing a password');
+  }
+  const anonymous = spec.allowAnonymous ? 'may use the keyspace default' : 'are rejected';
+  return yes(
+    'Applied',
+    `every member has the users revision ${view.revision}; anonymous callers ${anonymous}`,
+  );
+}

@@ -1,0 +1,74 @@
+import { membersWithout } from '../observation/users-revision.ts';
+import type { Observed, UsersView } from '../observation/observed.ts';
+import { syncUsers, type SyncDependencies, type SyncResult } from './sync-users.ts';
+
+/** The operator cannot watch Secrets. These are the intervals at which it reads them again. */
+const RECHECK_MS = {
+  /** While a user has a problem, which an administrator may be correcting. */
+  problem: 10_000,
+  /** While a user has its own password Secret, or a member may be waiting for a deleted Secret. */
+  external: 60_000,
+  idle: 300_000,
+};
+
+type LastSync = {
+  /** Identifies the spec and the endpoint that it was for. */
+  readonly goal: string;
+  readonly atMs: number;
+  readonly wasAccepted: boolean;
+  readonly result: SyncResult;
+};
+
+/** Decides when to synchronize the users of one cluster. It keeps no password in memory. */
+export class ClusterUsers {
+  #last: LastSync | undefined;
+  #hasUsersFile = false;
+
+  /** True once the Secret that the members mount is known to be the cluster's own. */
+  get hasUsersFile(): boolean {
+    return this.#hasUsersFile;
+  }
+
+  /** The result for the current spec; undefined if the last attempt failed. */
+  get view(): UsersView | undefined {
+    return this.#last?.result;
+  }
+
+  /**
+   * Synchronizes the users if that is due. `authority` has the members' CA certificates, and `nowMs`
+   * is monotonic.
+   *
+   * @throws as `syncUsers` does.
+   */
+  async reconcile(
+    observed: Observed,
+    { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
+    deps: Omit<SyncDependencies, 'cluster' | 'isAccepted'>,
+  ): Promise<void> {
+    const { namespace, name, spec, offersTls: hasTls = false } = observed;
+    const cluster = { namespace, name };
+    const endpoint = { ...cluster, hasResp: spec.resp.enabled, hasTls, authority };
+    const goal = { users: spec.users, allowAnonymous: spec.allowAnonymous, endpoint };
+    const goalText = JSON.stringify(goal);
+    if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;
+    this.#last = undefined;
+    const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;
+    const result = await syncUsers(goal, { ...deps, cluster, isAccepted });
+    this.#last = { goal: goalText, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
+    this.#hasUsersFile = true;
+  }
+}
+
+function isDue(
+  { atMs, wasAccepted, result }: LastSync,
+  observed: Observed,
+  nowMs: number,
+): boolean {
+  const isAccepted = membersWithout(observed, result.revision).length === 0;
+  const hasWaited = isAccepted && !wasAccepted && !result.isComplete;
+  if (hasWaited || result.canContinue) return true;
+  const ageMs = nowMs - atMs;
+  if (result.users.some(({ message }) => message !== undefined)) return ageMs >= RECHECK_MS.problem;
+  const isSupplied = observed.spec.users.some((user) => user.passwordSecretName !== undefined);
+  return ageMs >= (isSupplied || !isAccepted ? RECHECK_MS.external : RECHECK_MS.idle);
+}

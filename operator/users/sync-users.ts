@@ -1,0 +1,89 @@
+import { formatUsersFile, usersRevisionOf, type User } from '../../proto/security/users-file.ts';
+import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import { USERS_FILE, usersSecretName, usersStateSecretName } from '../api/names.ts';
+import { quantityBytes } from '../api/quantity.ts';
+import type { UserSpec } from '../api/users.ts';
+import type { UsersView } from '../observation/observed.ts';
+import { OwnedSecret } from './owned-secret.ts';
+import { formatStoredPasswords, parseStoredPasswords } from './passwords.ts';
+import { UserCredentials, type CredentialDependencies } from './user-credentials.ts';
+import type { Endpoint } from './user-secret.ts';
+
+const STATE_KEY = 'passwords.json';
+
+export type UsersGoal = Pick<AtomicClusterSpec, 'users' | 'allowAnonymous'> & {
+  readonly endpoint: Endpoint;
+};
+
+export type SyncDependencies = CredentialDependencies & {
+  /** Returns whether every member has the users file with this revision. */
+  readonly isAccepted: (revision: string) => boolean;
+  readonly signal: AbortSignal;
+};
+
+export type SyncResult = UsersView & {
+  /** True if another synchronization can take a further step without waiting for the members. */
+  readonly canContinue: boolean;
+};
+
+/**
+ * Takes the next steps towards the users of the spec. It stores a password before the members get
+ * its hash, and publishes it only after they all have it, so it can be interrupted at any point.
+ *
+ * @throws ForeignObject, TerminatingObject or ApiError if a Secret that all users share cannot be
+ * read or written. The members then keep their users.
+ */
+export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promise<SyncResult> {
+  // Read first: its version then keeps a superseded operator from writing an older file.
+  const file = await OwnedSecret.read(usersSecretName(deps.cluster.name), deps);
+  const state = await OwnedSecret.read(usersStateSecretName(deps.cluster.name), deps);
+  const stored = parseStoredPasswords(state.text(STATE_KEY));
+  const users = goal.users.map((user) => new UserCredentials(user, deps));
+  const removed = [...stored.keys()]
+    .filter((name) => !goal.users.some((user) => user.name === name))
+    .map((name) => new UserCredentials({ name, access: 'ReadOnly', passwordKeys: [] }, deps));
+  const all = [...users, ...removed];
+  const store = (some: readonly UserCredentials[]): Promise<void> => {
+    const passwords = new Map(some.map((one) => [one.user.name, one.passwords]));
+    return state.write({ [STATE_KEY]: formatStoredPasswords(passwords) });
+  };
+
+  for (const one of all) {
+    deps.signal.throwIfAborted();
+    await one.choosePasswords(stored.get(one.user.name));
+  }
+  // An entry without passwords would keep a later attempt from recovering the published one.
+  const known = all.filter((one) => stored.has(one.user.name) || one.passwords.length > 0);
+  await store(known);
+  const text = usersFileText(users, goal);
+  await file.write({ [USERS_FILE]: text });
+
+  const revision = usersRevisionOf(text);
+  const isAccepted = deps.isAccepted(revision);
+  let hasChanged = false;
+  for (const one of all) {
+    deps.signal.throwIfAborted();
+    if (await one.publish(goal.endpoint, isAccepted)) hasChanged = true;
+  }
+  const undeleted = removed.filter(({ status }) => status.message !== undefined);
+  await store(known.filter((one) => users.includes(one) || undeleted.includes(one)));
+
+  const isComplete = users.every((one) => one.isComplete);
+  const statuses = [...users, ...undeleted].map(({ status }) => status);
+  return { revision, users: statuses, isComplete, canContinue: hasChanged && !isComplete };
+}
+
+function usersFileText(users: readonly UserCredentials[], { allowAnonymous }: UsersGoal): string {
+  const entries = users.map(({ user, passwords }) =>
+    fileEntry(user, passwords.map(({ hash }) => hash).sort()),
+  );
+  return formatUsersFile({ allowAnonymous, users: entries });
+}
+
+function fileEntry(
+  { name, keyspace = name, access, limits: { memory, connections } = {} }: UserSpec,
+  passwordHashes: string[],
+): User {
+  const memoryBytes = memory === undefined ? undefined : quantityBytes(memory);
+  return { name, keyspace, access, passwordHashes, limits: { memoryBytes, connections } };
+}

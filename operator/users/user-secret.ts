@@ -1,0 +1,39 @@
+import { clientHost, PORTS, type ClusterName } from '../api/names.ts';
+import type { NamedPassword } from './passwords.ts';
+
+/** How applications reach a cluster. */
+export type Endpoint = ClusterName & {
+  readonly hasResp: boolean;
+  /** True if every member offers TLS. */
+  readonly hasTls: boolean;
+  /** The members' CA certificates in PEM; empty if there are none or they are not known. */
+  readonly authority: string;
+};
+
+/** The keys of a user's Secret that the operator reads back. */
+export const USER_SECRET_KEYS = {
+  password: 'password',
+  passwordKey: 'password-key',
+  authority: 'ca.crt',
+} as const;
+
+/** Returns the content of the Secret `CLUSTER-user-NAME`. `port` and `uri` are for Redis clients. */
+export function userSecretValues(
+  username: string,
+  { key, password }: NamedPassword,
+  endpoint: Endpoint,
+): Readonly<Record<string, string>> {
+  const { hasResp, hasTls, authority } = endpoint;
+  const host = clientHost(endpoint);
+  const uri = (scheme: string, port: number): string =>
+    `${scheme}${hasTls ? 's' : ''}://${username}:${encodeURIComponent(password)}@${host}:${port}`;
+  return {
+    username,
+    [USER_SECRET_KEYS.password]: password,
+    [USER_SECRET_KEYS.passwordKey]: key,
+    host,
+    ...(hasResp && { port: String(PORTS.resp), uri: uri('redis', PORTS.resp) }),
+    'grpc-uri': uri('atomicraft', PORTS.grpc),
+    ...(authority !== '' && { [USER_SECRET_KEYS.authority]: authority }),
+  };
+}

@@ -1,0 +1,294 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
+import { commonLabels } from '../../../../operator/api/names.ts';
+import { ApiError } from '../../../../operator/controller/api-error.ts';
+import { EVENTS } from '../../../../operator/controller/event-recorder.ts';
+import { PODS, SECRETS, STATEFUL_SETS } from '../../../../operator/resources/resource-types.ts';
+import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
+import type { FakeKubernetes } from '../../../support/operator/fake-kubernetes.ts';
+import { MEMBERS, UsersRig } from '../../../support/operator/users-rig.ts';
+
+const MINUTE_MS = 60_000;
+const CLUSTER = { namespace: 'demo', name: 'c0' };
+const SHOP = { name: 'shop' };
+const OWN = { name: 'own', passwordSecretName: 'mine' };
+const PASSWORD = 'pä:ss/w@rd of this test';
+
+let rig: UsersRig;
+let kubernetes: FakeKubernetes;
+
+beforeEach(() => {
+  rig = new UsersRig();
+  ({ kubernetes } = rig);
+});
+
+afterEach(() => rig[Symbol.asyncDispose]());
+
+const secretWrites = () => kubernetes.api.writes.filter(({ type }) => type === SECRETS);
+const statusOf = (user: string) =>
+  kubernetes.cluster(0)?.status?.users?.find(({ name }) => name === user);
+
+function expectToWork(user: string, password = rig.password(user)): void {
+  expect(rig.accepting(user, password)).toEqual(MEMBERS);
+}
+
+describe('a cluster with an empty spec', () => {
+  it('is closed, and has the user default with a Secret for both ports', async () => {
+    await rig.apply({});
+    const password = rig.password('default');
+    expect(password).toMatch(/^[0-9a-f]{48}$/);
+    expect(kubernetes.secret('c0-user-default')).toEqual({
+      username: 'default',
+      password,
+      'password-key': 'password',
+      host: 'c0.demo.svc',
+      port: '6379',
+      uri: `redis://default:${password}@c0.demo.svc:6379`,
+      'grpc-uri': `atomicraft://default:${password}@c0.demo.svc:8100`,
+    });
+    expect(rig.file()).toMatchObject({
+      allowAnonymous: false,
+      users: [{ name: 'default', keyspace: 'default', access: 'ReadWrite' }],
+    });
+    expectToWork('default');
+    expect(kubernetes.cluster(0)?.status?.users).toEqual([
+      { name: 'default', secretName: 'c0-user-default', passwordKey: 'password' },
+    ]);
+  });
+
+  it('writes no Secret again, even after a restart of the operator', async () => {
+    await rig.apply({});
+    const { length } = secretWrites();
+    await rig.restartOperator();
+    await rig.clock.advance(6 * MINUTE_MS);
+    expect(secretWrites()).toHaveLength(length);
+  });
+});
+
+describe('spec.users', () => {
+  it('reaches the members without a change of the pods or the other users', async () => {
+    await rig.apply({ users: [SHOP] });
+    const workload = () => [PODS, STATEFUL_SETS].map((type) => kubernetes.api.peekAll(type));
+    const [before, hashes] = [workload(), rig.file().users[0]?.passwordHashes];
+    const reports = { name: 'reports', keyspace: 'shop', access: 'ReadOnly' };
+    const limited = { ...SHOP, limits: { memory: '64Mi', connections: 200 } };
+    await rig.apply({ allowAnonymous: true, users: [limited, reports] });
+    expect(rig.file()).toMatchObject({
+      allowAnonymous: true,
+      users: [
+        { ...SHOP, passwordHashes: hashes, limits: { memoryBytes: 2 ** 26, connections: 200 } },
+        reports,
+      ],
+    });
+    expectToWork('reports');
+    expect(workload()).toEqual(before);
+  });
+
+  it("creates a new user's Secret only when every member has the user", async () => {
+    await rig.apply({ users: [] });
+    rig.freeze('c0-1');
+    await rig.apply({ users: [SHOP] }, 'Propagating');
+    await rig.clock.advance(2 * MINUTE_MS);
+    expect(kubernetes.condition('UsersReady')?.message).toContain('waiting for c0-1 to report');
+    expect(kubernetes.secret('c0-user-shop')).toBeUndefined();
+    kubernetes.staleUsersFiles.clear();
+    await rig.clock.advance(6_000);
+    expectToWork('shop');
+  });
+
+  it('deletes the Secret and the password of a removed user, and retries a failure', async () => {
+    await rig.apply({ users: [SHOP] });
+    const password = rig.password('shop');
+    kubernetes.beforeRequest = ({ verb }) =>
+      verb === 'delete' ? new ApiError('denied', { code: 403 }) : undefined;
+    await rig.apply({ users: [] }, 'SecretUnusable');
+    expect(rig.file().users).toEqual([]);
+    expect(JSON.stringify(kubernetes.secret('c0-users-state'))).not.toContain(password);
+    await rig.restartOperator();
+    kubernetes.beforeRequest = () => undefined;
+    await rig.waitFor('Applied');
+    expect(kubernetes.secret('c0-user-shop')).toBeUndefined();
+    expect(kubernetes.secret('c0-users-state')).toEqual({ 'passwords.json': '{}' });
+  });
+
+  it('revokes all passwords of a user without keys, even while a member lags', async () => {
+    await rig.apply({ users: [SHOP] });
+    rig.freeze('c0-2');
+    await rig.apply({ users: [{ ...SHOP, passwordKeys: [] }] }, 'Propagating');
+    expect(rig.file().users).toMatchObject([{ name: 'shop', passwordHashes: [] }]);
+    expect(kubernetes.secret('c0-user-shop')).toBeUndefined();
+  });
+
+  it('is not applied, nor reported as applied, while the cluster is paused', async () => {
+    await rig.apply({});
+    await rig.apply({ paused: true, users: [SHOP] }, 'Unknown');
+    expect(rig.file().users).toMatchObject([{ name: 'default' }]);
+  });
+
+  it('is applied during hibernation, so that the members wake up with it', async () => {
+    await rig.apply({});
+    kubernetes.applyClusters(1, { hibernate: true, users: [SHOP] });
+    await rig.clock.advance(20_000);
+    expect(kubernetes.condition('Hibernated')?.status).toBe('True');
+    const password = rig.password('shop');
+    await rig.apply({ users: [SHOP] });
+    expectToWork('shop', password);
+  });
+
+  it("shows passwords only in the users' Secrets and the operator's own", async () => {
+    rig.putSecret('mine', { password: 'supplied-by-the-test', next: 'has-a-line-break\n' });
+    const users = [SHOP, { ...OWN, passwordKeys: ['password', 'next'] }];
+    await rig.apply({ users }, 'SecretUnusable');
+    const objects = [ATOMIC_CLUSTER, EVENTS, PODS].map((type) => kubernetes.api.peekAll(type));
+    const visible = JSON.stringify([objects, kubernetes.secret('c0-users'), rig.logger]);
+    for (const password of [rig.password('shop'), 'supplied-by', 'has-a-line-break']) {
+      expect(visible).not.toContain(password);
+    }
+  });
+});
+
+describe("a user's Secret", () => {
+  it('has no Redis address while that port is disabled', async () => {
+    await rig.apply({});
+    await rig.apply({ resp: { enabled: false } });
+    const keys = Object.keys(kubernetes.secret('c0-user-default') ?? {});
+    expect(keys.sort()).toEqual(['grpc-uri', 'host', 'password', 'password-key', 'username']);
+  });
+
+  it('has TLS addresses and the CA, which it keeps while the certificate is missing', async () => {
+    const authority = await TestAuthority.create('CA');
+    const { cert, key } = await authority.issue({ names: ['*.c0-peer.demo.svc'] });
+    rig.putSecret('members', { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert });
+    await rig.apply({ tls: { secretName: 'members' } });
+    const secret = kubernetes.secret('c0-user-default');
+    expect(secret).toMatchObject({
+      uri: expect.stringMatching(/^rediss:/),
+      'grpc-uri': expect.stringMatching(/^atomicrafts:/),
+      'ca.crt': authority.cert,
+    });
+    rig.removeSecret('members');
+    await rig.restartOperator();
+    await rig.clock.advance(20_000);
+    expect(kubernetes.secret('c0-user-default')).toEqual(secret);
+  });
+
+  it('keeps its plaintext addresses while a member does not accept TLS', async () => {
+    await rig.apply({});
+    kubernetes.applyClusters(1, { tls: { secretName: 'missing' } });
+    await rig.clock.advance(20_000);
+    expect(kubernetes.secret('c0-user-default')?.['uri']).toMatch(/^redis:/);
+  });
+});
+
+describe('a deleted Secret of the operator', () => {
+  it.each(['c0-user-shop', 'c0-users', 'c0-users-state'])(
+    'is restored with the same password: %s',
+    async (name) => {
+      await rig.apply({ users: [SHOP] });
+      const before = kubernetes.secret('c0-user-shop');
+      rig.removeSecret(name);
+      await rig.clock.advance(6 * MINUTE_MS);
+      expect(kubernetes.secret(name)).toBeDefined();
+      expect(kubernetes.secret('c0-user-shop')).toEqual(before);
+      expectToWork('shop');
+    },
+  );
+});
+
+describe("a user's own password Secret", () => {
+  it('supplies the password, which the URIs encode', async () => {
+    rig.putSecret('mine', { password: PASSWORD });
+    await rig.apply({ users: [OWN] });
+    expectToWork('own', PASSWORD);
+    const url = new URL(kubernetes.secret('c0-user-own')?.['uri'] ?? '');
+    expect([decodeURIComponent(url.password), url.hostname]).toEqual([PASSWORD, 'c0.demo.svc']);
+    expect(secretWrites().map(({ key }) => key?.name)).not.toContain('mine');
+  });
+
+  it.each([
+    ['does not exist: create it', undefined],
+    ['add it, or correct passwordKeys', { other: PASSWORD }],
+    ['has 0 bytes', { password: '' }],
+    ['has 513 bytes', { password: 'x'.repeat(513) }],
+    ['line break', { password: `${PASSWORD}\n` }],
+  ])('affects only that user until it is corrected: %s', async (problem, values) => {
+    if (values !== undefined) rig.putSecret('mine', values);
+    await rig.apply({ users: [OWN, SHOP] }, 'SecretUnusable');
+    expect(statusOf('own')).toEqual({ name: 'own', message: expect.stringContaining(problem) });
+    expect(kubernetes.events('SecretUnusable')).toHaveLength(1);
+    expect(rig.file().users[0]?.passwordHashes).toEqual([]);
+    expectToWork('shop');
+    rig.putSecret('mine', { password: PASSWORD });
+    await rig.clock.advance(25_000);
+    expect(kubernetes.condition('UsersReady')?.reason).toBe('Applied');
+    expect(rig.password('own')).toBe(PASSWORD);
+  });
+
+  it('is reported after its deletion, and the password continues to work', async () => {
+    rig.putSecret('mine', { password: PASSWORD });
+    await rig.apply({ users: [OWN] });
+    rig.removeSecret('mine');
+    await rig.clock.advance(MINUTE_MS + 6_000);
+    expect(statusOf('own')?.message).toContain('mine does not exist');
+    expectToWork('own', PASSWORD);
+  });
+});
+
+describe('a failing read', () => {
+  const names = ['mine', 'c0-user-own', 'c0-users', 'c0-users-state'];
+
+  it.each(names.flatMap((name) => [0, 403, 503].map((code) => [name, code] as const)))(
+    'of %s with the status %d changes no Secret',
+    async (name, code) => {
+      rig.putSecret('mine', { password: PASSWORD });
+      await rig.apply({ users: [OWN, SHOP] });
+      const { length } = secretWrites();
+      kubernetes.beforeRequest = ({ key }) =>
+        key?.name === name ? new ApiError('failed', { code }) : undefined;
+      await rig.restartOperator();
+      await rig.clock.advance(15_000);
+      expect(kubernetes.condition('UsersReady')?.status).not.toBe('True');
+      kubernetes.beforeRequest = () => undefined;
+      await rig.waitFor('Applied');
+      expect(secretWrites()).toHaveLength(length);
+    },
+  );
+});
+
+describe('a Secret that the operator did not create', () => {
+  const FOREIGN = { password: 'of-another-application' };
+
+  it.each([{}, { labels: commonLabels('c0') }])(
+    "is neither used, changed nor deleted as a user's Secret: %j",
+    async (metadata) => {
+      rig.putSecret('c0-user-other', FOREIGN, metadata);
+      await rig.apply({ users: [{ name: 'other' }, SHOP] }, 'SecretUnusable');
+      expect(statusOf('other')?.message).toContain('does not belong to this cluster');
+      expect(rig.accepting('other', FOREIGN.password)).toEqual([]);
+      expectToWork('shop');
+      await rig.apply({ users: [SHOP] });
+      expect(secretWrites().map(({ key }) => key?.name)).not.toContain('c0-user-other');
+    },
+  );
+
+  it.each(['c0-users', 'c0-users-state'])('keeps the pods from starting: %s', async (name) => {
+    rig.putSecret(name, FOREIGN, { labels: commonLabels('c0') });
+    kubernetes.applyClusters(1, {});
+    await rig.clock.advance(30_000);
+    expect(kubernetes.condition('Stalled')?.reason).toBe('ForeignObject');
+    expect(kubernetes.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
+    expect(kubernetes.secret(name)).toEqual(FOREIGN);
+    rig.removeSecret(name);
+    await rig.waitFor('Applied');
+  });
+});
+
+it('keeps the passwords of a cluster that is recreated after it orphaned its objects', async () => {
+  await rig.apply({});
+  const password = rig.password('default');
+  kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER, 'Orphan');
+  await rig.apply({});
+  expectToWork('default', password);
+  kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
+  expect(kubernetes.secret('c0-user-default')).toBeUndefined();
+});
