@@ -130,6 +130,7 @@ function valuesSchema(): object {
         additionalProperties: false,
         properties: {
           image: { type: 'string', description: 'Atomicraft image that the test pod runs.' },
+          user: { type: 'string', description: 'The user as which the test pod connects.' },
           tlsSecretName: {
             type: 'string',
             description: 'Secret with the client certificate of the test pod.',

@@ -1,4 +1,10 @@
-# Five servers on separate nodes. The cluster tolerates the loss of two.
+# Five servers on separate nodes. The cluster tolerates the loss of two. Create two Secrets first:
+#
+#   counters-members  a certificate for *.counters-peer.NAMESPACE.svc and counters.NAMESPACE.svc;
+#                     see docs/guides/kubernetes-security.md
+#   s3-credentials    AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; see docs/guides/backup.md
+#
+# Applications take their credentials from the Secrets counters-user-shop and counters-user-reports.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
 metadata:
@@ -14,5 +20,24 @@ spec:
   pod:
     resources:
       requests: { cpu: '1', memory: 1Gi }
+      # A quarter of it, about 490Mi, is the budget of all keyspaces.
       limits: { memory: 2Gi }
   memberLossGracePeriod: 10m
+  tls:
+    secretName: counters-members
+  users:
+    - name: shop
+      limits: { memory: 256Mi, connections: 200 }
+    - name: reports
+      keyspace: shop
+      access: ReadOnly
+      limits: { connections: 20 }
+  backup:
+    schedule: '0 */6 * * *'
+    retention:
+      count: 28
+    destination:
+      s3:
+        url: s3://backups/counters
+        region: eu-central-1
+        secretName: s3-credentials

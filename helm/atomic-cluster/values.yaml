@@ -6,11 +6,11 @@
 # storage:
 #   size: 10Gi
 #
-# A port for Redis clients; see docs/guides/kubernetes-clients.md. Create the Secret first, or omit passwordSecret.
+# Users; see docs/guides/kubernetes-users.md. Without this list, the cluster has the user `default`.
 #
-# resp:
-#   enabled: true
-#   passwordSecret: { name: counters-password, key: password }
+# users:
+#   - name: shop
+#     limits: { memory: 64Mi, connections: 200 }
 #
 # Scheduled backups; see docs/guides/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 #
@@ -38,6 +38,8 @@ test:
   # Image for `helm test`, which writes to counter 9007199254740991. Default: the image given by
   # `image` and `version`, otherwise that of the installed operator.
   image: ''
-  # Secret with the client certificate for `helm test` when `tls` is set. Default: the members'
-  # Secret.
+  # The user as which `helm test` runs. Default: the first that has a password and may write.
+  user: ''
+  # Secret with a client certificate for `helm test`, which `tls.clientCertificates: Required` needs.
+  # Do not name the members' Secret, which grants full control.
   tlsSecretName: ''

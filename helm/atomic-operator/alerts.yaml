@@ -199,6 +199,14 @@ groups:
         annotations:
           summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
           runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
+      - alert: AtomicKeyspaceFillingUp
+        expr: max by (namespace, atomicraft_dev_cluster, keyspace) (atomic_keyspace_used_bytes / (atomic_keyspace_limit_bytes > 0)) > 0.85
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The keyspace {{ $labels.keyspace }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} uses {{ $value | humanizePercentage }} of its memory limit.
+          runbook_url: docs/runbooks/alerts.md#atomickeyspacefillingup
       # Clients and exporters probe a server with the excluded commands, and expect an error. A series
       # appears with its first rejection, which `increase` misses.
       - alert: AtomicRedisCommandsUnsupported
@@ -343,6 +351,14 @@ groups:
         annotations:
           summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
           runbook_url: docs/runbooks/alerts.md#atomictlsnotready
+      - alert: AtomicUsersNotReady
+        expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="UsersReady", status="False"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The users of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may differ from the spec ({{ $labels.reason }}).
+          runbook_url: docs/runbooks/alerts.md#atomicusersnotready
       - alert: AtomicClusterNotMonitored
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False", reason!="Disabled"}) == 1
         for: 15m

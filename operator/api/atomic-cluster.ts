@@ -216,11 +216,19 @@ const tlsSchema = z
       .default('Require')
       .meta({
         description:
-          'Require: every connection must present a certificate. Prefer: plaintext is accepted ' +
-          'too, for use while clients migrate.',
+          'Require: every connection must use TLS. Prefer: plaintext is accepted too, for use ' +
+          'while clients migrate.',
+      }),
+    clientCertificates: z
+      .enum(['Optional', 'Required'])
+      .default('Optional')
+      .meta({
+        description:
+          "Optional: a client without a certificate may connect with a user's password. " +
+          'Required: every TLS connection must present a certificate.',
       }),
     adminNames: certificateNames('administrators, who may use `atomic admin`'),
-    clientNames: certificateNames('clients (if unset, any valid certificate may use the counters)'),
+    clientNames: certificateNames('clients (if unset, any valid certificate may connect)'),
   })
   .optional()
   .meta({

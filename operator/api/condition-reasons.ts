@@ -243,6 +243,9 @@ export const CONDITIONS = {
       SecretUnusable:
         'A Secret of a user is missing, invalid, unreadable or has another owner; status.users ' +
         'gives the cause. That user keeps its passwords, and the others are not affected.',
+      LimitsRejected:
+        "The memory limits of the keyspaces exceed a member's memory budget. All other changes " +
+        'of the users are applied.',
       Unknown: 'The operator is paused, or could not write the Secrets that all users share.',
     },
   },

@@ -110,7 +110,7 @@ export const usersSchema = z
 /** Counts each keyspace once, at the user whose name sorts first. */
 const LIMITS_IN_BYTES = `self.users.map(a, ${isLimited('a')} && !self.users.exists(b, b.name < a.name && ${LIMITS_SAME_KEYSPACE}) ? ${limitOf('a')}.asInteger() : 0)`;
 
-/** A rule of `spec`. Only the servers know a budget that is derived from their memory. */
+/** A rule of `spec`. The operator checks a budget that is derived from the memory limit. */
 export const LIMIT_SUM_RULE = rule(
   `!has(self.raft.memoryBudgetMiB) || ${LIMITS_IN_BYTES}.sum() <= self.raft.memoryBudgetMiB * 1048576`,
   'the memory limits of the keyspaces exceed raft.memoryBudgetMiB: lower them, or raise the budget',

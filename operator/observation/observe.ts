@@ -7,6 +7,7 @@ import { groupView, memberReport } from './group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
+import { memoryBudgetOf } from './memory-budget.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
 import { terminationsOf, withCauses, withForeignData, withOldImage } from './pod-causes.ts';
 import { desiredTls, offersTls, transportOf } from './pod-tls.ts';
@@ -68,6 +69,7 @@ export async function observe(
     ...desired,
     transport: transportOf(objects, desired.template.spec),
     offersTls: spec.tls !== undefined && offersTls(objects, desired.template.spec),
+    memoryBudgetBytes: memoryBudgetOf(objects, desired.template.spec),
     exposesResp: exposesResp(objects, spec),
     monitored,
     certificate,

@@ -33,6 +33,8 @@ export type Observed = {
   readonly transport?: Transport;
   /** True if the spec has TLS and every member accepts it, so that clients can be told to use it. */
   readonly offersTls?: boolean;
+  /** The smallest memory budget of a present or future member. Default: no known limit. */
+  readonly memoryBudgetBytes?: number;
   /** True if the Services and the NetworkPolicy have the Redis protocol port. */
   readonly exposesResp?: boolean;
   /** Why the desired pod template is rejected. Such a template is not applied. */
@@ -75,6 +77,8 @@ export type UsersView = {
   readonly users: readonly UserStatus[];
   /** True if the file and the users' Secrets have their final passwords. */
   readonly isComplete: boolean;
+  /** Why the file does not have the memory limits of the spec. */
+  readonly limitProblem?: string | undefined;
 };
 
 /** The objects of a restore, read from the API server instead of the caches. */

@@ -45,10 +45,21 @@ export class ClusterUsers {
     { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
     deps: Omit<SyncDependencies, 'cluster' | 'isAccepted'>,
   ): Promise<void> {
-    const { namespace, name, spec, offersTls: hasTls = false } = observed;
+    const {
+      namespace,
+      name,
+      spec,
+      offersTls: hasTls = false,
+      memoryBudgetBytes = Infinity,
+    } = observed;
     const cluster = { namespace, name };
     const endpoint = { ...cluster, hasResp: spec.resp.enabled, hasTls, authority };
-    const goal = { users: spec.users, allowAnonymous: spec.allowAnonymous, endpoint };
+    const goal = {
+      users: spec.users,
+      allowAnonymous: spec.allowAnonymous,
+      endpoint,
+      memoryBudgetBytes,
+    };
     const goalText = JSON.stringify(goal);
     if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;
     this.#last = undefined;

@@ -2,8 +2,8 @@ import { formatUsersFile, usersRevisionOf, type User } from '../../proto/securit
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { USERS_FILE, usersSecretName, usersStateSecretName } from '../api/names.ts';
 import { quantityBytes } from '../api/quantity.ts';
-import type { UserSpec } from '../api/users.ts';
 import type { UsersView } from '../observation/observed.ts';
+import { withFittingLimits } from './memory-limits.ts';
 import { OwnedSecret } from './owned-secret.ts';
 import { formatStoredPasswords, parseStoredPasswords } from './passwords.ts';
 import { UserCredentials, type CredentialDependencies } from './user-credentials.ts';
@@ -13,6 +13,7 @@ const STATE_KEY = 'passwords.json';
 
 export type UsersGoal = Pick<AtomicClusterSpec, 'users' | 'allowAnonymous'> & {
   readonly endpoint: Endpoint;
+  readonly memoryBudgetBytes: number;
 };
 
 export type SyncDependencies = CredentialDependencies & {
@@ -55,7 +56,9 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
   // An entry without passwords would keep a later attempt from recovering the published one.
   const known = all.filter((one) => stored.has(one.user.name) || one.passwords.length > 0);
   await store(known);
-  const text = usersFileText(users, goal);
+  const entries = users.map(fileEntry);
+  const fitting = withFittingLimits(entries, file.text(USERS_FILE), goal.memoryBudgetBytes);
+  const text = formatUsersFile({ allowAnonymous: goal.allowAnonymous, users: fitting.users });
   await file.write({ [USERS_FILE]: text });
 
   const revision = usersRevisionOf(text);
@@ -69,21 +72,19 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
   await store(known.filter((one) => users.includes(one) || undeleted.includes(one)));
 
   const isComplete = users.every((one) => one.isComplete);
-  const statuses = [...users, ...undeleted].map(({ status }) => status);
-  return { revision, users: statuses, isComplete, canContinue: hasChanged && !isComplete };
+  return {
+    revision,
+    users: [...users, ...undeleted].map(({ status }) => status),
+    isComplete,
+    limitProblem: fitting.problem,
+    canContinue: hasChanged && !isComplete,
+  };
 }
 
-function usersFileText(users: readonly UserCredentials[], { allowAnonymous }: UsersGoal): string {
-  const entries = users.map(({ user, passwords }) =>
-    fileEntry(user, passwords.map(({ hash }) => hash).sort()),
-  );
-  return formatUsersFile({ allowAnonymous, users: entries });
-}
-
-function fileEntry(
-  { name, keyspace = name, access, limits: { memory, connections } = {} }: UserSpec,
-  passwordHashes: string[],
-): User {
+function fileEntry({ user, passwords }: UserCredentials): User {
+  const { name, keyspace = name, access, limits: { memory, connections } = {} } = user;
   const memoryBytes = memory === undefined ? undefined : quantityBytes(memory);
+  // Sorted, so that the order of `passwordKeys` does not change the revision.
+  const passwordHashes = passwords.map(({ hash }) => hash).sort();
   return { name, keyspace, access, passwordHashes, limits: { memoryBytes, connections } };
 }

@@ -1,4 +1,5 @@
 import { clientHost, PORTS, type ClusterName } from '../api/names.ts';
+import { memberCertificateName } from '../resources/tls.ts';
 import type { NamedPassword } from './passwords.ts';
 
 /** How applications reach a cluster. */
@@ -33,7 +34,10 @@ export function userSecretValues(
     [USER_SECRET_KEYS.passwordKey]: key,
     host,
     ...(hasResp && { port: String(PORTS.resp), uri: uri('redis', PORTS.resp) }),
-    'grpc-uri': uri('atomicraft', PORTS.grpc),
+    // The client also connects to single members, whose host names are not in the certificate.
+    'grpc-uri':
+      uri('atomicraft', PORTS.grpc) +
+      (hasTls ? `?serverNames=${memberCertificateName(endpoint)}` : ''),
     ...(authority !== '' && { [USER_SECRET_KEYS.authority]: authority }),
   };
 }

@@ -104,7 +104,7 @@ The cluster "counters" is ready.
 Count:
   ${kubectl} exec counters-0 -- atomic add page-views
   ${kubectl} exec counters-0 -- atomic get page-views
-Applications in this cluster connect to counters.default.svc:8100; see docs/guides/counters.md.
+Applications take their URL from the Secret counters-user-default; see docs/guides/kubernetes-clients.md.
 Scale:
   ${kubectl} scale ${CLUSTER} --replicas=5
   ${kubectl} wait ${CLUSTER} --for=condition=Ready --timeout=5m

@@ -74,8 +74,16 @@ const RENDERS: Readonly<Record<string, Render>> = {
   'cluster-with-certificates': {
     chart: CLUSTER_CHART,
     values: {
-      tls: { secretName: 'members', adminNames: ['*.ops.example.net'] },
-      resp: { enabled: true, passwordSecret: { name: 'access' } },
+      tls: {
+        secretName: 'members',
+        adminNames: ['*.ops.example.net'],
+        clientCertificates: 'Required',
+      },
+      users: [
+        { name: 'reports', access: 'ReadOnly' },
+        { name: 'certified', passwordKeys: [] },
+        { name: 'shop', passwordSecretName: 'access' },
+      ],
       test: { tlsSecretName: 'client' },
     },
   },

@@ -1,5 +1,8 @@
 // Tests the AtomicCluster CRD on a real API server. Pods and claims are the reference for quantities.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { parse } from 'yaml';
 import { z } from 'zod';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
@@ -94,6 +97,40 @@ function createClaim(storage: unknown): Promise<ClaimObject> {
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } };
   return create(CLAIMS, { spec });
 }
+
+describe('users', () => {
+  const limited = (name: string, memory: string, keyspace = name) => ({
+    name,
+    keyspace,
+    limits: { memory },
+  });
+  const raft = { memoryBudgetMiB: 1_024 };
+  const most = Array.from({ length: 100 }, (_, at) => limited(`user-${String(at)}`, '1Mi'));
+
+  it.each([
+    ['equal limits for one keyspace', [limited('a', '1Gi'), limited('b', '1024Mi', 'a')]],
+    ['the most users, all with a limit', most],
+    ['a rotation', [{ name: 'a', passwordKeys: ['password', 'next'] }]],
+  ])('may have %s', async (_, users) => {
+    expect(await verdictsOn({ raft, users })).toEqual(unanimous(true));
+  });
+
+  it.each([
+    ['an invalid name', [{ name: 'Shop' }], 'spec.users[0].name'],
+    ['a duplicate', [{ name: 'a' }, { name: 'a' }], 'two users have the same name'],
+    ['conflicting limits', [limited('a', '1Mi'), limited('b', '2Mi', 'a')], 'different memory'],
+    ['limits beyond the budget', [limited('a', '1Gi'), limited('b', '1M')], 'exceed raft.memory'],
+    ['a repeated password', [{ name: 'a', passwordKeys: ['x', 'x'] }], 'needs another name'],
+  ])('are rejected with %s', async (_, users, message) => {
+    await expect(admit({ raft, users })).rejects.toThrow(message);
+  });
+});
+
+it('accepts deploy/examples/production.yaml, which long/production.test.ts runs', async () => {
+  const path = resolve(import.meta.dirname, '../../deploy/examples/production.yaml');
+  const { spec } = parse(readFileSync(path, 'utf8')) as { readonly spec: object };
+  expect(await verdictsOn(spec)).toEqual(unanimous(true));
+});
 
 describe('quantities', () => {
   it.each(['requests', 'limits'])(

@@ -1,11 +1,12 @@
-// Tests the admission policies on a real API server with RBAC. They restrict approving a recovery
-// and scaling the operator's StatefulSets.
+// Tests the admission policies on a real API server with RBAC. They restrict approving a recovery,
+// scaling the operator's StatefulSets, and the operator's changes of Secrets.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   ATOMIC_CLUSTER_RECOVERY,
   type RecoverySpec,
 } from '../../operator/api/atomic-cluster-recovery.ts';
 import { atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { commonLabels, USERS_SECRET_TYPE } from '../../operator/api/names.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import { systemClock } from '../../operator/controller/clock.ts';
 import {
@@ -18,6 +19,7 @@ import { GuardCheck } from '../../operator/recovery/guard-check.ts';
 import {
   ADMISSION_POLICIES,
   ADMISSION_POLICY_BINDINGS,
+  SECRETS,
   STATEFUL_SETS,
 } from '../../operator/resources/resource-types.ts';
 import { podTemplate, statefulSet } from '../../operator/resources/stateful-set.ts';
@@ -52,6 +54,9 @@ async function waitForPolicies(): Promise<void> {
   await eventually('approvals are guarded', () => isRejected(create(server.editor, APPROVAL)));
   await eventually('replicas are guarded', () => isGuarded(setReplicas));
   await eventually('scales are guarded', () => isGuarded(scale));
+  await eventually('Secrets are guarded', async () => {
+    return isRejected(server.operator.delete(SECRETS, await createSecret('Opaque')));
+  });
   await eventually('deletions are guarded', async () => {
     const recovery = await createAt('ReadOnly');
     return isRejected(server.admin.delete(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery)));
@@ -241,6 +246,36 @@ describe('deleting a recovery', () => {
     await server.editor.delete(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
     const live = server.admin.get(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
     await expect(live).resolves.toBeUndefined();
+  });
+});
+
+/** Creates a Secret with the labels of a cluster, and returns its key. */
+async function createSecret(type: string) {
+  const metadata = { namespace: NAMESPACE, name: newName(), labels: commonLabels('counters') };
+  return keyOf(await server.admin.create(SECRETS, { metadata, type }));
+}
+
+describe('a Secret', () => {
+  const edit = { body: { stringData: { password: 'changed' } } };
+
+  it("of the operator's type can be updated and deleted by the operator", async () => {
+    const key = await createSecret(USERS_SECRET_TYPE);
+    await server.operator.patch(SECRETS, key, edit);
+    await server.operator.delete(SECRETS, key);
+    await expect(server.admin.get(SECRETS, key)).resolves.toBeUndefined();
+  });
+
+  it('of another type can be updated and deleted only by others, whatever its labels', async () => {
+    const key = await createSecret('Opaque');
+    const denied = `only Secrets of the type ${USERS_SECRET_TYPE}`;
+    await expect(server.operator.patch(SECRETS, key, edit)).rejects.toThrow(denied);
+    await expect(server.operator.delete(SECRETS, key)).rejects.toThrow(denied);
+    const retype = { body: { type: USERS_SECRET_TYPE } };
+    await expect(server.operator.patch(SECRETS, key, retype)).rejects.toThrow(
+      /immutable|only Secrets/,
+    );
+    await server.admin.patch(SECRETS, key, edit);
+    await server.admin.delete(SECRETS, key);
   });
 });
 

@@ -5,6 +5,7 @@ import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 import { apply, get, kubectl, restrictedNamespace } from './support/kubectl.ts';
+import { RedisClient } from './support/redis-client.ts';
 
 const SYSTEM = 'atomicraft-system';
 const NAMESPACE = 'helm-test';
@@ -14,6 +15,7 @@ const [REPOSITORY = '', TAG = ''] = PRODUCT_IMAGE.split(/:(?=[^:]*$)/);
 
 const operatorValues = [`--set=image.repository=${REPOSITORY}`, `--set=image.tag=${TAG}`];
 const cluster = new ClusterUnderTest(NAMESPACE);
+const redis = new RedisClient(cluster);
 
 const canI = async (verb: string, what: string, namespace: string): Promise<string> => {
   const as = `--as=system:serviceaccount:${SYSTEM}:${RELEASE}`;
@@ -102,6 +104,9 @@ describe('Helm', () => {
         ['list', 'secrets', 'no'],
         ['watch', 'secrets', 'no'],
         ['update', 'secrets', 'no'],
+        // guard-policies.test.ts checks that these reach only the operator's own Secrets.
+        ['patch', 'secrets', 'yes'],
+        ['delete', 'secrets', 'yes'],
         // Needed for dry runs of pod templates.
         ['create', 'pods', 'yes'],
         ['create', 'pods/exec', 'no'],
@@ -136,10 +141,22 @@ describe('Helm', () => {
     async () => {
       await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE, '--wait');
       await cluster.ready(3);
-      expect(await helm('test', 'counters', '-n', NAMESPACE)).toMatch(/Phase:\s+Succeeded/);
+      const [output] = await Promise.all([
+        helm('test', 'counters', '-n', NAMESPACE),
+        redis.start(),
+      ]);
+      expect(output).toMatch(/Phase:\s+Succeeded/);
     },
     5 * MINUTES,
   );
+
+  it('installs a cluster that rejects a pod without credentials on both ports', async () => {
+    const host = `counters.${NAMESPACE}.svc`;
+    expect((await redis.errorsWith(`redis://${host}:6379`)).join()).toContain('NOAUTH');
+    await expect(redis.atomic('get', '7', `--conf=${host}:8100`)).rejects.toThrow(
+      'authentication required',
+    );
+  });
 
   it(
     'upgrades a cluster that was scaled with kubectl',
@@ -157,26 +174,26 @@ describe('Helm', () => {
   );
 
   it(
-    'upgrades the operator without restarting the pods of a cluster',
+    // The two share a test, because both mostly wait.
+    'upgrades the operator during a password rotation, without a restart or an error in a client',
     async () => {
+      const members = '--selector=atomicraft.dev/cluster=counters';
       const pods = (): Promise<string> =>
-        cluster.kubectl('get', 'pods', '-o=jsonpath={.items[*].metadata.uid}');
-      const before = await pods();
-      const change = '--set=workers=4';
-      await helm(
-        'upgrade',
-        RELEASE,
-        OPERATOR_CHART,
-        '-n',
-        SYSTEM,
-        ...operatorValues,
-        change,
-        '--wait',
-      );
+        cluster.kubectl('get', 'pods', members, '-o=jsonpath={.items[*].metadata.uid}');
+      const [before, oldUri] = await Promise.all([pods(), redis.uri()]);
+      const values = [...operatorValues, '--set=workers=4'];
+      await redis.whileCounting(async () => {
+        const upgrade = helm('upgrade', RELEASE, OPERATOR_CHART, '-n', SYSTEM, ...values, '--wait');
+        await Promise.all([upgrade, redis.rotatePassword()]);
+      });
+      expect(await pods()).toBe(before);
       await cluster.scale(3);
       await cluster.ready(3);
       const after = (await pods()).split(' ');
       expect(after.every((uid) => before.includes(uid))).toBe(true);
+      // Last, because a wrong password delays the logins from the same pod.
+      const asOldUser = `--url=${oldUri.replace('redis:', 'atomicraft:').replace(/6379$/, '8100')}`;
+      await expect(redis.atomic('get', '7', asOldUser)).rejects.toThrow('password is wrong');
     },
     10 * MINUTES,
   );

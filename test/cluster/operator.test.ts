@@ -49,7 +49,7 @@ describe('an AtomicCluster on a real cluster', () => {
         quorum: 1,
       });
       const protocols = '-o=jsonpath={.spec.ports[*].appProtocol}';
-      expect(await cluster.kubectl('get', 'svc/counters', protocols)).toBe('kubernetes.io/h2c');
+      expect(await cluster.kubectl('get', 'svc/counters', protocols)).toBe('kubernetes.io/h2c tcp');
     },
     5 * MINUTES,
   );

@@ -5,13 +5,12 @@ import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { installCrds } from './support/install.ts';
 import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
 import { OperatorProcess } from './support/operator-process.ts';
-import { RedisClient, SECURED_RESP } from './support/redis-client.ts';
+import { applyMemberCertificate, RedisClient } from './support/redis-client.ts';
 
 const NAMESPACE = 'pod-template-test';
 const MINUTES = 60_000;
 /** An ID from the range that OpenShift assigns. The test sets it as OpenShift's admission would. */
 const UID = 1_000_680_000;
-const PASSWORD = 'a-password-for-this-test';
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 const redis = new RedisClient(cluster);
@@ -70,10 +69,10 @@ beforeAll(async () => {
         ?.slice(byDigest.length) ?? '';
     return digest !== '';
   });
-  await redis.start();
-  await redis.storePassword(PASSWORD);
+  await applyMemberCertificate(cluster, 'members');
   await cluster.apply({
-    ...SECURED_RESP,
+    allowAnonymous: false,
+    tls: { secretName: 'members' },
     // No image has this tag, so only the digest can select one.
     version: 'named-only',
     image: { digest },
@@ -83,7 +82,7 @@ beforeAll(async () => {
     serviceAccount: { annotations: { role: 'counters' } },
     service: { ipFamilyPolicy: 'PreferDualStack' },
   });
-  await cluster.ready(3);
+  await Promise.all([cluster.ready(3), redis.start()]);
 }, 10 * MINUTES);
 
 afterAll(async () => {
@@ -159,7 +158,7 @@ describe('a stock Redis client with TLS and a password', () => {
   it('counts through the Service during a rolling restart, each call once', async () => {
     expect((await cluster.status()).respEndpoint).toBe(`counters.${NAMESPACE}.svc:6379`);
     const before = await podUids();
-    const { reconnections } = await redis.whileCounting(PASSWORD, async () => {
+    const { reconnections } = await redis.whileCounting(async () => {
       await cluster.patch({ pod: { annotations: { restarted: 'once' } } });
       await cluster.ready(3);
     });
@@ -168,6 +167,8 @@ describe('a stock Redis client with TLS and a password', () => {
   });
 
   it('is rejected without the password', async () => {
-    expect((await redis.errorsWith({})).join()).toContain('NOAUTH');
+    expect((await redis.errorsWith(`rediss://counters.${NAMESPACE}.svc:6379`)).join()).toContain(
+      'NOAUTH',
+    );
   });
 });

@@ -188,7 +188,7 @@ const container = open(
 const volume = open(
   {
     name: text(63).meta(
-      described('Name of the volume; not data, auth, tls or resp-password.', {
+      described('Name of the volume; not data, auth, tls or users.', {
         rule: `!(self in ${celList(MANAGED_VOLUMES)})`,
         message: REASONS.managedVolume,
       }),

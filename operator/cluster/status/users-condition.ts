@@ -18,8 +18,11 @@ export function usersReady(observed: Observed): ConditionState {
   const waiting =
     behind.length === 0
       ? []
-      : [`waiting for ${behind.join(', ')} to report the users revision ${view.revision}`];
+      : [
+          `waiting for ${behind.join(', ')} to report the users revision ${view.revision}; a member logs why it rejects one`,
+        ];
   if (problems.length > 0) return no('SecretUnusable', [...waiting, ...problems].join('; '));
+  if (view.limitProblem !== undefined) return no('LimitsRejected', view.limitProblem);
   if (behind.length > 0 || !view.isComplete) {
     return no('Propagating', waiting[0] ?? 'the operator is replacing a password');
   }

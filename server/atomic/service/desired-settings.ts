@@ -1,22 +1,11 @@
 import { totalmem } from 'node:os';
 import process from 'node:process';
+import { derivedBudgetMib } from '../../../proto/model/memory-budget.ts';
 import type { MemberSettings, Settings } from '../state/settings.ts';
 
 export const MIB = 1 << 20;
 const SECOND_MS = 1_000;
 
-/**
- * Memory for the runtime, the log cache and in-flight requests. With 1,000 concurrent calls, a leader
- * used about 75 MiB besides its keys.
- */
-const RESERVE_BYTES = 80 * MIB;
-/**
- * Memory per byte of budget. The request table adds a quarter, a member holds up to two copies of
- * the state while it saves or installs a snapshot, and freed memory waits for garbage collection.
- */
-const MEMORY_PER_BUDGET_BYTE = 4;
-/** The smallest budget that a server can have. Counters below it fit at every member. */
-export const BUDGET_MIB_MIN = 1;
 const BUDGET_PER_REQUEST_BYTE = 4;
 
 /** The flags that determine the settings. A size of 0 selects the default. */
@@ -45,9 +34,7 @@ export function desiredSettings(
   flags: SettingsFlags,
   server: { readonly memoryBytes: number; readonly groups: number },
 ): MemberSettings {
-  const shareBytes = (server.memoryBytes - RESERVE_BYTES) / server.groups;
-  const derivedMib = Math.floor(shareBytes / MEMORY_PER_BUDGET_BYTE / MIB);
-  const memoryBudgetBytes = (flags.memoryBudgetMib || Math.max(BUDGET_MIB_MIN, derivedMib)) * MIB;
+  const memoryBudgetBytes = (flags.memoryBudgetMib || derivedBudgetMib(server)) * MIB;
   return {
     memoryBudgetBytes,
     requestWindowMs: flags.requestWindowS * SECOND_MS,

@@ -1,18 +1,19 @@
-// Changes spec.resp on a running cluster. pod-template.test.ts covers a new cluster that has it.
+// Changes spec.resp and the users of a running cluster. helm.test.ts covers generated passwords.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
 import { apply, restrictedNamespace } from '../support/kubectl.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
-import { RedisClient, SECURED_RESP } from '../support/redis-client.ts';
+import { applyMemberCertificate, RedisClient } from '../support/redis-client.ts';
 
 const NAMESPACE = 'redis-test';
 const MINUTES = 60_000;
 const PASSWORD = 'the-first-test-password';
-const NEXT_PASSWORD = 'the-second-test-password';
+const NEXT_PASSWORD = 'the second: p@ss/word';
+const USER = { name: 'shop', passwordSecretName: 'passwords' };
 
 const cluster = new ClusterUnderTest(NAMESPACE);
-const redis = new RedisClient(cluster);
+const redis = new RedisClient(cluster, USER.name);
 const operator = new OperatorProcess('redis', [`--namespace=${NAMESPACE}`, '--no-leader-elect']);
 
 /** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
@@ -41,8 +42,14 @@ beforeAll(async () => {
   await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
-  await redis.start();
-  await cluster.apply({ tls: SECURED_RESP.tls, updateStrategy: { type: 'OnDelete' } });
+  await applyMemberCertificate(cluster, 'members');
+  await cluster.apply({
+    allowAnonymous: false,
+    users: [USER],
+    tls: { secretName: 'members' },
+    resp: { enabled: false },
+    updateStrategy: { type: 'OnDelete' },
+  });
   await cluster.ready(3);
 }, 5 * MINUTES);
 
@@ -52,44 +59,46 @@ afterAll(async () => {
 }, 5 * MINUTES);
 
 describe('the Redis protocol port of a running cluster', () => {
-  it('is not enabled while the Secret is missing', async () => {
-    const before = await podInstances();
-    await cluster.patch({ resp: SECURED_RESP.resp });
-    await cluster.conditionIs('Stalled', 'True/SpecInvalid');
-    expect(await cluster.message('Stalled')).toContain('does not exist: create it');
-    expect(await cluster.condition('Available')).toBe('True/Leader');
-    expect(await servicePorts()).toBe('8100');
-    expect(await podInstances()).toEqual(before);
+  it('is closed to a user whose password Secret is missing, until it exists', async () => {
+    await cluster.conditionIs('UsersReady', 'False/SecretUnusable');
+    expect(await cluster.message('UsersReady')).toContain('does not exist: create it');
+    const metadata = { name: USER.passwordSecretName, namespace: NAMESPACE };
+    const stringData = { password: PASSWORD, next: NEXT_PASSWORD };
+    await apply({ apiVersion: 'v1', kind: 'Secret', metadata, stringData });
+    await cluster.usersApplied();
+    expect(await cluster.credential(USER.name, 'password')).toBe(PASSWORD);
   });
 
   it('gets clients only on the pods that listen, and serves them during the update', async () => {
-    await redis.storePassword(PASSWORD);
+    expect(await servicePorts()).toBe('8100');
+    await cluster.patch({ resp: { enabled: true } });
     await cluster.eventually('the Service has the port', async () => {
       return (await servicePorts()) === '8100 6379';
     });
     await cluster.kubectl('delete', 'pod', 'counters-1');
     await cluster.eventually('a pod listens', async () => (await respEndpoints()).length > 0);
     expect(await respEndpoints()).toEqual(['counters-1']);
+    await redis.start();
     await cluster.eventually('the pod serves', async () => {
-      return (await redis.errorsWith({ password: PASSWORD })).length === 0;
+      return (await redis.errorsWith()).length === 0;
     });
-    await redis.whileCounting(PASSWORD, async () => {
+    await redis.whileCounting(async () => {
       await cluster.patch({ updateStrategy: { type: 'LeaderLast' } });
       await cluster.ready(3);
     });
   });
 
   it('rejects a client without TLS', async () => {
-    expect(await redis.errorsWith({ password: PASSWORD, tls: false })).not.toEqual([]);
+    expect(await redis.errorsWith((await redis.uri()).replace('rediss:', 'redis:'))).not.toEqual(
+      [],
+    );
   });
 
-  it('takes a new password without a restart', async () => {
-    const before = await podInstances();
-    await redis.storePassword(NEXT_PASSWORD);
-    await cluster.eventually('all members accept the new password', async () => {
-      return (await redis.errorsWith({ password: NEXT_PASSWORD })).length === 0;
-    });
-    expect((await redis.errorsWith({ password: PASSWORD })).join()).toContain('WRONGPASS');
+  it("rotates to another key of the user's own Secret without a restart or an error", async () => {
+    const [before, oldUri] = await Promise.all([podInstances(), redis.uri()]);
+    await redis.whileCounting(() => redis.rotatePassword(USER));
+    expect(await cluster.credential(USER.name, 'password')).toBe(NEXT_PASSWORD);
+    expect((await redis.errorsWith(oldUri)).join()).toContain('WRONGPASS');
     expect(await podInstances()).toEqual(before);
   });
 

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { AtomicClusterStatus } from '../../../operator/api/atomic-cluster.ts';
+import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { apply, get, kubectl } from './kubectl.ts';
 
@@ -22,12 +23,13 @@ export class ClusterUnderTest {
     this.name = name;
   }
 
+  /** Unless the spec says otherwise, the cluster is open to the load generators, which have no user. */
   async apply(spec: object, annotations: Readonly<Record<string, string>> = {}): Promise<void> {
     await apply({
       apiVersion: 'atomicraft.dev/v1alpha1',
       kind: 'AtomicCluster',
       metadata: { name: this.name, namespace: this.namespace, annotations },
-      spec,
+      spec: { allowAnonymous: true, ...spec },
     });
   }
 
@@ -121,6 +123,21 @@ export class ClusterUnderTest {
       metadata.deletionTimestamp === undefined &&
       status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true;
     return items.length === items.filter(isReady).length ? items.length : 0;
+  }
+
+  /** Waits until every member has the users of the current spec, and their Secrets are up to date. */
+  async usersApplied(): Promise<void> {
+    await this.eventually('the users are applied', async () => {
+      const { metadata, status } = (await this.get()) ?? {};
+      const users = status?.conditions?.find(({ type }) => type === 'UsersReady');
+      return users?.status === 'True' && users.observedGeneration === metadata?.generation;
+    });
+  }
+
+  /** Returns a decoded value of a user's Secret. */
+  async credential(user: string, key: string): Promise<string> {
+    const secret = await get<SecretObject>('secret', `${this.name}-user-${user}`, this.namespace);
+    return textIn(secret, key);
   }
 
   async conditionIs(type: string, expected: string): Promise<void> {

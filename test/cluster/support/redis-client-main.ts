@@ -1,5 +1,5 @@
 // Counts with ioredis in its default configuration until a file exists. It runs in a pod; see
-// redis-client.ts. Arguments: HOST KEY STOP_FILE, and optionally PASSWORD and TLS_FOLDER.
+// redis-client.ts. Arguments: SECRET_FOLDER KEY STOP_FILE, and optionally a URI instead of the Secret's.
 import { Redis } from 'ioredis';
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,28 +19,29 @@ export type RedisReport = {
   readonly reconnections: number;
 };
 
-const [host = '', key = '', stopFile = '', password = '', tlsFolder = ''] = process.argv.slice(2);
+const [folder = '', key = '', stopFile = '', givenUri] = process.argv.slice(2);
 const values = new Set<number>();
 const errors = new Set<string>();
 let calls = 0;
+let connections = 0;
 let handshakes = 0;
 
-function connect(): Redis {
-  const file = (name: string): Buffer => readFileSync(`${tlsFolder}/${name}`);
-  const redis = new Redis({
-    host,
-    ...(password !== '' && { password }),
-    ...(tlsFolder !== '' && {
-      tls: { ca: file('ca.crt'), cert: file('tls.crt'), key: file('tls.key') },
-    }),
-  });
+const file = (name: string): string => readFileSync(`${folder}/${name}`, 'utf8');
+const currentUri = (): string => givenUri ?? file('uri');
+
+function connect(uri: string): Redis {
+  const redis = new Redis(uri, uri.startsWith('rediss:') ? { tls: { ca: file('ca.crt') } } : {});
   // The client reconnects by itself; only failed calls count as errors.
   redis.on('error', () => undefined);
   return redis;
 }
 
-async function countOnOwnConnection(): Promise<void> {
-  const redis = connect().on('ready', () => handshakes++);
+const shouldStop = (): boolean => existsSync(stopFile) || errors.size > 0;
+
+/** Counts until the kubelet delivers another URI, as an application that reloads its Secret does. */
+async function countWith(uri: string): Promise<void> {
+  connections++;
+  const redis = connect(uri).on('ready', () => handshakes++);
   do {
     calls++;
     await redis.incr(key).then(
@@ -48,18 +49,23 @@ async function countOnOwnConnection(): Promise<void> {
       (error: unknown) => errors.add(String(error)),
     );
     await pause(PACE_MS);
-  } while (!existsSync(stopFile) && errors.size === 0);
+  } while (!shouldStop() && currentUri() === uri);
   redis.disconnect();
 }
 
+async function countOnOwnConnection(): Promise<void> {
+  do await countWith(currentUri());
+  while (!shouldStop());
+}
+
 await Promise.all(Array.from({ length: CONNECTIONS }, countOnOwnConnection));
-const reader = connect();
+const reader = connect(currentUri());
 const report: RedisReport = {
   calls,
   distinctValues: values.size,
   total: Number(await reader.get(key).catch((error: unknown) => void errors.add(String(error)))),
   errors: [...errors],
-  reconnections: handshakes - CONNECTIONS,
+  reconnections: handshakes - connections,
 };
 reader.disconnect();
 process.stdout.write(JSON.stringify(report));

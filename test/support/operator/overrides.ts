@@ -137,7 +137,7 @@ export const REJECTED_AT_ADMISSION: readonly Rejected[] = [
     init({ volumeMounts: [{ name: 'data', mountPath: '/mnt', readOnly: false }] }),
   ],
   [`${CONTAINER}.ports[0].hostPort`, sidecar({ ports: [{ containerPort: 9090, hostPort: 9090 }] })],
-  ...['data', 'auth', 'tls', 'resp-password'].map((name): Rejected => [
+  ...['data', 'auth', 'tls', 'users'].map((name): Rejected => [
     `${POD}.volumes[0].name`,
     volume({ name, emptyDir: {} }),
   ]),

@@ -1,6 +1,9 @@
 {{- $name := .Values.nameOverride | default .Release.Name }}
 {{- $server := .Values.image | default dict }}
-# Runs a write, a matching compare-exchange and a mismatching one through the client Service.
+{{- $user := include "cluster.testUser" . }}
+{{- $certificate := .Values.test.tlsSecretName }}
+# Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
+# the credentials of a user.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -29,11 +32,24 @@ spec:
       image: {{ include "cluster.testImage" . | quote }}
       imagePullPolicy: IfNotPresent
       env:
+        {{- if $user }}
+        - name: ATOMIC_URL
+          valueFrom:
+            secretKeyRef:
+              name: {{ $name }}-user-{{ $user }}
+              key: grpc-uri
+        {{- else }}
         - name: ATOMIC_CONF
           value: {{ $name }}.{{ .Release.Namespace }}.svc:8100
+        {{- end }}
         {{- with .Values.tls }}
+        {{- if $certificate }}
         - name: ATOMIC_TLS_PATH
           value: /etc/atomicraft/tls
+        {{- else }}
+        - name: ATOMIC_TLS_CA_FILE
+          value: /etc/atomicraft/tls/ca.crt
+        {{- end }}
         - name: ATOMIC_TLS_SERVER_NAMES
           value: '*.{{ $name }}-peer.{{ $.Release.Namespace }}.svc'
         {{- end }}
@@ -61,5 +77,11 @@ spec:
   volumes:
     - name: tls
       secret:
-        secretName: {{ $.Values.test.tlsSecretName | default .secretName }}
+        secretName: {{ $certificate | default .secretName }}
+        {{- if not $certificate }}
+        # Only the CA: the members' key would make this pod an administrator.
+        items:
+          - key: ca.crt
+            path: ca.crt
+        {{- end }}
       {{- end }}

@@ -30,7 +30,7 @@ describe('the pod template', () => {
     ['the size of volumes', { storage: { size: '2Gi' } }],
     ['how long volumes are kept', { storage: { retention: { quarantineTTL: '1h' } } }],
     ['hibernation', { hibernate: true }],
-    ['the password of a disabled port', { resp: { passwordSecret: { name: 'access' } } }],
+    ['users', { allowAnonymous: true, users: [{ name: 'shop', passwordSecretName: 'access' }] }],
   ])('does not change with %s', (_name, spec) => {
     expect(templateHash(podTemplate(source(spec)))).toBe(templateHash(podTemplate(source())));
   });
@@ -69,28 +69,25 @@ describe('the pod template', () => {
     expect(text).toContain('"--tls_client_names=app.example.net"');
   });
 
-  it('gives the password of the Redis protocol port to the server only as a file', () => {
-    const resp = { enabled: true, passwordSecret: { name: 'access', key: 'redis' } };
-    const { spec } = podTemplate(source({ resp }));
-    const items = [{ key: 'redis', path: 'password' }];
-    const name = 'resp-password';
-    expect(spec['volumes']).toContainEqual({
-      name,
-      secret: { secretName: 'access', items, defaultMode: 0o440 },
-    });
+  it('mounts the whole Secret with the users file, so that the kubelet updates it', () => {
+    const { spec } = podTemplate(source());
+    const name = 'users';
+    expect(spec['volumes']).toEqual([
+      expect.objectContaining({ name: 'auth' }),
+      { name, secret: { secretName: 'counters-users', defaultMode: 0o440 } },
+    ]);
     expect(spec['containers']).toMatchObject([
       {
         args: expect.arrayContaining([
           '--resp_port=6379',
-          '--resp_password_file=/etc/atomicraft/resp/password',
+          '--users_file=/etc/atomicraft/users/users.json',
         ]),
         ports: expect.arrayContaining([{ name: 'resp', containerPort: 6379 }]),
         volumeMounts: expect.arrayContaining([
-          { name, mountPath: '/etc/atomicraft/resp', readOnly: true },
+          { name, mountPath: '/etc/atomicraft/users', readOnly: true },
         ]),
       },
     ]);
-    expect(JSON.stringify(spec['containers'])).not.toContain('access');
   });
 
   it('does not let the spec override its own labels', () => {

@@ -147,6 +147,42 @@ describe('spec.users', () => {
   });
 });
 
+describe('memory limits beyond the budget of a member', () => {
+  const limited = (memory: string) => ({ ...SHOP, limits: { memory } });
+  const limitMib = () => (rig.file().users[0]?.limits.memoryBytes ?? 0) / 2 ** 20;
+  // The budget is 44 MiB.
+  const pod = { resources: { limits: { memory: '256Mi' } } };
+
+  it.each([{ pod }, { raft: { memoryBudgetMiB: 44 } }])(
+    'are reported and held back, while other changes are applied: %j',
+    async (spec) => {
+      await rig.apply({ ...spec, users: [limited('44Mi'), { name: 'old' }] });
+      await rig.apply({ ...spec, users: [limited('45Mi'), { name: 'new' }] }, 'LimitsRejected');
+      await rig.clock.advance(6_000);
+      expect(kubernetes.condition('UsersReady')?.message).toContain('their previous limits');
+      expect(limitMib()).toBe(44);
+      expect(rig.file().users.map(({ name }) => name)).toEqual(['shop', 'new']);
+      expectToWork('new');
+    },
+  );
+
+  it('wait for the pods that get more memory in the same edit', async () => {
+    await rig.apply({ pod, users: [limited('44Mi')] });
+    const larger = { resources: { limits: { memory: '1Gi' } } };
+    await rig.apply({ pod: larger, users: [limited('200Mi')] }, 'LimitsRejected');
+    for (const name of MEMBERS) kubernetes.api.remove(PODS, { ...CLUSTER, name });
+    await rig.clock.advance(6_000);
+    expect(limitMib()).toBe(200);
+  });
+
+  it('are dropped if members with less memory could not start with them', async () => {
+    await rig.apply({ users: [limited('64Mi')] });
+    await rig.apply({ pod, users: [limited('64Mi')] }, 'LimitsRejected');
+    expect(kubernetes.condition('UsersReady')?.message).toContain('have no limits');
+    expect(limitMib()).toBe(0);
+  });
+});
+
 describe("a user's Secret", () => {
   it('has no Redis address while that port is disabled', async () => {
     await rig.apply({});
@@ -163,7 +199,9 @@ describe("a user's Secret", () => {
     const secret = kubernetes.secret('c0-user-default');
     expect(secret).toMatchObject({
       uri: expect.stringMatching(/^rediss:/),
-      'grpc-uri': expect.stringMatching(/^atomicrafts:/),
+      'grpc-uri': expect.stringMatching(
+        /^atomicrafts:.*:8100\?serverNames=\*\.c0-peer\.demo\.svc$/,
+      ),
       'ca.crt': authority.cert,
     });
     rig.removeSecret('members');

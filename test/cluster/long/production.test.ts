@@ -1,0 +1,82 @@
+// Applies deploy/examples/production.yaml, changed only where the test cluster is too small for it.
+import { describe, expect } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { parse } from 'yaml';
+import { atomicClusterSpecSchema } from '../../../operator/api/atomic-cluster.ts';
+import {
+  applyCredentials,
+  createNamespace,
+  it,
+  MINUTES,
+  plugin,
+  s3Location,
+  setUpBackupTests,
+  storage,
+  storedKeys,
+} from '../support/backup-fixture.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { CLUSTER_CHART, helm } from '../support/helm.ts';
+import { applyMemberCertificate, RedisClient } from '../support/redis-client.ts';
+
+const EXAMPLE = resolve(import.meta.dirname, '../../../deploy/examples/production.yaml');
+
+const cluster = new ClusterUnderTest('production-test');
+const shop = new RedisClient(cluster, 'shop');
+
+setUpBackupTests(async () => {
+  const example = parse(readFileSync(EXAMPLE, 'utf8')) as { readonly spec: object };
+  const { tls, pod, backup } = atomicClusterSpecSchema.parse(example.spec);
+  const secretName = backup?.destination.s3?.secretName ?? '';
+  await createNamespace(cluster);
+  await applyMemberCertificate(cluster, tls?.secretName ?? '');
+  await applyCredentials(cluster.namespace, secretName, storage().server.credentials);
+  const values = {
+    ...example.spec,
+    replicas: 3,
+    pod: { resources: { ...pod.resources, requests: { cpu: '100m', memory: '128Mi' } } },
+    backup: { ...backup, destination: { s3: { ...s3Location('production').s3, secretName } } },
+  };
+  const flags = Object.entries(values).map(([key, value]) => {
+    return `--set-json=${key}=${JSON.stringify(value)}`;
+  });
+  await helm('install', cluster.name, CLUSTER_CHART, '-n', cluster.namespace, ...flags);
+  await Promise.all([cluster.ready(3), shop.start()]);
+  await cluster.usersApplied();
+});
+
+/** Runs `atomic` in the application's pod, with the credentials of a user. */
+async function as(user: string, ...args: readonly string[]): Promise<string> {
+  const url = await cluster.credential(user, 'grpc-uri');
+  return shop.atomic(...args, `--url=${url}`, '--tls-ca-file=/credentials/ca.crt');
+}
+
+describe('the production example', () => {
+  it(
+    'serves its users over TLS, each with its own access',
+    async () => {
+      expect(await as('shop', 'add', 'orders')).toBe('1');
+      expect(await shop.errorsWith()).toEqual([]);
+      expect(await as('reports', 'get', 'orders')).toBe('1');
+      const readOnly = await cluster.credential('reports', 'uri');
+      expect((await shop.errorsWith(readOnly)).join()).toContain('NOPERM');
+      const anonymous = `rediss://counters.${cluster.namespace}.svc:6379`;
+      expect((await shop.errorsWith(anonymous)).join()).toContain('NOAUTH');
+    },
+    5 * MINUTES,
+  );
+
+  it(
+    'keeps the administrator, the chart test, the plugin and backups working without flags',
+    async () => {
+      expect(await cluster.operation('counters-0', 'add', 'orders')).toBe('1');
+      expect(await cluster.client('counters-0', 'admin', 'list_keyspaces')).toContain('shop');
+      const output = await helm('test', cluster.name, '-n', cluster.namespace);
+      expect(output).toMatch(/Phase:\s+Succeeded/);
+      expect(await plugin(cluster, 'status', cluster.name)).toContain('counters-2');
+      await plugin(cluster, 'backup', cluster.name);
+      expect(await storedKeys('production')).not.toEqual([]);
+    },
+    10 * MINUTES,
+  );
+});
