@@ -653,8 +653,8 @@ spec:
                                     - mountPath
                                   description: A mount.
                                   x-kubernetes-validations:
-                                    - rule: "!(self.name in ['data', 'auth', 'tls', 'resp-password']) || (has(self.readOnly) && self.readOnly)"
-                                      message: "the volumes data, auth, tls and resp-password can be mounted only by other containers, with readOnly: true"
+                                    - rule: "!(self.name in ['data', 'auth', 'tls', 'users']) || (has(self.readOnly) && self.readOnly)"
+                                      message: "the volumes data, auth, tls and users can be mounted only by other containers, with readOnly: true"
                                   x-kubernetes-preserve-unknown-fields: true
                               image:
                                 description: Image of a sidecar.
@@ -852,8 +852,8 @@ spec:
                                     - mountPath
                                   description: A mount.
                                   x-kubernetes-validations:
-                                    - rule: "!(self.name in ['data', 'auth', 'tls', 'resp-password']) || (has(self.readOnly) && self.readOnly)"
-                                      message: "the volumes data, auth, tls and resp-password can be mounted only by other containers, with readOnly: true"
+                                    - rule: "!(self.name in ['data', 'auth', 'tls', 'users']) || (has(self.readOnly) && self.readOnly)"
+                                      message: "the volumes data, auth, tls and users can be mounted only by other containers, with readOnly: true"
                                   x-kubernetes-preserve-unknown-fields: true
                             required:
                               - name
@@ -869,10 +869,10 @@ spec:
                               name:
                                 type: string
                                 maxLength: 63
-                                description: Name of the volume; not data, auth, tls or resp-password.
+                                description: Name of the volume; not data, auth, tls or users.
                                 x-kubernetes-validations:
-                                  - rule: "!(self in ['data', 'auth', 'tls', 'resp-password'])"
-                                    message: "the operator manages the volumes data, auth, tls and resp-password: choose another name"
+                                  - rule: "!(self in ['data', 'auth', 'tls', 'users'])"
+                                    message: "the operator manages the volumes data, auth, tls and users: choose another name"
                               hostPath:
                                 description: Not allowed.
                                 x-kubernetes-validations:
@@ -1058,6 +1058,80 @@ spec:
                       additionalProperties:
                         type: string
                         maxLength: 4096
+                users:
+                  default:
+                    - name: default
+                      access: ReadWrite
+                      passwordKeys:
+                        - password
+                  description: The users that may connect. A list replaces the user default. Changes restart no pod, and removing a user keeps its data.
+                  x-kubernetes-list-type: atomic
+                  x-kubernetes-validations:
+                    - rule: self.all(a, self.exists_one(b, a.name == b.name))
+                      message: "two users have the same name: remove or rename one of them"
+                    - rule: "self.all(a, !(has(a.limits) && has(a.limits.memory)) || !self.exists(b, (has(b.limits) && has(b.limits.memory)) && (has(a.keyspace) ? a.keyspace : a.name) == (has(b.keyspace) ? b.keyspace : b.name) && quantity(a.limits.memory) != quantity(b.limits.memory)))"
+                      message: "two users give one keyspace different memory limits: set the limit on only one of them"
+                  maxItems: 100
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 40
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        description: Name of the user. Its credentials are in the Secret CLUSTER-user-NAME.
+                      keyspace:
+                        description: "The set of keys that the user works in. Default: the user's name."
+                        type: string
+                        maxLength: 40
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      access:
+                        default: ReadWrite
+                        description: What the user may do in its keyspace.
+                        type: string
+                        enum:
+                          - ReadWrite
+                          - ReadOnly
+                      limits:
+                        type: object
+                        properties:
+                          memory:
+                            description: "Memory of the user's keyspace: a whole number of Mi, Gi, M or G, such as 64Mi. Keyspaces without a limit share the rest of the memory budget."
+                            type: string
+                            maxLength: 8
+                            pattern: ^[1-9][0-9]{0,5}[MG]i?$
+                          connections:
+                            description: Connections of this user to each member, over both ports.
+                            type: integer
+                            minimum: 1
+                            maximum: 1000000
+                        description: Limits of the user and its keyspace.
+                      passwordKeys:
+                        default:
+                          - password
+                        description: Names of the valid passwords. The operator generates a password for each, or reads that key of passwordSecretName. The user's Secret gets the last one once every member accepts it. To rotate, append a name, and later remove the first. With an empty list, the user needs a client certificate and gets no Secret.
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                          - rule: size(self) < 2 || self[0] != self[1]
+                            message: the new password needs another name
+                        maxItems: 2
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 63
+                          pattern: ^[-._A-Za-z0-9]+$
+                      passwordSecretName:
+                        description: "Your own Secret in this namespace with the keys of passwordKeys. The operator reads it every minute and never changes it. Default: generated passwords."
+                        type: string
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    required:
+                      - name
+                allowAnonymous:
+                  default: false
+                  description: Let callers without credentials, such as braft's clients, read and write the keyspace default. Changing it restarts no pod.
+                  type: boolean
                 tls:
                   description: TLS between members and for clients; disabled if absent. A running group migrates without an outage.
                   type: object
@@ -1069,7 +1143,7 @@ spec:
                       description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for *.NAME-peer.NAMESPACE.svc, for both server and client authentication.
                     mode:
                       default: Require
-                      description: "Require: every connection must present a certificate. Prefer: plaintext is accepted too, for use while clients migrate."
+                      description: "Require: every connection must use TLS. Prefer: plaintext is accepted too, for use while clients migrate."
                       type: string
                       enum:
                         - Require
@@ -1084,7 +1158,7 @@ spec:
                         maxLength: 253
                         pattern: ^[A-Za-z0-9*._:/-]+$
                     clientNames:
-                      description: Certificate names of clients (if unset, any valid certificate may use the counters); * matches a part of a name.
+                      description: Certificate names of clients (if set, every client needs such a certificate; otherwise a password is enough); * matches a part of a name.
                       maxItems: 16
                       type: array
                       items:
@@ -1096,31 +1170,14 @@ spec:
                     - secretName
                 resp:
                   default:
-                    enabled: false
+                    enabled: true
                   type: object
                   properties:
                     enabled:
-                      default: false
+                      default: true
                       description: Serve Redis clients on port 6379 of the client and leader Services.
                       type: boolean
-                    passwordSecret:
-                      description: "The password that Redis clients must send; it does not protect the gRPC port. Changing the Secret's content needs no restart. Ignored unless enabled is set. Default: none."
-                      type: object
-                      properties:
-                        name:
-                          type: string
-                          maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                          description: Name of a Secret in this namespace.
-                        key:
-                          default: password
-                          description: Key of the password in the Secret.
-                          type: string
-                          maxLength: 253
-                          pattern: ^[-._A-Za-z0-9]+$
-                      required:
-                        - name
-                  description: The Redis protocol (RESP) port, to which tls and networkPolicy apply as to the gRPC port. Changing these settings causes a rolling restart.
+                  description: The Redis protocol (RESP) port, to which users, tls and networkPolicy apply as to the gRPC port. Changing these settings causes a rolling restart.
                 service:
                   description: The Service that clients connect to.
                   default:
@@ -1617,6 +1674,8 @@ spec:
                   message: "image.digest selects the image, so a new version alone would run the same image: change or remove image.digest too"
                 - rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
                   message: "bootstrap applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore"
+                - rule: "!has(self.raft.memoryBudgetMiB) || self.users.map(a, (has(a.limits) && has(a.limits.memory)) && !self.users.exists(b, b.name < a.name && (has(b.limits) && has(b.limits.memory)) && (has(a.keyspace) ? a.keyspace : a.name) == (has(b.keyspace) ? b.keyspace : b.name)) ? quantity(a.limits.memory).asInteger() : 0).sum() <= self.raft.memoryBudgetMiB * 1048576"
+                  message: "the memory limits of the keyspaces exceed raft.memoryBudgetMiB: lower them, or raise the budget"
               default:
                 replicas: 3
                 image:
@@ -1649,8 +1708,14 @@ spec:
                   resources: {}
                   tolerations: []
                   platformAssignedUID: false
+                users:
+                  - name: default
+                    access: ReadWrite
+                    passwordKeys:
+                      - password
+                allowAnonymous: false
                 resp:
-                  enabled: false
+                  enabled: true
                 service:
                   type: ClusterIP
                   ipFamilyPolicy: SingleStack
@@ -1810,6 +1875,32 @@ spec:
                     - lineage
                     - detectedAt
                     - disks
+                users:
+                  maxItems: 100
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 40
+                        description: Name of the user.
+                      secretName:
+                        description: The Secret with the user's credentials, once it exists.
+                        type: string
+                        maxLength: 253
+                      passwordKey:
+                        description: Name of the password in that Secret.
+                        type: string
+                        maxLength: 63
+                      message:
+                        description: What is wrong with a Secret of this user, and the remedy.
+                        type: string
+                        maxLength: 1024
+                    required:
+                      - name
+                  description: The users of the spec. The condition UsersReady covers all of them.
+                  x-kubernetes-list-type: atomic
                 backup:
                   type: object
                   properties:
@@ -2939,9 +3030,10 @@ rules:
   - apiGroups: ['']
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
+  # An admission policy confines patch and delete to the Secrets of users, which the operator creates.
   - apiGroups: ['']
     resources: [secrets]
-    verbs: [get, create]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -3368,6 +3460,38 @@ spec:
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "atomicraft-system-atomic-operator-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+          - DELETE
+        resources:
+          - secrets
+        scope: "*"
+  matchConditions:
+    - name: is-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+  validations:
+    - expression: oldObject.type == 'atomicraft.dev/users'
+      message: the operator may update and delete only Secrets of the type atomicraft.dev/users
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: atomicraft-recovery-approvals
@@ -3411,5 +3535,17 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
 spec:
   policyName: "atomicraft-system-atomic-operator-scale"
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "atomicraft-system-atomic-operator-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: "atomicraft-system-atomic-operator-secrets"
   validationActions:
     - Deny

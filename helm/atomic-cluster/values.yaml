@@ -40,6 +40,6 @@ test:
   image: ''
   # The user as which `helm test` runs. Default: the first that has a password and may write.
   user: ''
-  # Secret with a client certificate for `helm test`, which `tls.clientCertificates: Required` needs.
+  # Secret with a client certificate for `helm test`, which `tls.clientNames` needs.
   # Do not name the members' Secret, which grants full control.
   tlsSecretName: ''

@@ -219,16 +219,10 @@ const tlsSchema = z
           'Require: every connection must use TLS. Prefer: plaintext is accepted too, for use ' +
           'while clients migrate.',
       }),
-    clientCertificates: z
-      .enum(['Optional', 'Required'])
-      .default('Optional')
-      .meta({
-        description:
-          "Optional: a client without a certificate may connect with a user's password. " +
-          'Required: every TLS connection must present a certificate.',
-      }),
     adminNames: certificateNames('administrators, who may use `atomic admin`'),
-    clientNames: certificateNames('clients (if unset, any valid certificate may connect)'),
+    clientNames: certificateNames(
+      'clients (if set, every client needs such a certificate; otherwise a password is enough)',
+    ),
   })
   .optional()
   .meta({

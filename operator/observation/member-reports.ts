@@ -92,6 +92,7 @@ export const statusSchema: z.ZodType<ReplicaStatus> = z.object({
     .refine((text) => parsePosition(text) !== undefined, 'it is not a commit position')
     .optional(),
   lacksPosition: z.boolean().optional(),
+  usersRevision: idSchema.optional(),
 });
 
 /** A GetReplica response, or one group in the output of `atomic admin inspect --json`. */

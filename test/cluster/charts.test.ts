@@ -77,7 +77,7 @@ const RENDERS: Readonly<Record<string, Render>> = {
       tls: {
         secretName: 'members',
         adminNames: ['*.ops.example.net'],
-        clientCertificates: 'Required',
+        clientNames: ['*.apps.example.net'],
       },
       users: [
         { name: 'reports', access: 'ReadOnly' },

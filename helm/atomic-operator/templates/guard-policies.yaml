@@ -206,4 +206,52 @@ spec:
       matchLabels:
         kubernetes.io/metadata.name: "{{ . }}"
   {{- end }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+          - DELETE
+        resources:
+          - secrets
+        scope: "*"
+  matchConditions:
+    - name: is-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}'
+  validations:
+    - expression: oldObject.type == 'atomicraft.dev/users'
+      message: the operator may update and delete only Secrets of the type atomicraft.dev/users
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: "{{ .Release.Namespace }}-{{ .Release.Name }}-secrets"
+  validationActions:
+    - Deny
+  {{- with .Values.watchNamespace }}
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: "{{ . }}"
+  {{- end }}
 {{- end }}

@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RaftError, asRaftError, messageOf } from '../../../proto/model/error.ts';
+import { BUDGET_MIB_MIN } from '../../../proto/model/memory-budget.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeConfigure } from '../state/command.ts';
 import type { KeyspaceLimits, MemberSettings, Settings } from '../state/settings.ts';
-import { BUDGET_MIB_MIN, MIB } from './desired-settings.ts';
+import { MIB } from './desired-settings.ts';
 import type { ServiceNode } from './service-node.ts';
 
 export type SettingsSyncDependencies = {
