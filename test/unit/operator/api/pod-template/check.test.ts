@@ -30,12 +30,12 @@ describe('the check of overrides', () => {
   });
 
   it.each(['containers', 'initContainers'])(
-    'leaves port 6379 to %s unless resp is enabled',
+    'leaves port 6379 to %s only if resp is disabled',
     (list) => {
       const cache = { name: 'cache', image: 'example:1', ports: [{ containerPort: 6379 }] };
       const podTemplate = { spec: { [list]: [cache] } };
-      expect(rejection({ podTemplate })).toBeUndefined();
-      expect(rejection({ podTemplate, resp: { enabled: true } })).toContain(
+      expect(rejection({ podTemplate, resp: { enabled: false } })).toBeUndefined();
+      expect(rejection({ podTemplate })).toContain(
         `spec.podTemplate.spec.${list}[0].ports[0].containerPort: the server's ports are reserved`,
       );
     },

@@ -275,7 +275,7 @@ describe('objects left by a deleted cluster', () => {
     expect(owners?.map(({ uid }) => uid)).toEqual([kubernetes.cluster(0)?.metadata.uid]);
   });
 
-  it('are deleted with the new cluster, except the Secret, which the operator may not update', async () => {
+  it('are deleted with the new cluster, except the shared secret, which the operator may not update', async () => {
     await recreateCluster();
     kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
     await clock.advance(10 * SECOND_MS);
