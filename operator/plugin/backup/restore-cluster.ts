@@ -120,6 +120,7 @@ function resultText({ metadata: { name }, spec, status }: AtomicClusterObject): 
     ...(unset.length === 0
       ? []
       : [`a restore copies no settings: ${name} has no ${unset.join(' and no ')}`]),
+    `a backup holds all keyspaces but no users: ${name} has those of its spec.users`,
   ].join('\n');
 }
 

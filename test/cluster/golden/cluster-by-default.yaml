@@ -14,7 +14,8 @@ spec:
   {}
 ---
 # Source: atomic-cluster/templates/tests/round-trip.yaml
-# Runs a write, a matching compare-exchange and a mismatching one through the client Service.
+# Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
+# the credentials of a user.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -39,8 +40,11 @@ spec:
       image: ""
       imagePullPolicy: IfNotPresent
       env:
-        - name: ATOMIC_CONF
-          value: release.space.svc:8100
+        - name: ATOMIC_URL
+          valueFrom:
+            secretKeyRef:
+              name: release-user-default
+              key: grpc-uri
       command:
         - sh
         - -ec

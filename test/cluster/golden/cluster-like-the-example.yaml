@@ -14,6 +14,15 @@ metadata:
     atomicraft.dev/helm-replicas-value: "5"
     atomicraft.dev/helm-sets-replicas: "true"
 spec:
+  backup:
+    destination:
+      s3:
+        region: eu-central-1
+        secretName: s3-credentials
+        url: s3://backups/counters
+    retention:
+      count: 28
+    schedule: 0 */6 * * *
   disruption:
     spread:
       hosts: Required
@@ -29,9 +38,22 @@ spec:
   replicas: 5
   storage:
     size: 20Gi
+  tls:
+    secretName: counters-members
+  users:
+  - limits:
+      connections: 200
+      memory: 256Mi
+    name: shop
+  - access: ReadOnly
+    keyspace: shop
+    limits:
+      connections: 20
+    name: reports
 ---
 # Source: atomic-cluster/templates/tests/round-trip.yaml
-# Runs a write, a matching compare-exchange and a mismatching one through the client Service.
+# Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
+# the credentials of a user.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -56,8 +78,15 @@ spec:
       image: ""
       imagePullPolicy: IfNotPresent
       env:
-        - name: ATOMIC_CONF
-          value: release.space.svc:8100
+        - name: ATOMIC_URL
+          valueFrom:
+            secretKeyRef:
+              name: release-user-shop
+              key: grpc-uri
+        - name: ATOMIC_TLS_CA_FILE
+          value: /etc/atomicraft/tls/ca.crt
+        - name: ATOMIC_TLS_SERVER_NAMES
+          value: '*.release-peer.space.svc'
       command:
         - sh
         - -ec
@@ -74,4 +103,16 @@ spec:
         capabilities:
           drop: [ALL]
         readOnlyRootFilesystem: true
+      volumeMounts:
+        - name: tls
+          mountPath: /etc/atomicraft/tls
+          readOnly: true
+  volumes:
+    - name: tls
+      secret:
+        secretName: counters-members
+        # Only the CA: the members' key would make this pod an administrator.
+        items:
+          - key: ca.crt
+            path: ca.crt
 

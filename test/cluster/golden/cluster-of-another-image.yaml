@@ -22,7 +22,8 @@ spec:
   version: 2.0.0
 ---
 # Source: atomic-cluster/templates/tests/round-trip.yaml
-# Runs a write, a matching compare-exchange and a mismatching one through the client Service.
+# Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
+# the credentials of a user.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -49,8 +50,11 @@ spec:
       image: "registry.example/atomicraft:2.0.0"
       imagePullPolicy: IfNotPresent
       env:
-        - name: ATOMIC_CONF
-          value: numbers.space.svc:8100
+        - name: ATOMIC_URL
+          valueFrom:
+            secretKeyRef:
+              name: numbers-user-default
+              key: grpc-uri
       command:
         - sh
         - -ec

@@ -11,17 +11,23 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-cluster-0.1.0
 spec:
-  resp:
-    enabled: true
-    passwordSecret:
-      name: access
   tls:
     adminNames:
     - '*.ops.example.net'
+    clientNames:
+    - '*.apps.example.net'
     secretName: members
+  users:
+  - access: ReadOnly
+    name: reports
+  - name: certified
+    passwordKeys: []
+  - name: shop
+    passwordSecretName: access
 ---
 # Source: atomic-cluster/templates/tests/round-trip.yaml
-# Runs a write, a matching compare-exchange and a mismatching one through the client Service.
+# Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
+# the credentials of a user.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -46,8 +52,11 @@ spec:
       image: ""
       imagePullPolicy: IfNotPresent
       env:
-        - name: ATOMIC_CONF
-          value: release.space.svc:8100
+        - name: ATOMIC_URL
+          valueFrom:
+            secretKeyRef:
+              name: release-user-shop
+              key: grpc-uri
         - name: ATOMIC_TLS_PATH
           value: /etc/atomicraft/tls
         - name: ATOMIC_TLS_SERVER_NAMES

@@ -191,9 +191,10 @@ rules:
   - apiGroups: ['']
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
+  # An admission policy confines patch and delete to the Secrets of users, which the operator creates.
   - apiGroups: ['']
     resources: [secrets]
-    verbs: [get, create]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -508,6 +509,38 @@ spec:
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "space-release-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+          - DELETE
+        resources:
+          - secrets
+        scope: "*"
+  matchConditions:
+    - name: is-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:space:release'
+  validations:
+    - expression: oldObject.type == 'atomicraft.dev/users'
+      message: the operator may update and delete only Secrets of the type atomicraft.dev/users
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: atomicraft-recovery-approvals
@@ -555,6 +588,22 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
 spec:
   policyName: "space-release-scale"
+  validationActions:
+    - Deny
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: "counters"
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "space-release-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: "space-release-secrets"
   validationActions:
     - Deny
   matchResources:

@@ -121,9 +121,10 @@ rules:
   - apiGroups: ['']
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
+  # An admission policy confines patch and delete to the Secrets of users, which the operator creates.
   - apiGroups: ['']
     resources: [secrets]
-    verbs: [get, create]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]

@@ -678,13 +678,163 @@ data:
           ]
         },
         {
+          "id": 29,
+          "title": "Keyspaces",
+          "type": "row",
+          "collapsed": false,
+          "gridPos": {
+            "x": 0,
+            "y": 13,
+            "w": 24,
+            "h": 1
+          },
+          "panels": []
+        },
+        {
+          "id": 30,
+          "title": "Operations",
+          "description": "Operations per second in each keyspace, by kind.",
+          "type": "timeseries",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 14,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0,
+              "custom": {
+                "showPoints": "never"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "displayMode": "list",
+              "placement": "bottom",
+              "showLegend": true
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (keyspace, kind) (rate(atomic_keyspace_operations_total{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "{{keyspace}} {{kind}}"
+            }
+          ]
+        },
+        {
+          "id": 31,
+          "title": "Rejections",
+          "description": "Rejections per second in each keyspace, by reason.",
+          "type": "timeseries",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 14,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "ops",
+              "min": 0,
+              "custom": {
+                "showPoints": "never"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "displayMode": "list",
+              "placement": "bottom",
+              "showLegend": true
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (keyspace, reason) (rate(atomic_keyspace_rejections_total{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval]))",
+              "legendFormat": "{{keyspace}} {{reason}}"
+            }
+          ]
+        },
+        {
+          "id": 32,
+          "title": "Memory of keyspaces",
+          "description": "The memory that each keyspace uses, and its limit if it has one.",
+          "type": "timeseries",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 14,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "bytes",
+              "min": 0,
+              "custom": {
+                "showPoints": "never"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "displayMode": "list",
+              "placement": "bottom",
+              "showLegend": true
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (keyspace) (atomic_keyspace_used_bytes{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"})",
+              "legendFormat": "{{keyspace}}"
+            },
+            {
+              "refId": "B",
+              "expr": "max by (keyspace) (atomic_keyspace_limit_bytes{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) > 0",
+              "legendFormat": "{{keyspace}} limit"
+            }
+          ]
+        },
+        {
           "id": 11,
           "title": "Members",
           "type": "row",
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 13,
+            "y": 22,
             "w": 24,
             "h": 1
           },
@@ -701,7 +851,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 14,
+            "y": 23,
             "w": 8,
             "h": 8
           },
@@ -753,7 +903,7 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 14,
+            "y": 23,
             "w": 8,
             "h": 8
           },
@@ -797,7 +947,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 14,
+            "y": 23,
             "w": 8,
             "h": 8
           },
@@ -837,7 +987,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 22,
+            "y": 31,
             "w": 24,
             "h": 1
           },
@@ -854,7 +1004,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 23,
+            "y": 32,
             "w": 8,
             "h": 8
           },
@@ -898,7 +1048,7 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 23,
+            "y": 32,
             "w": 8,
             "h": 8
           },
@@ -942,7 +1092,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 23,
+            "y": 32,
             "w": 8,
             "h": 8
           },
@@ -986,7 +1136,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 31,
+            "y": 40,
             "w": 8,
             "h": 8
           },
@@ -1030,7 +1180,7 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 31,
+            "y": 40,
             "w": 8,
             "h": 8
           },
@@ -1074,7 +1224,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 31,
+            "y": 40,
             "w": 8,
             "h": 8
           },
@@ -1115,7 +1265,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 39,
+            "y": 48,
             "w": 24,
             "h": 1
           },
@@ -1132,7 +1282,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 40,
+            "y": 49,
             "w": 8,
             "h": 8
           },
@@ -1177,7 +1327,7 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 40,
+            "y": 49,
             "w": 8,
             "h": 8
           },
@@ -1221,7 +1371,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 40,
+            "y": 49,
             "w": 8,
             "h": 8
           },
@@ -1261,7 +1411,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 48,
+            "y": 57,
             "w": 24,
             "h": 1
           },
@@ -1278,7 +1428,7 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 49,
+            "y": 58,
             "w": 12,
             "h": 8
           },
@@ -1322,7 +1472,7 @@ data:
           },
           "gridPos": {
             "x": 12,
-            "y": 49,
+            "y": 58,
             "w": 12,
             "h": 8
           },
@@ -2472,9 +2622,10 @@ rules:
   - apiGroups: ['']
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
+  # An admission policy confines patch and delete to the Secrets of users, which the operator creates.
   - apiGroups: ['']
     resources: [secrets]
-    verbs: [get, create]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -2996,6 +3147,14 @@ spec:
           annotations:
             summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
             runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
+        - alert: AtomicKeyspaceFillingUp
+          expr: max by (namespace, atomicraft_dev_cluster, keyspace) (atomic_keyspace_used_bytes / (atomic_keyspace_limit_bytes > 0)) > 0.85
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The keyspace {{ $labels.keyspace }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} uses {{ $value | humanizePercentage }} of its memory limit.
+            runbook_url: docs/runbooks/alerts.md#atomickeyspacefillingup
         # Clients and exporters probe a server with the excluded commands, and expect an error. A series
         # appears with its first rejection, which `increase` misses.
         - alert: AtomicRedisCommandsUnsupported
@@ -3140,6 +3299,14 @@ spec:
           annotations:
             summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
             runbook_url: docs/runbooks/alerts.md#atomictlsnotready
+        - alert: AtomicUsersNotReady
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="UsersReady", status="False"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: The users of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may differ from the spec ({{ $labels.reason }}).
+            runbook_url: docs/runbooks/alerts.md#atomicusersnotready
         - alert: AtomicClusterNotMonitored
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False", reason!="Disabled"}) == 1
           for: 15m
@@ -3361,6 +3528,38 @@ spec:
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "space-release-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+          - DELETE
+        resources:
+          - secrets
+        scope: "*"
+  matchConditions:
+    - name: is-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:space:release'
+  validations:
+    - expression: oldObject.type == 'atomicraft.dev/users'
+      message: the operator may update and delete only Secrets of the type atomicraft.dev/users
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: atomicraft-recovery-approvals
@@ -3404,6 +3603,18 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
 spec:
   policyName: "space-release-scale"
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "space-release-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: "space-release-secrets"
   validationActions:
     - Deny
 ---

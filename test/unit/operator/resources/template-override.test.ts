@@ -40,14 +40,25 @@ describe('a pod template override', () => {
       spec: {
         serviceAccountName: 'c',
         securityContext: { runAsNonRoot: true, runAsUser: 1_000_680_000 },
-        volumes: [{ name: 'auth' }, { name: 'scratch' }, { name: 'backups' }, { name: 'settings' }],
+        volumes: [
+          { name: 'auth' },
+          { name: 'users' },
+          { name: 'scratch' },
+          { name: 'backups' },
+          { name: 'settings' },
+        ],
         initContainers: [{ name: 'prepare', securityContext: RESTRICTED_CONTAINER }],
         containers: [
           {
             name: 'server',
             image: 'i:1',
             livenessProbe: { grpc: { service: 'liveness' }, failureThreshold: 10 },
-            volumeMounts: [{ name: 'data' }, { name: 'auth' }, { name: 'scratch' }],
+            volumeMounts: [
+              { name: 'data' },
+              { name: 'auth' },
+              { name: 'users' },
+              { name: 'scratch' },
+            ],
           },
           {
             name: 'backup',

@@ -67,6 +67,7 @@ describe('restore', () => {
       'Restored: restored 5 counters',
       'Ready: 3 members are participating',
       'a restore copies no settings: c0 has no spec.tls and no spec.backup',
+      'a backup holds all keyspaces but no users: c0 has those of its spec.users',
     ]);
   });
 
