@@ -19,14 +19,15 @@ const UNHEALTHY_STATUS: Readonly<Partial<Record<ConditionType, string>>> = {
   SpreadDegraded: 'True',
   MembersUpToDate: 'False',
   TLSReady: 'False',
-  UsersReady: 'False',
 };
 
-/** Reasons that need attention although the status of their condition does not say so. */
+/** Reasons that need attention although the status of their condition alone does not say so. */
 const NOTABLE_REASONS: readonly string[] = [
   'ClientAhead',
   'Repaired',
-] satisfies ReasonOf<'DataIntact'>[];
+  'SecretUnusable',
+  'LimitsRejected',
+] satisfies (ReasonOf<'DataIntact'> | ReasonOf<'UsersReady'>)[];
 
 /** The suggested action for each reason of the BackedUp condition that needs attention. */
 const BACKUP_ADVICE: Readonly<

@@ -64,7 +64,7 @@ const PERMISSIONS = [
   'core/persistentvolumeclaims: create delete get list patch watch',
   'core/pods/eviction: create',
   'core/pods: create delete get list patch watch',
-  'core/secrets: create get',
+  'core/secrets: create delete get patch',
   `core/serviceaccounts: ${ALL_BUT_UPDATE}`,
   `core/services: ${ALL_BUT_UPDATE}`,
   'events.k8s.io/events: create patch',
@@ -193,7 +193,12 @@ describe('the guard policies', () => {
     ['for all namespaces', everything],
     ['for one namespace if enabled', guarded],
   ])('are installed %s, each with a Deny binding', (_, objects) => {
-    const names = [...OF_RECOVERIES, 'space-release-replicas', 'space-release-scale'];
+    const names = [
+      ...OF_RECOVERIES,
+      'space-release-replicas',
+      'space-release-scale',
+      'space-release-secrets',
+    ];
     expect(named(objects, 'ValidatingAdmissionPolicy')).toEqual(names);
     const bindings = objects.filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding');
     expect(bindings.map(({ spec }) => spec)).toMatchObject(
@@ -205,19 +210,19 @@ describe('the guard policies', () => {
     expect(named(oneNamespace, 'ValidatingAdmissionPolicy')).toEqual([]);
   });
 
-  it('apply to recoveries in all namespaces and to replicas in the watched namespace', () => {
+  it('apply to recoveries in all namespaces and to replicas and Secrets in the watched namespace', () => {
     const places = guarded
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding')
       .map(({ spec }) => (spec as { readonly matchResources?: object }).matchResources);
     const counters = { namespaceSelector: { matchLabels: { [NAMESPACE_LABEL]: 'counters' } } };
-    expect(places).toEqual([undefined, undefined, counters, counters]);
+    expect(places).toEqual([undefined, undefined, counters, counters, counters]);
   });
 
-  it('fail closed for approvals and fail open otherwise', () => {
+  it('fail closed for approvals and Secrets, and fail open otherwise', () => {
     const failures = everything
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicy')
       .map(({ spec }) => (spec as { readonly failurePolicy: string }).failurePolicy);
-    expect(failures).toEqual(['Fail', 'Ignore', 'Ignore', 'Ignore']);
+    expect(failures).toEqual(['Fail', 'Ignore', 'Ignore', 'Ignore', 'Fail']);
   });
 
   it('are identical in the plain manifests', () => {
