@@ -58,7 +58,7 @@ async function deliverUsers(): Promise<void> {
   for (const { port } of cluster.servers) {
     using server = connectReplica(`127.0.0.1:${String(port)}`, () => secret, tls);
     await cluster.until('the server has the users', async () => {
-      const { usersRevision } = await server.status({ timeoutMs: 30_000 });
+      const { usersRevision } = await server.status({ linearizable: false, timeoutMs: 30_000 });
       return message.includes(`revision ${String(usersRevision)};`);
     });
   }

@@ -53,11 +53,11 @@ describe('the permissions of the operator', () => {
     expect(fields).not.toContain('*');
   });
 
-  it('allow creating and getting Secrets, but not listing them', () => {
+  it('allow using Secrets by name, but not listing them', () => {
     const verbs = operatorRules()
       .filter(({ resources }) => resources.includes('secrets'))
       .flatMap((rule) => rule.verbs);
-    expect(verbs.sort()).toEqual(['create', 'get']);
+    expect(verbs.sort()).toEqual(['create', 'delete', 'get', 'patch']);
   });
 
   it.each(['nodes', 'persistentvolumes', 'pods/exec', 'clusterroles'])(
