@@ -162,7 +162,10 @@ describe('the audit log', () => {
       Cli.addPeer.requestSerialize({ groupId, leaderId: '', peerId: 'x', guard: undefined }),
       WITH_SECRET,
     );
-    const lines = await logged('administrative call', 'ada.test', 51);
+    const lines = [
+      ...(await logged('administrative call', Cli.setReadonly.path, 50)),
+      ...(await logged('administrative call', Cli.addPeer.path)),
+    ];
     const caller = {
       caller: 'ada.test,127.0.0.1',
       address: expect.stringMatching(/^127.0.0.1:\d+$/),

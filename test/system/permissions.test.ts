@@ -124,7 +124,7 @@ describe('the classification', () => {
   });
 
   it('has every kind of batch', () => {
-    const kinds = Object.values(api.OperationBatch_Kind).filter((kind) => Number(kind) >= 0);
+    const kinds = Object.values(api.OperationBatch_Kind).filter((kind) => kind >= 0);
     expect(new Set(BATCH_ATTEMPTS.map(({ request }) => request.kind))).toEqual(new Set(kinds));
   });
 

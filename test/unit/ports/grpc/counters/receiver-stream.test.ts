@@ -38,6 +38,7 @@ function stream(source: 'client' | 'member' = 'client') {
   const pending: Call<never>[] = [];
   const keep = (call: Call<never>) => pending.push(call);
   const core = {
+    serviceOf: (): unknown => core,
     list: keep,
     registerSession: keep,
     closeSession: keep,
