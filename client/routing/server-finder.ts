@@ -166,9 +166,13 @@ export class ServerFinder implements Disposable {
         if ((this.#lastError?.type ?? 'silent') === 'silent') this.#lastError = result;
         break;
     }
+    if (!search.signal.aborted) this.#checkRuledOut(search);
+  }
+
+  #checkRuledOut(search: Search): void {
     const results = this.#addresses.candidates().map((one) => search.results.get(one));
     const cause = denialIn(results) ?? this.#absenceIn(results);
-    if (cause !== undefined && !search.signal.aborted) this.#onAllRuledOut(cause);
+    if (cause !== undefined) this.#onAllRuledOut(cause);
   }
 
   /** Returns the failure of all calls if no address leads to the group. */
