@@ -109,8 +109,8 @@ describe('snapshot validation', () => {
   });
 
   it.each([
-    [2, /version 2: a development build wrote it/],
-    [5, /version 5: upgrade/],
+    [4, /version 4: a development build wrote it/],
+    [6, /version 6: upgrade/],
   ])('rejects format version %i', async (version, message) => {
     await using folder = await SnapshotFolder.create();
     const blocks = await blocksOf(configured());
