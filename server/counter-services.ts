@@ -9,6 +9,7 @@ import { ATOMIC_SERVICE } from './ports/grpc/counters/definition.ts';
 import type { GroupServer } from './group-server.ts';
 import type { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
+import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 
 /** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(
@@ -25,7 +26,10 @@ export function addCounterServices(
   });
   addServedGroups(port, new ServedGroups(new Map(served)), messageBytesMax);
   const maintained = new Map(groups.map((group) => [group.group, group]));
-  const maintenance = relay.wrap(MaintenanceServiceService, createMaintenanceService(maintained));
+  const maintenance = relay.wrap(
+    MaintenanceServiceService,
+    createMaintenanceService(maintained, grpcErrorOf),
+  );
   port.addService(MaintenanceServiceService, maintenance, METHOD_RULES.maintenance);
 }
 

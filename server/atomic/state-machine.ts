@@ -318,7 +318,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         this.#deleteKeyspace(command.keyspace, proposal);
         break;
     }
-    if (state.timeMs < timeMs) fail(`entry ${index} set the time ${timeMs} to ${state.timeMs}`);
+    checkTime(index, timeMs, state.timeMs);
     this.#lastWriteIndex = index;
     return undefined;
   }
@@ -384,4 +384,8 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#appliedOperations += operations;
     if (this.#logAppliedTask && results) logWrites(this.#logger, { batches, index, results });
   }
+}
+
+function checkTime(index: number, beforeMs: number, afterMs: number): void {
+  if (afterMs < beforeMs) fail(`entry ${index} set the time ${beforeMs} to ${afterMs}`);
 }

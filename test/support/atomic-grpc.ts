@@ -21,6 +21,7 @@ import { systemClock } from '../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../server/ports/grpc/listener/grpc-port.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
+import { grpcErrorOf } from '../../server/raft/transport/grpc-status.ts';
 
 /** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */
 export class AtomicGrpc implements AsyncDisposable {
@@ -62,6 +63,7 @@ export class AtomicGrpc implements AsyncDisposable {
     if (maintained !== undefined) {
       const maintenance = createMaintenanceService(
         new Map([['Atomic', { ...maintained, service: rig.core }]]),
+        grpcErrorOf,
       );
       server.addService(MaintenanceServiceService, maintenance);
     }

@@ -21,7 +21,9 @@ export function logWrites(
   },
 ): void {
   const { batches, index, results } = applied;
-  const operations = batches.flatMap(({ keyspace, rows }) => decodeRows(rows).map((operation) => ({ keyspace, operation })));
+  const operations = batches.flatMap(({ keyspace, rows }) =>
+    decodeRows(rows).map((operation) => ({ keyspace, operation })),
+  );
   for (const [at, { keyspace, operation }] of operations.entries()) {
     const { status, value } = resultAt(results, at);
     if (BATCH_FAILURES.has(status) || operation.type === 'settlement') continue;

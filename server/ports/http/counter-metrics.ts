@@ -7,7 +7,10 @@ import type { ScrapedMetric } from './scraped-metrics.ts';
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {
   readonly group: string;
-  readonly state: Pick<AtomicState, 'settings' | 'timeMs' | 'usage' | 'keyspaces' | 'expiredReservations'>;
+  readonly state: Pick<
+    AtomicState,
+    'settings' | 'timeMs' | 'usage' | 'keyspaces' | 'expiredReservations'
+  >;
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
   readonly appliedOperations: number;
@@ -76,7 +79,8 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
   [
     'atomic_keyspace_used_bytes',
     "Logical size of a keyspace's keys, reservations, request IDs and client sessions.",
-    ({ keyspaces }) => keyspaces.summaries().map(({ name, usedBytes }) => [name, usedBytes] as const),
+    ({ keyspaces }) =>
+      keyspaces.summaries().map(({ name, usedBytes }) => [name, usedBytes] as const),
     ['keyspace'],
   ],
   [

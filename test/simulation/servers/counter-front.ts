@@ -221,8 +221,7 @@ export class CounterFront {
         const { operations, transaction, writeId, requestId } = request;
         const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
         const call = callOf(resultsOf);
-        const isSentOnce = writeId === undefined && requestId === undefined && isUnique(request);
-        const watched = isSentOnce ? barriers?.watch(request, call) : undefined;
+        const watched = isSentOnce(request) ? barriers?.watch(request, call) : undefined;
         service.write({ ...(watched ?? call), batch });
         return;
       }
@@ -301,6 +300,10 @@ function withMerging(sender: Sender, clock: Clock): CounterService {
       });
     },
   });
+}
+
+function isSentOnce(request: Extract<CounterRequest, { type: 'write' }>): boolean {
+  return request.writeId === undefined && request.requestId === undefined && isUnique(request);
 }
 
 function resultsOf(columns: ResultColumns): CounterResponse {

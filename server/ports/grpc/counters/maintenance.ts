@@ -20,7 +20,6 @@ import {
   type NodeApi,
   type SnapshotReader,
 } from '../../../raft/index.ts';
-import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import type { Proposal } from '../../../atomic/proposal.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
@@ -49,9 +48,14 @@ const TOO_MANY_BACKUPS = new RaftError(
   `this server is already sending ${BACKUPS_MAX} backups; try again when one has ended`,
 );
 
-/** Creates the handlers of atomic.v1.MaintenanceService. */
+/**
+ * Creates the handlers of atomic.v1.MaintenanceService.
+ *
+ * @param statusOf - converts an error as the other administrative services do.
+ */
 export function createMaintenanceService(
   groups: ReadonlyMap<string, MaintainedGroup>,
+  statusOf: (error: unknown) => StatusObject,
 ): MaintenanceServiceServer {
   let backups = 0;
   const unary =
@@ -69,7 +73,7 @@ export function createMaintenanceService(
           done(null, response);
         },
         (error: unknown) => {
-          done(grpcErrorOf(error));
+          done(statusOf(error));
         },
       );
     };
@@ -94,7 +98,9 @@ export function createMaintenanceService(
     },
     listKeyspaces: unary(async ({ service }) => {
       const keyspaces = await service.listKeyspaces();
-      return { keyspaces: keyspaces.map((each) => ({ ...each, limitBytes: each.limitBytes ?? 0 })) };
+      return {
+        keyspaces: keyspaces.map((each) => ({ ...each, limitBytes: each.limitBytes ?? 0 })),
+      };
     }),
     deleteKeyspace: unary(async ({ service }, { keyspace }) => ({
       existed: await service.deleteKeyspace(keyspace),
