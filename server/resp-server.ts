@@ -48,11 +48,11 @@ export async function openRespPort(
   const descriptors = new DescriptorBudget(clock);
   const facts = new Map<string, ServerFacts>();
   const newFacts = (keyspace: string): ServerFacts => {
-    const created = serverFacts(group, keyspace, deps);
+    const created = serverFacts(group, keyspace, deps.version, () => port.connectionsIn(keyspace));
     facts.set(keyspace, created);
     return created;
   };
-  const port = new RespPort({
+  const port: RespPort = new RespPort({
     clock,
     senderOf: (keyspace) => group.router.senderOf(keyspace),
     users: deps.users,
@@ -85,17 +85,19 @@ export async function openRespPort(
 function serverFacts(
   { node, stateMachine, scripts }: GroupServer,
   keyspace: string,
-  deps: RespDependencies,
+  version: string,
+  countConnections: () => number,
 ): ServerFacts {
-  const { version, stats } = deps;
   return {
     version,
     wallTimeMs: Date.now,
     quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
     usage: () => {
-      const { keys, expiringKeys, allocatedBytes } = stateMachine.state.usage();
+      const { keys, expiringKeys, allocatedBytes } = stateMachine.state.keyspaces
+        .view(keyspace)
+        .usage();
       const uptimeSeconds = Math.floor(process.uptime());
-      return { uptimeSeconds, connections: stats.connections, allocatedBytes, keys, expiringKeys };
+      return { uptimeSeconds, connections: countConnections(), allocatedBytes, keys, expiringKeys };
     },
     received: { connections: 0, commands: 0 },
     scripts: scripts.of(keyspace),

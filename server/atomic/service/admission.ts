@@ -5,6 +5,7 @@ import {
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
 import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
+import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../proto/model/fair-share.ts';
 
 /** The most that an entry's header and a batch's header, without its names, take together. */
 const BATCH_HEADER_BYTES = 52;
@@ -20,9 +21,9 @@ export type ServiceLimits = {
   readonly batchOperationsMax: number;
   /** Operations in one log entry. A larger batch is not split; it gets an entry of its own. */
   readonly entryOperationsMax: number;
-  /** Operations admitted and not yet completed. */
+  /** Operations admitted and not yet completed. Keyspaces within their share may exceed it. */
   readonly inFlightOperationsMax: number;
-  /** Bytes of writes admitted and not yet completed. */
+  /** Bytes of writes admitted and not yet completed. It is never exceeded. */
   readonly inFlightBytesMax: number;
   /** Sessions of clients in one keyspace. A further one evicts the least recently used. */
   readonly clientSessionsMax: number;
@@ -41,12 +42,18 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
   memberSessionsMax: 256,
 };
 
-/** Admission control: counts in-flight operations and rejects requests that exceed a limit. */
+/**
+ * Admission control: counts in-flight operations and rejects requests that exceed a limit, or their
+ * keyspace's share of it (`fitsShare`).
+ */
 export class Admission {
+  /** How often a call has followed one of another keyspace. */
+  keyspaceChanges = 0;
   readonly #limits: ServiceLimits;
   readonly #released: (operations: number) => void;
-  #operations = 0;
-  #bytes = 0;
+  readonly #operations = new SharedCapacity();
+  readonly #bytes = new SharedCapacity();
+  #lastKeyspace: string | undefined;
 
   /** @param released - called with the number of operations that are no longer in flight. */
   constructor(limits: ServiceLimits, released: (operations: number) => void) {
@@ -55,7 +62,7 @@ export class Admission {
   }
 
   get operationsInFlight(): number {
-    return this.#operations;
+    return this.#operations.total;
   }
 
   /** Returns a failure if a message of this size is too large. */
@@ -67,22 +74,24 @@ export class Admission {
   }
 
   /** Admits a call, or returns why not. Only writes count their bytes. */
-  admit(operations: number, bytes = 0): Failure | undefined {
-    const rejection = this.#checkCapacity(operations, bytes);
+  admit(keyspace: string, operations: number, bytes = 0): Failure | undefined {
+    const rejection = this.#checkCapacity(keyspace, operations, bytes);
     if (rejection !== undefined) return rejection;
-    this.#operations += operations;
-    this.#bytes += bytes;
+    this.#operations.add(keyspace, operations);
+    this.#bytes.add(keyspace, bytes);
+    if (keyspace !== (this.#lastKeyspace ?? keyspace)) this.keyspaceChanges++;
+    this.#lastKeyspace = keyspace;
     return undefined;
   }
 
   /** Releases the capacity of a call that has completed or failed. */
-  release(operations: number, bytes = 0): void {
-    this.#operations -= operations;
-    this.#bytes -= bytes;
+  release(keyspace: string, operations: number, bytes = 0): void {
+    this.#operations.add(keyspace, -operations);
+    this.#bytes.add(keyspace, -bytes);
     this.#released(operations);
   }
 
-  #checkCapacity(operations: number, bytes: number): Failure | undefined {
+  #checkCapacity(keyspace: string, operations: number, bytes: number): Failure | undefined {
     const { batchOperationsMax, inFlightOperationsMax, inFlightBytesMax } = this.#limits;
     if (operations === 0) return invalid('operations: the batch is empty');
     if (operations > batchOperationsMax) {
@@ -95,10 +104,12 @@ export class Admission {
       const text = `the batch has ${bytes} bytes, but the limit is ${inFlightBytesMax}`;
       return invalid(`${text}: send smaller batches or raise pending_bytes_max at the servers`);
     }
-    if (this.#operations + operations > inFlightOperationsMax) {
+    if (!this.#operations.fits(keyspace, operations, inFlightOperationsMax)) {
       return exhausted('EBUSY', 'too many operations are in flight; try again later');
     }
-    if (this.#bytes + bytes > inFlightBytesMax) {
+    if (bytes === 0 || this.#bytes.total === 0) return undefined;
+    // The node would reject a whole entry beyond the limit, so the overdraft must lie within it.
+    if (!this.#bytes.fits(keyspace, bytes, inFlightBytesMax / OVERDRAFT_FACTOR)) {
       return exhausted('EBUSY', 'too many bytes are in flight; try again later');
     }
     return undefined;

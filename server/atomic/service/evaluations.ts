@@ -19,6 +19,7 @@ import {
   notLeader,
 } from './failures.ts';
 import { PendingWrite } from './pending-write.ts';
+import { ProcedureQueue } from './procedure-queue.ts';
 
 /** The output of a procedure, and the draft's mark after it. */
 export type Evaluated = { readonly output: Uint8Array; readonly mark: number };
@@ -53,10 +54,6 @@ type EvaluatedBatch = {
 
 /** A round takes no further batch once it has this many bytes of procedures. */
 const ROUND_BYTES_MAX = 1 << 20;
-/** After a round that took longer, ordinary calls have the leader to themselves for as long. */
-const SLOW_ROUND_MS = 40;
-/** The pause before procedures that wait for expired reservations are tried again. */
-const BLOCKED_REST_MS = 20;
 
 /**
  * The procedures that wait at the leader. A round evaluates them on a draft of the applied state,
@@ -65,25 +62,23 @@ const BLOCKED_REST_MS = 20;
 export class Evaluations {
   readonly #deps: BatcherDependencies;
   readonly #evaluator: Evaluator;
-  readonly #onRested: () => void;
-  #waiting: PendingBatch[] = [];
-  #isResting = false;
+  readonly #waiting: ProcedureQueue<PendingBatch>;
 
-  /** @param onRested - called when `ready` may have grown after a slow round. */
+  /** @param onRested - called when `ready` may have grown after a pause. */
   constructor(deps: BatcherDependencies, evaluator: Evaluator, onRested: () => void) {
     this.#deps = deps;
     this.#evaluator = evaluator;
-    this.#onRested = onRested;
+    this.#waiting = new ProcedureQueue(deps, onRested);
   }
 
-  /** The batches that a round could take now. */
+  /** The batches that the next round could take now. */
   get ready(): Load {
-    return loadOf(this.#isResting ? [] : this.#waiting);
+    return loadOf(this.#waiting.ready);
   }
 
   /** Queues an admitted call. */
   add(keyspace: string, call: EvaluateCall, load: AdmittedLoad): void {
-    this.#waiting.push(new PendingWrite(keyspace, call, load, this.#deps));
+    this.#waiting.add(new PendingWrite(keyspace, call, load, this.#deps));
   }
 
   /**
@@ -105,9 +100,7 @@ export class Evaluations {
       timeMs: groupClock.now(),
     });
     const batches = this.#evaluate(candidates, draft, keyspace);
-    const durationMs = clock.now() - startedAt;
-    if (durationMs >= SLOW_ROUND_MS) this.#rest(durationMs);
-    else if (draft.wasBlocked) this.#rest(BLOCKED_REST_MS);
+    this.#waiting.recordRound(keyspace, startedAt, draft.wasBlocked);
     if (draft.wasFull) this.#deps.expiry.hurry();
     const isWriting = batches.some(({ rows }) => rows !== undefined);
     const load = loadOf(batches.map(({ pending }) => pending));
@@ -124,20 +117,9 @@ export class Evaluations {
 
   /** Takes batches of one keyspace, because a draft has only one. */
   #takeCandidates(): PendingBatch[] {
-    const candidates: PendingBatch[] = [];
-    let bytes = 0;
-    while (bytes < ROUND_BYTES_MAX) {
-      const [pending] = this.#waiting;
-      if (pending === undefined || pending.keyspace !== (candidates[0] ?? pending).keyspace) break;
-      this.#waiting.shift();
-      if (pending.hasExpired) {
-        pending.fail(RESULT_LOST);
-        continue;
-      }
-      candidates.push(pending);
-      bytes += pending.load.bytes;
-    }
-    return candidates;
+    const taken = this.#waiting.take(ROUND_BYTES_MAX);
+    for (const pending of taken) if (pending.hasExpired) pending.fail(RESULT_LOST);
+    return taken.filter(({ hasExpired }) => !hasExpired);
   }
 
   /** Returns the batches that the evaluator has started. The others wait for the next round. */
@@ -159,16 +141,8 @@ export class Evaluations {
       batches.push({ pending, rows, outputs: own.map((_, n) => started[n]?.output ?? DEFERRED) });
       from = to;
     }
-    this.#waiting.unshift(...candidates.slice(batches.length));
+    this.#waiting.putBack(candidates.slice(batches.length));
     return batches;
-  }
-
-  #rest(durationMs: number): void {
-    this.#isResting = true;
-    this.#deps.clock.after(durationMs, () => {
-      this.#isResting = false;
-      this.#onRested();
-    });
   }
 
   /** Responds as to reads: the applied state was current if this member has remained the leader. */
@@ -191,7 +165,16 @@ export class Evaluations {
   async #commit(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
     const { node, expiry, clock, leader, onLatency } = this.#deps;
     const logged = batches.flatMap(({ pending, rows, outputs }) =>
-      rows ? [{ keyspace: pending.keyspace, writeId: pending.request.writeId, rows, outputs: packParts(outputs) }] : [],
+      rows
+        ? [
+            {
+              keyspace: pending.keyspace,
+              writeId: pending.request.writeId,
+              rows,
+              outputs: packParts(outputs),
+            },
+          ]
+        : [],
     );
     const operations = logged.reduce((sum, { rows }) => sum + rows.count, 0);
     const proposal = { results: new Results(logged.length), applied: false, executed: 0 };
@@ -224,10 +207,11 @@ export class Evaluations {
       if (rows !== undefined && left-- === 0) {
         const isSettled = this.#settleSkipped(pending, results.statuses[executed]);
         const repeated = batches.slice(isSettled ? at + 1 : at);
-        this.#waiting.unshift(...repeated.map((batch) => batch.pending));
+        this.#waiting.putBack(repeated.map((batch) => batch.pending));
         return;
       }
-      if (rows !== undefined) counts.record(pending.keyspace, rows, new Uint8Array(rows.count).fill(DONE));
+      if (rows !== undefined)
+        counts.record(pending.keyspace, rows, new Uint8Array(rows.count).fill(DONE));
       pending.succeed(outputs, position);
     }
   }

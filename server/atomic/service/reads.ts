@@ -2,6 +2,7 @@ import type { CommitPosition, ReadConsistency, Term } from '../../raft/index.ts'
 import type { Keyspace } from '../state/keyspace.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { Call, ListQuery, ReadCall } from '../../../proto/counters/service.ts';
+import { FairQueue } from '../../../proto/model/fair-queue.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
 import type { Waiting } from './deadlines.ts';
 import { DEADLINE_PASSED, type Failure } from '../../../proto/counters/failure.ts';
@@ -34,8 +35,8 @@ export class ReadBatcher {
     lease: [],
     member: [],
   };
-  /** Confirmed list calls that wait for their turn, oldest first. */
-  readonly #lists = new Map<PendingRead, PageRequest>();
+  /** Confirmed list calls that wait for their turn. */
+  readonly #lists = new FairQueue<readonly [PendingRead, PageRequest]>();
 
   constructor(deps: BatcherDependencies) {
     this.#deps = deps;
@@ -90,8 +91,8 @@ export class ReadBatcher {
     } else if ('rows' in request) {
       return this.#serveRows(read, request, nowMs);
     } else if ('respond' in request) {
-      if (this.#lists.size === 0) this.#deps.clock.afterPendingInput(this.#serveList);
-      this.#lists.set(read, request);
+      if (this.#lists.isEmpty) this.#deps.clock.afterPendingInput(this.#serveList);
+      this.#lists.add(read.keyspace, [read, request]);
     } else {
       read.finish();
       request.succeeded();
@@ -118,11 +119,12 @@ export class ReadBatcher {
 
   /**
    * Serves one page per event loop turn. A page can take milliseconds, so a thousand in one turn
-   * would delay heartbeats for longer than the election timeout.
+   * would delay heartbeats for longer than the election timeout. The keyspaces take turns.
    */
   readonly #serveList = (): void => {
-    for (const [read, request] of this.#lists) {
-      this.#lists.delete(read);
+    for (let next = this.#lists.take(); next !== undefined; next = this.#lists.take()) {
+      const [read, request] = next;
+      this.#lists.charge(1);
       if (request.signal?.aborted === true) read.expire();
       if (read.isFinished) continue;
       read.finish();
@@ -130,7 +132,7 @@ export class ReadBatcher {
       request.respond(stateMachine.state.keyspaces.view(read.keyspace), node.commitPosition());
       break;
     }
-    if (this.#lists.size > 0) this.#deps.clock.afterPendingInput(this.#serveList);
+    if (!this.#lists.isEmpty) this.#deps.clock.afterPendingInput(this.#serveList);
   };
 
   /** Commits a stamp first, so that a key that was read as absent stays absent after a failover. */
@@ -164,7 +166,11 @@ class PendingRead implements Waiting {
   readonly #deadlineLink: Link<Waiting>;
   #isFinished = false;
 
-  constructor(keyspace: string, request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
+  constructor(
+    keyspace: string,
+    request: ReadRequest,
+    deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>,
+  ) {
     this.keyspace = keyspace;
     this.request = request;
     this.#deps = deps;
@@ -192,7 +198,7 @@ class PendingRead implements Waiting {
   /** Releases the request's capacity and deadline. Call it once, before responding. */
   finish(): void {
     this.#isFinished = true;
-    this.#deps.admission.release(operationsOf(this.request));
+    this.#deps.admission.release(this.keyspace, operationsOf(this.request));
     this.#deps.deadlines.remove(this.#deadlineLink);
   }
 }

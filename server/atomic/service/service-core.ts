@@ -258,7 +258,7 @@ export class AtomicServiceCore implements GroupService {
       this.#checkLeader(call.deadline) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
       checkBatch(batch) ??
-      this.#admission.admit(load.operations, load.bytes);
+      this.#admission.admit(keyspace, load.operations, load.bytes);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#writes.add(keyspace, call, load);
   }
@@ -271,7 +271,7 @@ export class AtomicServiceCore implements GroupService {
       this.#checkLeader(call.deadline) ??
       (this.#options.evaluator ? undefined : invalid('this server evaluates no procedures')) ??
       checkWriteId(writeId, load.operations) ??
-      this.#admission.admit(load.operations, load.bytes);
+      this.#admission.admit(keyspace, load.operations, load.bytes);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#writes.addProcedures(keyspace, call, load);
   }
@@ -285,7 +285,7 @@ export class AtomicServiceCore implements GroupService {
     const canServe = isLeader || call.leaderOnly !== true;
     const rejection =
       this.#checkAvailable(call.deadline) ??
-      (canServe ? this.#admission.admit(call.rows.count) : notLeader(this.leader()));
+      (canServe ? this.#admission.admit(keyspace, call.rows.count) : notLeader(this.leader()));
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#reads.add(keyspace, call, isLeader ? call.consistency : 'member');
   }
@@ -311,7 +311,7 @@ export class AtomicServiceCore implements GroupService {
   }
 
   #readPage(keyspace: string, call: PageRequest): void {
-    const rejection = this.#checkAvailable(call.deadline) ?? this.#admission.admit(1);
+    const rejection = this.#checkAvailable(call.deadline) ?? this.#admission.admit(keyspace, 1);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#reads.add(keyspace, call, 'member');
   }
@@ -384,7 +384,7 @@ export class AtomicServiceCore implements GroupService {
    */
   #confirmSeen(keyspace: string, call: Call<never>, proceed: () => void): void {
     const { deadline, seen, failed } = call;
-    const rejection = this.#checkLeader(deadline) ?? this.#admission.admit(1);
+    const rejection = this.#checkLeader(deadline) ?? this.#admission.admit(keyspace, 1);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#reads.add(keyspace, { deadline, seen, succeeded: proceed, failed }, 'linearizable');
   }
@@ -400,7 +400,7 @@ export class AtomicServiceCore implements GroupService {
 
   #proposeNow(keyspace: string, call: Call<void>, data: Uint8Array): void {
     const { node } = this.#options;
-    const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(1);
+    const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(keyspace, 1);
     if (rejection !== undefined) {
       this.#reject(keyspace, call, rejection);
       return;
@@ -413,7 +413,7 @@ export class AtomicServiceCore implements GroupService {
     const deadlineLink = this.#deadlines.add({ deadline: call.deadline, expire });
     const finish = (failure: Failure | undefined): void => {
       this.#deadlines.remove(deadlineLink);
-      this.#admission.release(1);
+      this.#admission.release(keyspace, 1);
       if (hasExpired) return;
       if (failure === undefined) call.succeeded(undefined, node.commitPosition());
       else call.failed(failure);

@@ -96,8 +96,8 @@ export class Connection implements MemoryHolder {
   /** The commands at the leader, or those of them that it has left for another attempt. */
   #procedure: Procedure | undefined;
   #isBusy = false;
-  /** A write in this keyspace has an unknown outcome, and could still apply after a later command. */
-  #barrierKeyspace: string | undefined;
+  /** A write of this sender has an unknown outcome, and could still apply after a later command. */
+  #barrierSender: KeyspaceSender | undefined;
   /** The pipeline is longer than the server reads ahead, so its commands have no true arrival time. */
   #isStreaming = false;
   /** Timeouts start again when a blocked client has read, and when a streaming one gets a result. */
@@ -150,6 +150,7 @@ export class Connection implements MemoryHolder {
     });
     context.memory.add(this);
     this.#start();
+    this.#server().received.connections++;
   }
 
   /** Whether the client has authenticated, or need not. */
@@ -339,7 +340,7 @@ export class Connection implements MemoryHolder {
   }
 
   #recordFailure({ outcome }: Failure, operations: number): void {
-    if (outcome === 'unknown') this.#barrierKeyspace = this.#identity.keyspace;
+    if (outcome === 'unknown') this.#barrierSender = this.#sender;
     this.#count(operations, outcome === 'unknown' ? 'unknown' : 'not_applied');
   }
 
@@ -360,7 +361,9 @@ export class Connection implements MemoryHolder {
 
   #logIn(plan: LoginPlan): void {
     this.#plans.advance();
+    const { keyspace } = this;
     this.#login.execute(plan, (reply) => {
+      if (this.keyspace !== keyspace) this.#server().received.connections++;
       this.#completeLater(reply);
     });
   }
@@ -483,17 +486,17 @@ export class Connection implements MemoryHolder {
 
   /** Calls `proceed` once no earlier write of this connection can still be applied. */
   #afterBarrier(deadline: number, failed: (failure: Failure) => void, proceed: () => void): void {
-    if (this.#barrierKeyspace === undefined) {
+    if (this.#barrierSender === undefined) {
       proceed();
       return;
     }
-    this.#context.senderOf(this.#barrierKeyspace).enqueue({
+    this.#barrierSender.enqueue({
       path: 'barrier',
       operations: [],
       deadline,
       isPinned: true,
       succeeded: () => {
-        this.#barrierKeyspace = undefined;
+        this.#barrierSender = undefined;
         proceed();
       },
       failed: ({ code, reason }) => {

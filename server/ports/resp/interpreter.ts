@@ -62,7 +62,6 @@ export class Interpreter {
       },
     });
     this.#client = this.#newClient();
-    server().received.connections++;
   }
 
   /** The limits of the next request. */

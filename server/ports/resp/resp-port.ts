@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { messageOf } from '../../../proto/model/error.ts';
@@ -19,6 +20,7 @@ const DRAIN_GRACE_MS = 500;
 /** A peer that has disappeared is noticed after this time and the system's keepalive probes. */
 const KEEPALIVE_DELAY_MS = 20_000;
 const BACKLOG = 4_096;
+const CLIENT_ID_LIMIT = 2 ** 47;
 
 export type RespPortLimits = ConnectionLimit & {
   /** Returns the limit that the file descriptors permit, given the number of open connections. */
@@ -52,7 +54,6 @@ export class RespPort {
   readonly #connections = new Map<Connection, Socket>();
   readonly #rejections: Rejections;
   readonly #context: ConnectionContext;
-  #lastId = 0;
   #admitsClients = true;
   #closed: Promise<unknown> | undefined;
 
@@ -119,6 +120,14 @@ export class RespPort {
   /** Whether a connection may still execute a command or wait for a result. */
   get isExecuting(): boolean {
     return [...this.#connections.keys()].some(({ isClosing }) => !isClosing);
+  }
+
+  /** Returns the number of open connections that work in a keyspace. */
+  connectionsIn(keyspace: string): number {
+    let count = 0;
+    for (const connection of this.#connections.keys())
+      if (connection.keyspace === keyspace) count++;
+    return count;
   }
 
   /** Resolves with the port number. Rejects with the system's error. */
@@ -200,7 +209,9 @@ export class RespPort {
       return;
     }
     const { stats } = this.#options;
-    const connection = new Connection(stream, ++this.#lastId, this.#context, caller);
+    // Consecutive IDs would reveal how many connections the other keyspaces open.
+    const id = randomInt(1, CLIENT_ID_LIMIT);
+    const connection = new Connection(stream, id, this.#context, caller);
     slot.served = { stream, connection };
     this.#connections.set(connection, socket);
     stats.connections++;

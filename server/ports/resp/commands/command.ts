@@ -12,7 +12,7 @@ import type { Grant } from '../../access/identity.ts';
 export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
 const OOM = error(OOM_MESSAGE);
 
-/** The measurements that INFO reports. They describe this member, whose state may lag behind. */
+/** The measurements that INFO reports. They describe one keyspace at this member, which may lag. */
 export type ServerUsage = {
   readonly uptimeSeconds: number;
   /** The open RESP connections. */
@@ -23,7 +23,7 @@ export type ServerUsage = {
   readonly expiringKeys: number;
 };
 
-/** What commands know about the server. */
+/** What the commands of one keyspace know about the server. */
 export type ServerFacts = {
   /** The version of Atomicraft. */
   readonly version: string;
@@ -32,7 +32,7 @@ export type ServerFacts = {
   /** Returns how many members have synced a write before it is acknowledged. */
   readonly quorumSize: () => number;
   readonly usage: () => ServerUsage;
-  /** Totals for INFO since the server started, which the interpreters count. */
+  /** Totals for INFO since the server started, which the connections count. */
   readonly received: { connections: number; commands: number };
   readonly scripts: ScriptCache;
 };

@@ -44,3 +44,38 @@ describe('many concurrent list calls', () => {
     expect(rig.core.operationsInFlight).toBe(0);
   });
 });
+
+describe('a keyspace that floods the leader', () => {
+  it.each([{ inFlightOperationsMax: 10 }, { inFlightBytesMax: 1_650 }])(
+    'leaves the others a share of %o',
+    async (limits) => {
+      const rig = await ServiceRig.configured({ limits });
+      const flood = Array.from({ length: 20 }, () => rig.write([ADD], { keyspace: 'flood' }));
+      const shop = Array.from({ length: 4 }, () => rig.write([ADD], { keyspace: 'shop' }));
+      expect(await flood.at(-1)).toMatchObject({ reason: 'EBUSY' });
+      expect(await Promise.all(shop)).toMatchObject([1n, 2n, 3n, 4n].map((value) => [{ value }]));
+      expect(rig.core.operationsInFlight).toBe(0);
+    },
+  );
+
+  it('and any number of others never have more bytes than the node accepts', async () => {
+    const rig = await ServiceRig.configured({ limits: { inFlightBytesMax: 2_000 } });
+    const write = (number: number): Promise<unknown> =>
+      rig.write([{ ...ADD, key: 'k'.repeat(400) }], { keyspace: `k${number}` });
+    const results = await Promise.all(Array.from({ length: 100 }, (_, number) => write(number)));
+    expect(results.filter((result) => Array.isArray(result))).toHaveLength(4);
+  });
+
+  it("with list calls delays another keyspace's by one page", async () => {
+    const rig = await ServiceRig.configured();
+    const pages: string[] = [];
+    const list = async (keyspace: string): Promise<void> => {
+      await rig.call<CounterPage>((call) => {
+        rig.core.list(keyspace, { ...call, prefix: '', position: 0, pageSize: 10 });
+      });
+      pages.push(keyspace);
+    };
+    await Promise.all([...Array<string>(50).fill('flood'), 'shop'].map(list));
+    expect(pages.indexOf('shop')).toBe(1);
+  });
+});
