@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
@@ -14,9 +15,10 @@ const cluster: ClusterProcess = new ClusterProcess({
   size: 3,
   firstPort: 21_780,
   resp: true,
-  flagsOf: () => [`--users_file=${usersFile}`],
+  flagsOf: () => [`--users_file=${usersFile}`, `--auth_secret_file=${secretFile}`],
 });
 const usersFile = join(cluster.folder, 'users.json');
+const secretFile = join(cluster.folder, 'secret');
 
 beforeAll(async () => {
   const names = ['shop', 'flood', 'quiet'];
@@ -24,6 +26,7 @@ beforeAll(async () => {
     usersFile,
     names.map((name) => ({ name, password: PASSWORD })),
   );
+  writeFileSync(secretFile, randomUUID());
   await cluster.start();
 });
 afterAll(() => cluster.stop());

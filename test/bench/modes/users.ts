@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -75,7 +76,9 @@ async function start(
   const passwordHashes = [await hashPassword(PASSWORD)];
   const users = [SHOP, FLOODER].map(([name]) => ({ name, passwordHashes }));
   await writeFile(file, JSON.stringify({ allowAnonymous: true, users }));
-  const flags = [`--users_file=${file}`];
+  const secretFile = join(folder.path, 'secret');
+  await writeFile(secretFile, randomUUID());
+  const flags = [`--users_file=${file}`, `--auth_secret_file=${secretFile}`];
   const servers = await AtomicraftServers.start({ size, firstPort, resp: true, flags });
   const { cluster } = running.use(servers);
   const newLoad = (): Load => {
