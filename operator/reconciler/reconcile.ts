@@ -345,10 +345,7 @@ export class ClusterReconciler {
     if (action === undefined) return next;
     const { memory, objects, owner, context, attempts } = reconciliation;
     const { cluster, statefulSet } = objects;
-    // Pods must not run with the ServiceAccount or the users file of another owner. The write
-    // failure gives the cause.
-    const lacksAccount = attempts.failures.has(`${SERVICE_ACCOUNTS.kind} ${observation.name}`);
-    if ((lacksAccount || !memory.users.hasUsersFile) && leadsToNewPods(action, observation))
+    if (!mayStartPods(reconciliation) && leadsToNewPods(action, observation))
       return { requeueAfterMs: WRITE_RETRY_MS };
     const { logger } = context;
     logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
@@ -506,6 +503,15 @@ export class ClusterReconciler {
     this.#memories.delete(key);
     this.#rollSlots.forget(key);
   }
+}
+
+/**
+ * Pods must not run with the ServiceAccount or the users file of another owner. The write failure
+ * gives the cause.
+ */
+function mayStartPods({ memory, objects, attempts }: Reconciliation): boolean {
+  const account = `${SERVICE_ACCOUNTS.kind} ${objects.cluster.metadata.name}`;
+  return !attempts.failures.has(account) && memory.users.hasUsersFile;
 }
 
 /**

@@ -86,8 +86,8 @@ export function nextPasswords(
 ): readonly NamedPassword[] {
   if (user.passwordKeys.length === 0) return [];
   const known = new Set(current.map(({ password }) => password));
-  const wanted = listed.map(({ password }) => password).reverse();
-  const byPriority = [published, ...wanted].filter((one) => known.has(one)).concat(wanted);
+  const desired = listed.map(({ password }) => password).reverse();
+  const byPriority = [published, ...desired].filter((one) => known.has(one)).concat(desired);
   const chosen = [...new Set(byPriority)].slice(0, PASSWORD_HASHES_MAX);
   const candidates = [...current, ...listed].filter(({ password }) => chosen.includes(password));
   return candidates.filter(
