@@ -73,6 +73,8 @@ export class OutgoingStream {
       {
         ...peerChannelOptions(this.#address, PEER_MESSAGE_BYTES_MAX),
         ...this.#target.channelOptions,
+        // Otherwise grpc-js can connect again before it reports that the first attempt has failed.
+        'grpc.initial_reconnect_backoff_ms': 2 * limits.connectTimeoutMs,
       },
     );
     this.#call = this.#client.makeBidiStreamRequest(
