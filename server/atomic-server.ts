@@ -107,9 +107,11 @@ export class AtomicServer {
     this.#options = options;
     this.#logger = logger;
     this.#version = version;
+    this.#users = new ServerUsers(options, logger);
     this.#metrics = createServerMetrics(version, options.groups, () => measurements(this.#groups), {
       droppedLogLines: () => logOutput.droppedLines,
       memory: this.#memory,
+      users: this.#users.users,
       resp: options.respPort === 0 ? undefined : this.#respStats,
     });
     this.#resources = new ResourceProblems({
@@ -122,7 +124,6 @@ export class AtomicServer {
     this.#secret = secret;
     const tls = serverTls(options.tls, logger);
     this.#tls = tls;
-    this.#users = new ServerUsers(options, logger);
     const dialing = dialingTls(tls);
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
     const { credentials } = this.#transport;

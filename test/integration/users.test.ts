@@ -165,6 +165,28 @@ describe('a password', () => {
   });
 });
 
+describe('the metrics', () => {
+  it('count the denials of each user on both ports', async () => {
+    const limits = { connections: 2 };
+    await activate([
+      { name: 'audit', keyspace: 'shop', access: 'ReadOnly', password: 'pw', limits },
+    ]);
+    using client = await newClient();
+    using caller = newCaller();
+    using third = await newClient();
+    await pipeline(client, 'AUTH audit wrong', 'AUTH audit pw', 'INCR a');
+    await add(caller, 'a', { authorization: 'Bearer audit:wrong' });
+    await add(caller, 'a', { authorization: 'Bearer audit:pw' });
+    await pipeline(third, 'AUTH audit pw');
+    const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
+    expect(metrics?.match(/^atomic_user_denials_total.*$/gm)).toEqual([
+      'atomic_user_denials_total{keyspace="shop",user="audit",reason="wrong_password"} 2',
+      'atomic_user_denials_total{keyspace="shop",user="audit",reason="read_only"} 2',
+      'atomic_user_denials_total{keyspace="shop",user="audit",reason="connection_limit"} 1',
+    ]);
+  });
+});
+
 describe('a Redis connection', () => {
   it('loses its identity with RESET, after its earlier commands', async () => {
     using client = await newClient();

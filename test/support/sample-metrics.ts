@@ -6,6 +6,7 @@ import { STOPPING } from '../../proto/counters/failure.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { OperationCounts } from '../../server/atomic/service/operation-counts.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
+import { Identity } from '../../server/ports/access/identity.ts';
 import { newRespStats } from '../../server/ports/resp/stats.ts';
 import { createServerMetrics } from '../../server/ports/http/metrics.ts';
 import { LEADER_STATUS } from './leader-status.ts';
@@ -38,7 +39,12 @@ export async function serverText(): Promise<string> {
         status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages },
       },
     ],
-    { resp },
+    {
+      resp,
+      users: {
+        identities: [new Identity({ user: 'shop', keyspace: 'shop', access: 'ReadWrite' })],
+      },
+    },
   );
   metrics.recordWrite('Atomic', 1);
   metrics.recordRead('Atomic', 1);

@@ -21,6 +21,8 @@ export class Identity implements Grant {
   readonly access: Access;
   /** Over both ports. Lowering it closes no connection. */
   connectionsMax = Infinity;
+  /** Totals for the metrics, over both ports. Commands within scripts are not counted. */
+  readonly denials = { wrong_password: 0, read_only: 0, connection_limit: 0 };
   readonly #listeners = new Set<() => void>();
   #connections = 0;
   #isRevoked = false;
@@ -35,9 +37,10 @@ export class Identity implements Grant {
     return this.#isRevoked;
   }
 
-  /** Returns the cause and the remedy if the user may not have another connection. */
+  /** If the user may not have another connection, counts a denial and returns cause and remedy. */
   checkConnectionLimit(): string | undefined {
     if (this.#connections < this.connectionsMax) return undefined;
+    this.denials.connection_limit++;
     return (
       `the user ${this.user} has reached its limit of ${this.connectionsMax} connections to this ` +
       'member; use fewer connections or raise limits.connections of the user'

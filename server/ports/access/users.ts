@@ -41,6 +41,11 @@ export class Users {
     return this.#hasFile;
   }
 
+  /** The users of the active file. */
+  get identities(): readonly Identity[] {
+    return [...this.#identities.values()];
+  }
+
   /** Activates a file, and revokes the identities that it removes or changes. */
   replace({ allowAnonymous, users }: UsersFile): void {
     const previous = [...this.#identities.values(), this.#anonymous];
@@ -91,6 +96,8 @@ export class Users {
         await this.#passwords.verify(credentials).catch(() => undefined);
       }
       const identity = this.recognize(digest);
+      const named = this.#identities.get(credentials.user);
+      if (identity === undefined && named !== undefined) named.denials.wrong_password++;
       if (state !== 'cancelled') listener(identity, mayRetry);
       return identity !== undefined;
     };

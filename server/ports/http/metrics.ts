@@ -3,6 +3,7 @@ import { statfs } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { NodeStatus } from '../../raft/index.ts';
+import type { Users } from '../access/users.ts';
 import type { MemoryBudget } from '../resources/memory-budget.ts';
 import type { RespStats } from '../resp/stats.ts';
 import { SERVICE_METRICS, STATE_METRICS, type CounterMeasurements } from './counter-metrics.ts';
@@ -20,6 +21,7 @@ export type ServerMetrics = Recorder & {
 type ProcessMeasurements = {
   readonly droppedLogLines?: () => number;
   readonly memory?: MemoryBudget;
+  readonly users?: Pick<Users, 'identities'>;
   /** Undefined if the port for Redis clients is disabled. */
   readonly resp?: RespStats | undefined;
 };
@@ -60,6 +62,18 @@ const CALLER_METRICS: readonly ScrapedMetric<MemoryBudget>[] = [
   ],
 ];
 
+const USER_METRICS: readonly ScrapedMetric<Pick<Users, 'identities'>>[] = [
+  [
+    'atomic_user_denials_total',
+    'Logins, connections and writes of a user that this member has denied, on both ports.',
+    ({ identities }) =>
+      identities.flatMap(({ keyspace, user, denials }) =>
+        Object.entries(denials).map(([reason, count]) => [keyspace, user, reason, count] as const),
+      ),
+    ['keyspace', 'user', 'reason'],
+  ],
+];
+
 const RESP_METRICS: readonly ScrapedMetric<RespStats>[] = [
   ['atomic_resp_connections', 'Open connections of Redis clients.', (stats) => stats.connections],
   [
@@ -92,7 +106,7 @@ export function createServerMetrics(
   version: string,
   groups: readonly Group[],
   measure: () => readonly GroupMeasurements[],
-  { droppedLogLines = () => 0, memory, resp }: ProcessMeasurements = {},
+  { droppedLogLines = () => 0, memory, users, resp }: ProcessMeasurements = {},
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
@@ -122,6 +136,7 @@ export function createServerMetrics(
     undefined,
   );
   if (memory !== undefined) ofProcess(CALLER_METRICS, memory);
+  if (users !== undefined) ofProcess(USER_METRICS, users);
   if (resp !== undefined) ofProcess(RESP_METRICS, resp);
   addGroupMetrics(registry, groups, measure);
   // A scrape takes milliseconds, so the requests of one event loop turn share one.

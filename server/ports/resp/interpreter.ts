@@ -4,6 +4,7 @@ import {
   LimitError,
   UnsupportedError,
   type Client,
+  type Command,
   type LoginPlan,
   type LoginState,
   type OperationsPlan,
@@ -132,11 +133,17 @@ export class Interpreter {
     }
   }
 
-  #planCommand(name: string, request: Request): RequestPlan {
-    const command = findCommand(name, request);
+  #assertPermitted(command: Command, request: Request): void {
     const { identity } = this.#client.login;
     const denial = identity && checkPermission(identity, command, request);
-    if (denial !== undefined) throw new CommandError(`NOPERM ${denial}`);
+    if (identity === undefined || denial === undefined) return;
+    identity.denials.read_only++;
+    throw new CommandError(`NOPERM ${denial}`);
+  }
+
+  #planCommand(name: string, request: Request): RequestPlan {
+    const command = findCommand(name, request);
+    this.#assertPermitted(command, request);
     if (name === 'watch') return this.#watch(request);
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
     if (name === 'unwatch') this.#watched.take();

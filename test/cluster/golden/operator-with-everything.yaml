@@ -775,6 +775,11 @@ data:
               "refId": "A",
               "expr": "sum by (keyspace, reason) (rate(atomic_keyspace_rejections_total{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval]))",
               "legendFormat": "{{keyspace}} {{reason}}"
+            },
+            {
+              "refId": "B",
+              "expr": "sum by (keyspace, reason) (rate(atomic_user_denials_total{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval])) > 0",
+              "legendFormat": "{{keyspace}} {{reason}}"
             }
           ]
         },

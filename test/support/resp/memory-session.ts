@@ -15,6 +15,7 @@ import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
 import { openDefault } from '../default-keyspace.ts';
+import { Identity } from '../../../server/ports/access/identity.ts';
 import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 
 function newState(): AtomicState {
@@ -23,7 +24,7 @@ function newState(): AtomicState {
   return state;
 }
 const LOGIN = {
-  identity: { user: 'anonymous', keyspace: 'default', access: 'ReadWrite' },
+  identity: new Identity({ user: 'anonymous', keyspace: 'default', access: 'ReadWrite' }),
   hasUsers: false,
   isInitial: true,
 } as const;

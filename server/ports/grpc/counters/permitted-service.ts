@@ -52,6 +52,7 @@ export class PermittedService implements CounterService {
   #admits(permission: Permission, call: Pick<Call<never>, 'failed'>): boolean {
     const identity = this.#identity;
     if (!identity.isRevoked && permits(identity, permission)) return true;
+    if (!identity.isRevoked) identity.denials.read_only++;
     call.failed(identity.isRevoked ? IDENTITY_REVOKED : readOnly(identity));
     return false;
   }

@@ -7,7 +7,7 @@ import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.t
 import type { Request } from '../protocol/request-parser.ts';
 import type { ScriptCache } from './script-cache.ts';
 import type { Credentials } from '../../access/credentials.ts';
-import type { Grant } from '../../access/identity.ts';
+import type { Identity } from '../../access/identity.ts';
 
 export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
 const OOM = error(OOM_MESSAGE);
@@ -46,7 +46,7 @@ export type CommandContext = {
 /** Who a connection is. Only a `LoginPlan` changes it. */
 export type LoginState = {
   /** Undefined until the connection has authenticated. */
-  readonly identity: Grant | undefined;
+  readonly identity: Identity | undefined;
   /** Whether the server has a users file. */
   readonly hasUsers: boolean;
   /** Whether a new connection of this caller would have the same identity. */
