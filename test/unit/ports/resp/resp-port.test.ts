@@ -124,10 +124,14 @@ describe('the RESP port', () => {
     await until(() => stats.wrongPasswords === 21);
     const valid = await client();
     valid.socket.write('AUTH pw\r\n');
-    await clock.advance(300, 100);
-    await until(() => stats.wrongPasswords > 21);
+    // The clock stands still while a password is hashed, so a slow machine causes no timeout.
+    for (let guesses = 22; guesses <= 30; guesses++) {
+      await clock.advance(100, 100);
+      await until(() => stats.wrongPasswords === guesses);
+    }
     expect(valid.received).toBe('');
-    while (valid.received === '') await Promise.all([clock.advance(100, 100), pause(2)]);
+    await clock.advance(100, 100);
+    await until(() => valid.received !== '');
     expect([stats.wrongPasswords, valid.received]).toEqual([30, '+OK\r\n']);
   });
 
