@@ -5,7 +5,9 @@ import {
   PASSWORD_HASHES_MAX,
   USER_CONNECTIONS_MAX,
   USERS_MAX,
+  type User,
 } from '../../proto/security/users-file.ts';
+import { quantityBytes } from './quantity.ts';
 import { rule } from './validation-rule.ts';
 
 const PASSWORD_KEY_LENGTH_MAX = 63;
@@ -143,3 +145,12 @@ export const usersStatusSchema = z.array(userStatusSchema).max(USERS_MAX).meta({
 
 export type UserSpec = z.output<typeof userSchema>;
 export type UserStatus = z.output<typeof userStatusSchema>;
+
+/** Returns the entry of a user in the users file. */
+export function fileEntryOf(user: UserSpec, passwordHashes: readonly string[] = []): User {
+  const { name, keyspace = name, access, limits: { memory, connections } = {} } = user;
+  const memoryBytes = memory === undefined ? undefined : quantityBytes(memory);
+  // Sorted, so that the order of `passwordKeys` does not change the revision.
+  const sorted = [...passwordHashes].sort();
+  return { name, keyspace, access, passwordHashes: sorted, limits: { memoryBytes, connections } };
+}

@@ -8,6 +8,7 @@ import {
 } from '../resources/stateful-set.ts';
 import { mustDeferHostSpread, withPreferredHosts } from './host-spread.ts';
 import type { ClusterObjects } from './kubernetes-objects.ts';
+import { budgetRejection } from './memory-budget.ts';
 
 type DesiredTemplate = {
   readonly template: PodTemplate;
@@ -19,13 +20,20 @@ type DesiredTemplate = {
 };
 
 /**
- * Returns the pod template that a cluster should run. While the spec has a rejected override, that
- * is the template which the StatefulSet already has, so that no member restarts and repairs go on.
+ * Returns the pod template that a cluster should run. While the spec has a rejected override or too
+ * little memory for its users, that is the template which the StatefulSet already has, so that no
+ * member restarts and repairs go on.
  */
 export function desiredTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
-  const specRejection = overrideRejection(source.spec);
-  if (specRejection === undefined) return acceptedTemplate(source, objects);
-  return { ...presentTemplate(source, objects), specRejection };
+  const rejected = (specRejection: string) => ({
+    ...presentTemplate(source, objects),
+    specRejection,
+  });
+  const overrideFault = overrideRejection(source.spec);
+  if (overrideFault !== undefined) return rejected(overrideFault);
+  const accepted = acceptedTemplate(source, objects);
+  const budgetFault = budgetRejection(objects, accepted.template.spec, source.spec.users);
+  return budgetFault === undefined ? accepted : rejected(budgetFault);
 }
 
 function presentTemplate(source: PodSource, { statefulSet }: ClusterObjects): DesiredTemplate {

@@ -1,7 +1,7 @@
-import { formatUsersFile, usersRevisionOf, type User } from '../../proto/security/users-file.ts';
+import { formatUsersFile, usersRevisionOf } from '../../proto/security/users-file.ts';
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { USERS_FILE, usersSecretName, usersStateSecretName } from '../api/names.ts';
-import { quantityBytes } from '../api/quantity.ts';
+import { fileEntryOf } from '../api/users.ts';
 import type { UsersView } from '../observation/observed.ts';
 import { withFittingLimits } from './memory-limits.ts';
 import { OwnedSecret } from './owned-secret.ts';
@@ -56,7 +56,7 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
   // An entry without passwords would keep a later attempt from recovering the published one.
   const known = all.filter((one) => stored.has(one.user.name) || one.passwords.length > 0);
   await store(known);
-  const entries = users.map(fileEntry);
+  const entries = users.map(({ user, hashes }) => fileEntryOf(user, hashes));
   const fitting = withFittingLimits(entries, file.text(USERS_FILE), goal.memoryBudgetBytes);
   const text = formatUsersFile({ allowAnonymous: goal.allowAnonymous, users: fitting.users });
   await file.write({ [USERS_FILE]: text });
@@ -79,12 +79,4 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
     limitProblem: fitting.problem,
     canContinue: hasChanged && !isComplete,
   };
-}
-
-function fileEntry({ user, passwords }: UserCredentials): User {
-  const { name, keyspace = name, access, limits: { memory, connections } = {} } = user;
-  const memoryBytes = memory === undefined ? undefined : quantityBytes(memory);
-  // Sorted, so that the order of `passwordKeys` does not change the revision.
-  const passwordHashes = passwords.map(({ hash }) => hash).sort();
-  return { name, keyspace, access, passwordHashes, limits: { memoryBytes, connections } };
 }

@@ -43,6 +43,10 @@ export class UserCredentials {
     return this.#passwords;
   }
 
+  get hashes(): readonly string[] {
+    return this.#passwords.map(({ hash }) => hash);
+  }
+
   get status(): UserStatus {
     const { name } = this.user;
     const { key: passwordKey, password } = this.#published();

@@ -175,9 +175,34 @@ describe('memory limits beyond the budget of a member', () => {
     expect(limitMib()).toBe(200);
   });
 
-  it('are dropped if members with less memory could not start with them', async () => {
+  it('keep the pods from getting less memory, and stay in force', async () => {
     await rig.apply({ users: [limited('64Mi')] });
-    await rig.apply({ pod, users: [limited('64Mi')] }, 'LimitsRejected');
+    const template = () => kubernetes.api.peek(STATEFUL_SETS, CLUSTER);
+    const before = template();
+    kubernetes.applyClusters(1, { pod, users: [limited('64Mi')] });
+    await rig.clock.advance(20_000);
+    expect(limitMib()).toBe(64);
+    expect(template()).toEqual(before);
+    expect(kubernetes.condition('Stalled')).toMatchObject({
+      reason: 'SpecInvalid',
+      message: expect.stringContaining('add up to'),
+    });
+    await rig.apply({ pod, users: [limited('44Mi')] });
+    expect(template()).not.toEqual(before);
+  });
+
+  it('keep a new cluster from starting without them', async () => {
+    kubernetes.applyClusters(1, { pod, users: [limited('64Mi')] });
+    await rig.clock.advance(20_000);
+    expect(kubernetes.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
+    expect(kubernetes.condition('Stalled')?.reason).toBe('SpecInvalid');
+  });
+
+  it('are dropped if an admission controller gives a pod too little memory to start', async () => {
+    await rig.apply({ users: [limited('64Mi')] });
+    const body = { spec: { containers: [{ name: 'server', ...pod }] } };
+    await kubernetes.api.patch(PODS, { ...CLUSTER, name: 'c0-1' }, { body });
+    await rig.waitFor('LimitsRejected');
     expect(kubernetes.condition('UsersReady')?.message).toContain('have no limits');
     expect(limitMib()).toBe(0);
   });
