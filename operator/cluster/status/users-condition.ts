@@ -21,8 +21,10 @@ export function usersReady(observed: Observed): ConditionState {
       : [
           `waiting for ${behind.join(', ')} to report the users revision ${view.revision}; a member logs why it rejects one`,
         ];
-  if (problems.length > 0) return no('SecretUnusable', [...waiting, ...problems].join('; '));
-  if (view.limitProblem !== undefined) return no('LimitsRejected', view.limitProblem);
+  const limits = view.limitProblem === undefined ? [] : [view.limitProblem];
+  const message = [...waiting, ...limits, ...problems].join('; ');
+  if (problems.length > 0) return no('SecretUnusable', message);
+  if (limits.length > 0) return no('LimitsRejected', message);
   if (behind.length > 0 || !view.isComplete) {
     return no('Propagating', waiting[0] ?? 'the operator is replacing a password');
   }

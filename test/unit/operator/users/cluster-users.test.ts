@@ -206,6 +206,15 @@ describe('memory limits beyond the budget of a member', () => {
     expect(kubernetes.condition('UsersReady')?.message).toContain('have no limits');
     expect(limitMib()).toBe(0);
   });
+
+  it('are reported together with a lagging member and an unusable Secret', async () => {
+    await rig.apply({ pod, users: [limited('44Mi'), { name: 'old' }] });
+    rig.freeze('c0-1');
+    await rig.apply({ pod, users: [limited('45Mi')] }, 'LimitsRejected');
+    expect(kubernetes.condition('UsersReady')?.message).toMatch(/c0-1.*add up to/);
+    await rig.apply({ pod, users: [limited('45Mi'), OWN] }, 'SecretUnusable');
+    expect(kubernetes.condition('UsersReady')?.message).toMatch(/c0-1.*add up to.*user own/);
+  });
 });
 
 describe("a user's Secret", () => {
