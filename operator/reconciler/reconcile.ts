@@ -462,13 +462,15 @@ export class ClusterReconciler {
     const now = timestamp(this.#options.clock.wallTime());
     const current = status.conditions.map((one) => ({ observedGeneration: generation, ...one }));
     const conditions = mergeConditions(cluster.status?.conditions ?? [], current, now);
+    // The events compare it with the stored status, which was shortened in the same way.
+    const limited = withinLimits({ ...status, conditions: [...conditions] });
     await writeStatus(this.#options.api, {
       type: ATOMIC_CLUSTER,
       object: cluster,
-      status: withinLimits({ ...status, conditions: [...conditions] }),
+      status: limited,
       fieldManager: `${OPERATOR}-status`,
     });
-    for (const event of statusEvents(cluster.status ?? {}, status)) this.#record(cluster, event);
+    for (const event of statusEvents(cluster.status ?? {}, limited)) this.#record(cluster, event);
   }
 
   #memoryOf(key: string, cluster: AtomicClusterObject): Memory {

@@ -306,6 +306,18 @@ describe("a user's own password Secret", () => {
   });
 });
 
+describe('a lasting problem of one user', () => {
+  it('causes one event, even if the status has to shorten its message', async () => {
+    const denied = new ApiError('denied by a webhook:\n'.repeat(100), { code: 400 });
+    kubernetes.beforeRequest = ({ verb, key }) =>
+      verb === 'create' && key?.name === 'c0-user-shop' ? denied : undefined;
+    await rig.apply({ users: [SHOP] }, 'SecretUnusable');
+    const { length } = kubernetes.api.writes.filter(({ type }) => type === EVENTS);
+    await rig.clock.advance(MINUTE_MS);
+    expect(kubernetes.api.writes.filter(({ type }) => type === EVENTS)).toHaveLength(length);
+  });
+});
+
 describe('a failing read', () => {
   const names = ['mine', 'c0-user-own', 'c0-users', 'c0-users-state'];
 
