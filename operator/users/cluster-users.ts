@@ -6,6 +6,8 @@ import { syncUsers, type SyncDependencies, type SyncResult } from './sync-users.
 const RECHECK_MS = {
   /** While a user has a problem, which an administrator may be correcting. */
   problem: 10_000,
+  /** Added to `problem`, because each attempt reads the Secrets of all users. */
+  problemPerUser: 500,
   /** While a user has its own password Secret, or a member may be waiting for a deleted Secret. */
   external: 60_000,
   idle: 300_000,
@@ -79,7 +81,9 @@ function isDue(
   const hasWaited = isAccepted && !wasAccepted && !result.isComplete;
   if (hasWaited || result.canContinue) return true;
   const ageMs = nowMs - atMs;
-  if (result.users.some(({ message }) => message !== undefined)) return ageMs >= RECHECK_MS.problem;
+  if (result.users.some(({ message }) => message !== undefined)) {
+    return ageMs >= RECHECK_MS.problem + RECHECK_MS.problemPerUser * result.users.length;
+  }
   const isSupplied = observed.spec.users.some((user) => user.passwordSecretName !== undefined);
   return ageMs >= (isSupplied || !isAccepted ? RECHECK_MS.external : RECHECK_MS.idle);
 }

@@ -316,6 +316,15 @@ describe('a lasting problem of one user', () => {
     await rig.clock.advance(MINUTE_MS);
     expect(kubernetes.api.writes.filter(({ type }) => type === EVENTS)).toHaveLength(length);
   });
+
+  it('causes about two reads a second with the most users', async () => {
+    const others = Array.from({ length: 99 }, (_, at) => ({ name: `user-${String(at)}` }));
+    await rig.apply({ users: [OWN, ...others] }, 'SecretUnusable');
+    const reads = () => kubernetes.api.requests.filter(({ type }) => type === SECRETS).length;
+    const before = reads();
+    await rig.clock.advance(2 * MINUTE_MS);
+    expect(reads() - before).toBeLessThanOrEqual(240);
+  });
 });
 
 describe('a failing read', () => {
