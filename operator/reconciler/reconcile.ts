@@ -508,12 +508,12 @@ export class ClusterReconciler {
 }
 
 /**
- * Pods must not run with the ServiceAccount or the users file of another owner. The write failure
- * gives the cause.
+ * Pods must not run with the ServiceAccount of another owner, nor with a users file that is foreign
+ * or whose limits may exceed their memory. The write failure gives the cause.
  */
 function mayStartPods({ memory, objects, attempts }: Reconciliation): boolean {
   const account = `${SERVICE_ACCOUNTS.kind} ${objects.cluster.metadata.name}`;
-  return !attempts.failures.has(account) && memory.users.hasUsersFile;
+  return !attempts.failures.has(account) && memory.users.view !== undefined;
 }
 
 /**

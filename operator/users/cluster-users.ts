@@ -24,12 +24,6 @@ type LastSync = {
 /** Decides when to synchronize the users of one cluster. It keeps no password in memory. */
 export class ClusterUsers {
   #last: LastSync | undefined;
-  #hasUsersFile = false;
-
-  /** True once the Secret that the members mount is known to be the cluster's own. */
-  get hasUsersFile(): boolean {
-    return this.#hasUsersFile;
-  }
 
   /** The result for the current spec; undefined if the last attempt failed. */
   get view(): UsersView | undefined {
@@ -68,7 +62,6 @@ export class ClusterUsers {
     const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;
     const result = await syncUsers(goal, { ...deps, cluster, isAccepted });
     this.#last = { goal: goalText, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
-    this.#hasUsersFile = true;
   }
 }
 

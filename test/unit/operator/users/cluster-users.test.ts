@@ -374,6 +374,18 @@ describe('a Secret that the operator did not create', () => {
     rig.removeSecret(name);
     await rig.waitFor('Applied');
   });
+
+  it('keeps further pods from starting if it has replaced the users file', async () => {
+    await rig.apply({});
+    const file = kubernetes.secret('c0-users') ?? {};
+    rig.removeSecret('c0-users');
+    rig.putSecret('c0-users', file);
+    await rig.clock.advance(6 * MINUTE_MS);
+    kubernetes.applyClusters(1, { replicas: 5 });
+    await rig.clock.advance(MINUTE_MS);
+    expect(kubernetes.condition('Stalled')?.reason).toBe('ForeignObject');
+    expect(kubernetes.api.peekAll(PODS)).toHaveLength(3);
+  });
 });
 
 it('keeps the passwords of a cluster that is recreated after it orphaned its objects', async () => {
