@@ -39,7 +39,7 @@ export class ClusterUsers {
   async reconcile(
     observed: Observed,
     { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
-    deps: Omit<SyncDependencies, 'cluster' | 'isAccepted'>,
+    deps: Omit<SyncDependencies, 'cluster' | 'isAccepted' | 'reported'>,
   ): Promise<void> {
     const {
       namespace,
@@ -60,7 +60,8 @@ export class ClusterUsers {
     if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;
     this.#last = undefined;
     const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;
-    const result = await syncUsers(goal, { ...deps, cluster, isAccepted });
+    const reported = observed.status.users ?? [];
+    const result = await syncUsers(goal, { ...deps, cluster, isAccepted, reported });
     this.#last = { goal: goalText, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
   }
 }

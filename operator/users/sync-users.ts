@@ -1,7 +1,7 @@
 import { formatUsersFile, usersRevisionOf } from '../../proto/security/users-file.ts';
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { USERS_FILE, usersSecretName, usersStateSecretName } from '../api/names.ts';
-import { fileEntryOf } from '../api/users.ts';
+import { fileEntryOf, type UserStatus } from '../api/users.ts';
 import type { UsersView } from '../observation/observed.ts';
 import { withFittingLimits } from './memory-limits.ts';
 import { OwnedSecret } from './owned-secret.ts';
@@ -19,6 +19,8 @@ export type UsersGoal = Pick<AtomicClusterSpec, 'users' | 'allowAnonymous'> & {
 export type SyncDependencies = CredentialDependencies & {
   /** Returns whether every member has the users file with this revision. */
   readonly isAccepted: (revision: string) => boolean;
+  /** The users in the cluster's status. */
+  readonly reported: readonly UserStatus[];
   readonly signal: AbortSignal;
 };
 
@@ -51,7 +53,9 @@ export async function syncUsers(goal: UsersGoal, deps: SyncDependencies): Promis
 
   for (const one of all) {
     deps.signal.throwIfAborted();
-    await one.choosePasswords(stored.get(one.user.name));
+    const { name } = one.user;
+    const reported = deps.reported.find((user) => user.name === name);
+    await one.choosePasswords(stored.get(name), reported?.passwordKey);
   }
   // An entry without passwords would keep a later attempt from recovering the published one.
   const known = all.filter((one) => stored.has(one.user.name) || one.passwords.length > 0);

@@ -31,6 +31,8 @@ export class UserCredentials {
   #secret: OwnedSecret | undefined;
   #listed: readonly NamedPassword[] = [];
   #passwords: readonly StoredPassword[] = [];
+  /** The password that applications have; empty if there is none. */
+  #inUse = '';
   #problem: string | undefined;
 
   constructor(user: UserSpec, deps: CredentialDependencies) {
@@ -68,8 +70,14 @@ export class UserCredentials {
     );
   }
 
-  /** Reads the user's Secrets and chooses its passwords. `stored` is undefined for a new user. */
-  async choosePasswords(stored: readonly StoredPassword[] | undefined): Promise<void> {
+  /**
+   * Reads the user's Secrets and chooses its passwords. `stored` is undefined for a new user.
+   * `reportedKey` comes from the status, and names the password of a Secret that was deleted since.
+   */
+  async choosePasswords(
+    stored: readonly StoredPassword[] | undefined,
+    reportedKey: string | undefined,
+  ): Promise<void> {
     const { user } = this;
     const name = userSecretName(this.#deps.cluster.name, user.name);
     this.#secret = await this.#attempt(() => OwnedSecret.read(name, this.#deps));
@@ -82,7 +90,9 @@ export class UserCredentials {
     // If the stored passwords were lost, the one that applications use continues to work.
     const current = stored ?? (checkPassword(published.password) === undefined ? [published] : []);
     const supplied = await this.#readSupplied();
-    const facts = { user, current, supplied, published: published.password };
+    const reported = current.find(({ key }) => key === reportedKey)?.password ?? '';
+    this.#inUse = published.password || reported;
+    const facts = { user, current, supplied, published: this.#inUse };
     this.#listed = listedPasswords(facts);
     this.#passwords = await Promise.all(
       nextPasswords(facts, this.#listed).map(async ({ key, password }) => {
@@ -102,7 +112,7 @@ export class UserCredentials {
     const secret = this.#secret;
     if (secret === undefined) return false;
     const before = this.#published().password;
-    const next = this.#passwords.findLast(({ password }) => isAccepted || password === before);
+    const next = this.#passwords.findLast(({ password }) => isAccepted || password === this.#inUse);
     if (next !== undefined) {
       // An unusable certificate Secret must not take the CA away from applications.
       const kept = endpoint.hasTls ? secret.text(USER_SECRET_KEYS.authority) : '';

@@ -265,6 +265,16 @@ describe('a deleted Secret of the operator', () => {
       expectToWork('shop');
     },
   );
+
+  it('is restored with the password in use while a rotation waits for a member', async () => {
+    await rig.apply({ users: [SHOP] });
+    const before = kubernetes.secret('c0-user-shop');
+    rig.freeze('c0-1');
+    await rig.apply({ users: [{ ...SHOP, passwordKeys: ['password', 'next'] }] }, 'Propagating');
+    rig.removeSecret('c0-user-shop');
+    await rig.clock.advance(2 * MINUTE_MS);
+    expect(kubernetes.secret('c0-user-shop')).toEqual(before);
+  });
 });
 
 describe("a user's own password Secret", () => {
