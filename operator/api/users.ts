@@ -5,7 +5,9 @@ import {
   PASSWORD_HASHES_MAX,
   USER_CONNECTIONS_MAX,
   USERS_MAX,
+  type User,
 } from '../../proto/security/users-file.ts';
+import { quantityBytes } from './quantity.ts';
 import { rule } from './validation-rule.ts';
 
 const PASSWORD_KEY_LENGTH_MAX = 63;
@@ -83,6 +85,8 @@ const keyspaceOf = (user: string) => `(has(${user}.keyspace) ? ${user}.keyspace 
 const isLimited = (user: string) => `(has(${user}.limits) && has(${user}.limits.memory))`;
 const limitOf = (user: string) => `quantity(${user}.limits.memory)`;
 const LIMITS_SAME_KEYSPACE = `${isLimited('b')} && ${keyspaceOf('a')} == ${keyspaceOf('b')}`;
+const KEEPS_A_PASSWORD =
+  'size(a.passwordKeys) == 0 || size(b.passwordKeys) == 0 || a.passwordKeys.exists(k, k in b.passwordKeys)';
 
 /** Schema of `spec.users`. */
 export const usersSchema = z
@@ -103,6 +107,11 @@ export const usersSchema = z
       rule(
         `self.all(a, !${isLimited('a')} || !self.exists(b, ${LIMITS_SAME_KEYSPACE} && ${limitOf('a')} != ${limitOf('b')}))`,
         'two users give one keyspace different memory limits: set the limit on only one of them',
+      ),
+      // Applying a manifest that lacks the result of a patch would otherwise lock applications out.
+      rule(
+        `self.all(a, oldSelf.all(b, a.name != b.name || ${KEEPS_A_PASSWORD}))`,
+        'this replaces all passwords of a user at once: keep a name of its present passwordKeys until the applications have the new password',
       ),
     ],
   });
@@ -143,3 +152,12 @@ export const usersStatusSchema = z.array(userStatusSchema).max(USERS_MAX).meta({
 
 export type UserSpec = z.output<typeof userSchema>;
 export type UserStatus = z.output<typeof userStatusSchema>;
+
+/** Returns the entry of a user in the users file. */
+export function fileEntryOf(user: UserSpec, passwordHashes: readonly string[] = []): User {
+  const { name, keyspace = name, access, limits: { memory, connections } = {} } = user;
+  const memoryBytes = memory === undefined ? undefined : quantityBytes(memory);
+  // Sorted, so that the order of `passwordKeys` does not change the revision.
+  const sorted = [...passwordHashes].sort();
+  return { name, keyspace, access, passwordHashes: sorted, limits: { memoryBytes, connections } };
+}

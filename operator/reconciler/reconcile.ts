@@ -462,13 +462,15 @@ export class ClusterReconciler {
     const now = timestamp(this.#options.clock.wallTime());
     const current = status.conditions.map((one) => ({ observedGeneration: generation, ...one }));
     const conditions = mergeConditions(cluster.status?.conditions ?? [], current, now);
+    // The events compare it with the stored status, which was shortened in the same way.
+    const limited = withinLimits({ ...status, conditions: [...conditions] });
     await writeStatus(this.#options.api, {
       type: ATOMIC_CLUSTER,
       object: cluster,
-      status: withinLimits({ ...status, conditions: [...conditions] }),
+      status: limited,
       fieldManager: `${OPERATOR}-status`,
     });
-    for (const event of statusEvents(cluster.status ?? {}, status)) this.#record(cluster, event);
+    for (const event of statusEvents(cluster.status ?? {}, limited)) this.#record(cluster, event);
   }
 
   #memoryOf(key: string, cluster: AtomicClusterObject): Memory {
@@ -506,12 +508,12 @@ export class ClusterReconciler {
 }
 
 /**
- * Pods must not run with the ServiceAccount or the users file of another owner. The write failure
- * gives the cause.
+ * Pods must not run with the ServiceAccount of another owner, nor with a users file that is foreign
+ * or whose limits may exceed their memory. The write failure gives the cause.
  */
 function mayStartPods({ memory, objects, attempts }: Reconciliation): boolean {
   const account = `${SERVICE_ACCOUNTS.kind} ${objects.cluster.metadata.name}`;
-  return !attempts.failures.has(account) && memory.users.hasUsersFile;
+  return !attempts.failures.has(account) && memory.users.view !== undefined;
 }
 
 /**

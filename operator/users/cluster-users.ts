@@ -6,6 +6,8 @@ import { syncUsers, type SyncDependencies, type SyncResult } from './sync-users.
 const RECHECK_MS = {
   /** While a user has a problem, which an administrator may be correcting. */
   problem: 10_000,
+  /** Added to `problem`, because each attempt reads the Secrets of all users. */
+  problemPerUser: 500,
   /** While a user has its own password Secret, or a member may be waiting for a deleted Secret. */
   external: 60_000,
   idle: 300_000,
@@ -22,12 +24,6 @@ type LastSync = {
 /** Decides when to synchronize the users of one cluster. It keeps no password in memory. */
 export class ClusterUsers {
   #last: LastSync | undefined;
-  #hasUsersFile = false;
-
-  /** True once the Secret that the members mount is known to be the cluster's own. */
-  get hasUsersFile(): boolean {
-    return this.#hasUsersFile;
-  }
 
   /** The result for the current spec; undefined if the last attempt failed. */
   get view(): UsersView | undefined {
@@ -43,7 +39,7 @@ export class ClusterUsers {
   async reconcile(
     observed: Observed,
     { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
-    deps: Omit<SyncDependencies, 'cluster' | 'isAccepted'>,
+    deps: Omit<SyncDependencies, 'cluster' | 'isAccepted' | 'reported'>,
   ): Promise<void> {
     const {
       namespace,
@@ -64,9 +60,9 @@ export class ClusterUsers {
     if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;
     this.#last = undefined;
     const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;
-    const result = await syncUsers(goal, { ...deps, cluster, isAccepted });
+    const reported = observed.status.users ?? [];
+    const result = await syncUsers(goal, { ...deps, cluster, isAccepted, reported });
     this.#last = { goal: goalText, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
-    this.#hasUsersFile = true;
   }
 }
 
@@ -79,7 +75,9 @@ function isDue(
   const hasWaited = isAccepted && !wasAccepted && !result.isComplete;
   if (hasWaited || result.canContinue) return true;
   const ageMs = nowMs - atMs;
-  if (result.users.some(({ message }) => message !== undefined)) return ageMs >= RECHECK_MS.problem;
+  if (result.users.some(({ message }) => message !== undefined)) {
+    return ageMs >= RECHECK_MS.problem + RECHECK_MS.problemPerUser * result.users.length;
+  }
   const isSupplied = observed.spec.users.some((user) => user.passwordSecretName !== undefined);
   return ageMs >= (isSupplied || !isAccepted ? RECHECK_MS.external : RECHECK_MS.idle);
 }

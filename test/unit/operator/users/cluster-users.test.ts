@@ -175,11 +175,45 @@ describe('memory limits beyond the budget of a member', () => {
     expect(limitMib()).toBe(200);
   });
 
-  it('are dropped if members with less memory could not start with them', async () => {
+  it('keep the pods from getting less memory, and stay in force', async () => {
     await rig.apply({ users: [limited('64Mi')] });
-    await rig.apply({ pod, users: [limited('64Mi')] }, 'LimitsRejected');
+    const template = () => kubernetes.api.peek(STATEFUL_SETS, CLUSTER);
+    const before = template();
+    kubernetes.applyClusters(1, { pod, users: [limited('64Mi')] });
+    await rig.clock.advance(20_000);
+    expect(limitMib()).toBe(64);
+    expect(template()).toEqual(before);
+    expect(kubernetes.condition('Stalled')).toMatchObject({
+      reason: 'SpecInvalid',
+      message: expect.stringContaining('add up to'),
+    });
+    await rig.apply({ pod, users: [limited('44Mi')] });
+    expect(template()).not.toEqual(before);
+  });
+
+  it('keep a new cluster from starting without them', async () => {
+    kubernetes.applyClusters(1, { pod, users: [limited('64Mi')] });
+    await rig.clock.advance(20_000);
+    expect(kubernetes.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
+    expect(kubernetes.condition('Stalled')?.reason).toBe('SpecInvalid');
+  });
+
+  it('are dropped if an admission controller gives a pod too little memory to start', async () => {
+    await rig.apply({ users: [limited('64Mi')] });
+    const body = { spec: { containers: [{ name: 'server', ...pod }] } };
+    await kubernetes.api.patch(PODS, { ...CLUSTER, name: 'c0-1' }, { body });
+    await rig.waitFor('LimitsRejected');
     expect(kubernetes.condition('UsersReady')?.message).toContain('have no limits');
     expect(limitMib()).toBe(0);
+  });
+
+  it('are reported together with a lagging member and an unusable Secret', async () => {
+    await rig.apply({ pod, users: [limited('44Mi'), { name: 'old' }] });
+    rig.freeze('c0-1');
+    await rig.apply({ pod, users: [limited('45Mi')] }, 'LimitsRejected');
+    expect(kubernetes.condition('UsersReady')?.message).toMatch(/c0-1.*add up to/);
+    await rig.apply({ pod, users: [limited('45Mi'), OWN] }, 'SecretUnusable');
+    expect(kubernetes.condition('UsersReady')?.message).toMatch(/c0-1.*add up to.*user own/);
   });
 });
 
@@ -231,6 +265,16 @@ describe('a deleted Secret of the operator', () => {
       expectToWork('shop');
     },
   );
+
+  it('is restored with the password in use while a rotation waits for a member', async () => {
+    await rig.apply({ users: [SHOP] });
+    const before = kubernetes.secret('c0-user-shop');
+    rig.freeze('c0-1');
+    await rig.apply({ users: [{ ...SHOP, passwordKeys: ['password', 'next'] }] }, 'Propagating');
+    rig.removeSecret('c0-user-shop');
+    await rig.clock.advance(2 * MINUTE_MS);
+    expect(kubernetes.secret('c0-user-shop')).toEqual(before);
+  });
 });
 
 describe("a user's own password Secret", () => {
@@ -269,6 +313,27 @@ describe("a user's own password Secret", () => {
     await rig.clock.advance(MINUTE_MS + 6_000);
     expect(statusOf('own')?.message).toContain('mine does not exist');
     expectToWork('own', PASSWORD);
+  });
+});
+
+describe('a lasting problem of one user', () => {
+  it('causes one event, even if the status has to shorten its message', async () => {
+    const denied = new ApiError('denied by a webhook:\n'.repeat(100), { code: 400 });
+    kubernetes.beforeRequest = ({ verb, key }) =>
+      verb === 'create' && key?.name === 'c0-user-shop' ? denied : undefined;
+    await rig.apply({ users: [SHOP] }, 'SecretUnusable');
+    const { length } = kubernetes.api.writes.filter(({ type }) => type === EVENTS);
+    await rig.clock.advance(MINUTE_MS);
+    expect(kubernetes.api.writes.filter(({ type }) => type === EVENTS)).toHaveLength(length);
+  });
+
+  it('causes about two reads a second with the most users', async () => {
+    const others = Array.from({ length: 99 }, (_, at) => ({ name: `user-${String(at)}` }));
+    await rig.apply({ users: [OWN, ...others] }, 'SecretUnusable');
+    const reads = () => kubernetes.api.requests.filter(({ type }) => type === SECRETS).length;
+    const before = reads();
+    await rig.clock.advance(2 * MINUTE_MS);
+    expect(reads() - before).toBeLessThanOrEqual(240);
   });
 });
 
@@ -318,6 +383,18 @@ describe('a Secret that the operator did not create', () => {
     expect(kubernetes.secret(name)).toEqual(FOREIGN);
     rig.removeSecret(name);
     await rig.waitFor('Applied');
+  });
+
+  it('keeps further pods from starting if it has replaced the users file', async () => {
+    await rig.apply({});
+    const file = kubernetes.secret('c0-users') ?? {};
+    rig.removeSecret('c0-users');
+    rig.putSecret('c0-users', file);
+    await rig.clock.advance(6 * MINUTE_MS);
+    kubernetes.applyClusters(1, { replicas: 5 });
+    await rig.clock.advance(MINUTE_MS);
+    expect(kubernetes.condition('Stalled')?.reason).toBe('ForeignObject');
+    expect(kubernetes.api.peekAll(PODS)).toHaveLength(3);
   });
 });
 
