@@ -83,7 +83,8 @@ const userSchema = z.object({
 // CEL expressions about the user in the variable `user`.
 const keyspaceOf = (user: string) => `(has(${user}.keyspace) ? ${user}.keyspace : ${user}.name)`;
 const isLimited = (user: string) => `(has(${user}.limits) && has(${user}.limits.memory))`;
-const limitOf = (user: string) => `quantity(${user}.limits.memory)`;
+// The API server cannot estimate the cost of comparing quantities, so the rules use bytes.
+const limitOf = (user: string) => `quantity(${user}.limits.memory).asInteger()`;
 const LIMITS_SAME_KEYSPACE = `${isLimited('b')} && ${keyspaceOf('a')} == ${keyspaceOf('b')}`;
 const KEEPS_A_PASSWORD =
   'size(a.passwordKeys) == 0 || size(b.passwordKeys) == 0 || a.passwordKeys.exists(k, k in b.passwordKeys)';
@@ -117,7 +118,7 @@ export const usersSchema = z
   });
 
 /** Counts each keyspace once, at the user whose name sorts first. */
-const LIMITS_IN_BYTES = `self.users.map(a, ${isLimited('a')} && !self.users.exists(b, b.name < a.name && ${LIMITS_SAME_KEYSPACE}) ? ${limitOf('a')}.asInteger() : 0)`;
+const LIMITS_IN_BYTES = `self.users.map(a, ${isLimited('a')} && !self.users.exists(b, b.name < a.name && ${LIMITS_SAME_KEYSPACE}) ? ${limitOf('a')} : 0)`;
 
 /** A rule of `spec`. The operator checks a budget that is derived from the memory limit. */
 export const LIMIT_SUM_RULE = rule(
