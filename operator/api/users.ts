@@ -83,7 +83,7 @@ const userSchema = z.object({
 // CEL expressions about the user in the variable `user`.
 const keyspaceOf = (user: string) => `(has(${user}.keyspace) ? ${user}.keyspace : ${user}.name)`;
 const isLimited = (user: string) => `(has(${user}.limits) && has(${user}.limits.memory))`;
-// The API server cannot estimate the cost of comparing quantities, so the rules use bytes.
+// In bytes, because Kubernetes 1.34 estimates an unbounded cost for `!=` between quantities.
 const limitOf = (user: string) => `quantity(${user}.limits.memory).asInteger()`;
 const LIMITS_SAME_KEYSPACE = `${isLimited('b')} && ${keyspaceOf('a')} == ${keyspaceOf('b')}`;
 const KEEPS_A_PASSWORD =
