@@ -85,6 +85,8 @@ const keyspaceOf = (user: string) => `(has(${user}.keyspace) ? ${user}.keyspace 
 const isLimited = (user: string) => `(has(${user}.limits) && has(${user}.limits.memory))`;
 const limitOf = (user: string) => `quantity(${user}.limits.memory)`;
 const LIMITS_SAME_KEYSPACE = `${isLimited('b')} && ${keyspaceOf('a')} == ${keyspaceOf('b')}`;
+const KEEPS_A_PASSWORD =
+  'size(a.passwordKeys) == 0 || size(b.passwordKeys) == 0 || a.passwordKeys.exists(k, k in b.passwordKeys)';
 
 /** Schema of `spec.users`. */
 export const usersSchema = z
@@ -105,6 +107,11 @@ export const usersSchema = z
       rule(
         `self.all(a, !${isLimited('a')} || !self.exists(b, ${LIMITS_SAME_KEYSPACE} && ${limitOf('a')} != ${limitOf('b')}))`,
         'two users give one keyspace different memory limits: set the limit on only one of them',
+      ),
+      // Applying a manifest that lacks the result of a patch would otherwise lock applications out.
+      rule(
+        `self.all(a, oldSelf.all(b, a.name != b.name || ${KEEPS_A_PASSWORD}))`,
+        'this replaces all passwords of a user at once: keep a name of its present passwordKeys until the applications have the new password',
       ),
     ],
   });

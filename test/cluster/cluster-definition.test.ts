@@ -124,6 +124,24 @@ describe('users', () => {
   ])('are rejected with %s', async (_, users, message) => {
     await expect(admit({ raft, users })).rejects.toThrow(message);
   });
+
+  it('keep a password in each edit, unless it revokes all', async () => {
+    const withKeys = (passwordKeys?: readonly string[]) => ({
+      spec: { raft, users: [...most.slice(1), { name: 'a', passwordKeys }] },
+    });
+    const { metadata } = await create(ATOMIC_CLUSTER, withKeys());
+    const edit = (keys?: readonly string[]) =>
+      api.patch(ATOMIC_CLUSTER, metadata, { body: withKeys(keys) });
+    try {
+      await edit(['password', 'next']);
+      await edit(['next']);
+      await expect(edit()).rejects.toThrow('replaces all passwords');
+      await edit([]);
+      await edit(['third']);
+    } finally {
+      await api.delete(ATOMIC_CLUSTER, metadata);
+    }
+  });
 });
 
 it('accepts deploy/examples/production.yaml, which long/production.test.ts runs', async () => {
