@@ -3148,13 +3148,28 @@ spec:
             summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
             runbook_url: docs/runbooks/alerts.md#atomicmemorybudgetfillingup
         - alert: AtomicKeyspaceFillingUp
-          expr: max by (namespace, atomicraft_dev_cluster, keyspace) (atomic_keyspace_used_bytes / (atomic_keyspace_limit_bytes > 0)) > 0.85
+          expr: max by (namespace, atomicraft_dev_cluster, keyspace) (atomic_keyspace_used_bytes / atomic_keyspace_limit_bytes) > 0.85
           for: 5m
           labels:
             severity: warning
           annotations:
             summary: The keyspace {{ $labels.keyspace }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} uses {{ $value | humanizePercentage }} of its memory limit.
             runbook_url: docs/runbooks/alerts.md#atomickeyspacefillingup
+        - alert: AtomicMemoryRemainderFillingUp
+          expr: |
+            max by (namespace, atomicraft_dev_cluster) (
+              sum by (namespace, atomicraft_dev_cluster, pod) (atomic_keyspace_used_bytes unless atomic_keyspace_limit_bytes)
+              / (
+                sum by (namespace, atomicraft_dev_cluster, pod) (atomic_memory_budget_bytes)
+                - sum by (namespace, atomicraft_dev_cluster, pod) (atomic_keyspace_limit_bytes) > 0
+              )
+            ) > 0.85
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The keyspaces of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without a limit use {{ $value | humanizePercentage }} of the memory that the limits leave.
+            runbook_url: docs/runbooks/alerts.md#atomicmemoryremainderfillingup
         # Clients and exporters probe a server with the excluded commands, and expect an error. A series
         # appears with its first rejection, which `increase` misses.
         - alert: AtomicRedisCommandsUnsupported
