@@ -175,7 +175,7 @@ describe('memory limits beyond the budget of a member', () => {
     expect(limitMib()).toBe(200);
   });
 
-  it('keep the pods from getting less memory, and stay in force', async () => {
+  it('keep the pods from getting less memory, and stay active', async () => {
     await rig.apply({ users: [limited('64Mi')] });
     const template = () => kubernetes.api.peek(STATEFUL_SETS, CLUSTER);
     const before = template();
