@@ -287,7 +287,7 @@ export class AtomicServer {
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
       stateHash: (group) => this.#groupOf(group)?.stateMachine.stateHash(),
-      usersRevision: () => this.#users.revision,
+      usersStatus: () => this.#users.status,
       origin: (group) => this.#groupOf(group)?.origin.current(),
       restart: (group, reason) => {
         this.#requestStop(`group ${group}: ${reason}`);

@@ -22,6 +22,7 @@ export function memberReport(cluster: ClusterName, status: ReplicaStatus): Membe
     ),
     version: status.version,
     usersRevision: status.usersRevision,
+    memoryBudgetBytes: status.memoryBudgetBytes,
   };
 }
 

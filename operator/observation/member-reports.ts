@@ -93,6 +93,7 @@ export const statusSchema: z.ZodType<ReplicaStatus> = z.object({
     .optional(),
   lacksPosition: z.boolean().optional(),
   usersRevision: idSchema.optional(),
+  memoryBudgetBytes: count.optional(),
 });
 
 /** A GetReplica response, or one group in the output of `atomic admin inspect --json`. */

@@ -20,7 +20,7 @@ export function memoryBudgetOf(
 
 /**
  * Returns the cause and the remedy if pods with `desired` would lower the budget below the memory
- * limits of the users. Such pods could start only if every keyspace lost its limit.
+ * limits of the users. With such pods, every keyspace would lose its limit.
  */
 export function budgetRejection(
   objects: Pick<ClusterObjects, 'statefulSet' | 'pods'>,

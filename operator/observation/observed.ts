@@ -33,7 +33,7 @@ export type Observed = {
   readonly transport?: Transport;
   /** True if the spec has TLS and every member accepts it, so that clients can be told to use it. */
   readonly offersTls?: boolean;
-  /** The smallest memory budget of a present or future member. Default: no known limit. */
+  /** The smallest memory budget that the specs of present and future pods imply. Default: no known limit. */
   readonly memoryBudgetBytes?: number;
   /** True if the Services and the NetworkPolicy have the Redis protocol port. */
   readonly exposesResp?: boolean;
@@ -204,6 +204,8 @@ export type MemberReport = {
   readonly version: string;
   /** Identifies the users file that the server has loaded. */
   readonly usersRevision?: string | undefined;
+  /** The server's own budget. Without a memory limit, it depends on the node. */
+  readonly memoryBudgetBytes?: number | undefined;
 };
 
 export type ClaimView = {

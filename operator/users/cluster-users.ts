@@ -41,13 +41,9 @@ export class ClusterUsers {
     { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
     deps: Omit<SyncDependencies, 'cluster' | 'isAccepted' | 'reported'>,
   ): Promise<void> {
-    const {
-      namespace,
-      name,
-      spec,
-      offersTls: hasTls = false,
-      memoryBudgetBytes = Infinity,
-    } = observed;
+    const { namespace, name, spec, offersTls: hasTls = false, pods } = observed;
+    const budgets = [observed, ...pods.map(({ report }) => report)];
+    const memoryBudgetBytes = Math.min(...budgets.map((one) => one?.memoryBudgetBytes ?? Infinity));
     const cluster = { namespace, name };
     const endpoint = { ...cluster, hasResp: spec.resp.enabled, hasTls, authority };
     const goal = {

@@ -12,7 +12,7 @@ export type FittingUsers = { readonly users: readonly User[]; readonly problem?:
 /**
  * Replaces memory limits that the members would reject with those in the present users file, or with
  * none if those do not fit either. A rejected file would block all other changes, such as the removal
- * of a user, and keep a member from starting.
+ * of a user.
  */
 export function withFittingLimits(
   users: readonly User[],

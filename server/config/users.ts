@@ -19,21 +19,22 @@ type LoadedUsers = { readonly file: UsersFile; readonly revision: string };
 export class ServerUsers {
   readonly users = new Users(systemClock);
   readonly #source: FileValue<LoadedUsers> | undefined;
+  readonly #budgetBytes: number;
   #active: LoadedUsers | undefined;
   #keyspaceLimits: ReadonlyMap<string, number> = new Map();
 
   /** @throws UsageError if the file is unreadable or invalid. */
   constructor(options: ServerOptions, logger: Logger) {
     const server = { memoryBytes: memoryLimitBytes(), groups: options.groups.length };
-    const { memoryBudgetBytes } = desiredSettings(options, server);
+    this.#budgetBytes = desiredSettings(options, server).memoryBudgetBytes;
     const { usersFile } = options;
-    this.#source = usersFile === '' ? undefined : openFile(usersFile, memoryBudgetBytes, logger);
+    this.#source = usersFile === '' ? undefined : openFile(usersFile, this.#budgetBytes, logger);
     this.reload();
   }
 
-  /** Identifies the active file. */
-  get revision(): string | undefined {
-    return this.#active?.revision;
+  /** Identifies the active file, and gives the budget that the limits of the next must fit. */
+  get status(): { readonly usersRevision: string | undefined; readonly memoryBudgetBytes: number } {
+    return { usersRevision: this.#active?.revision, memoryBudgetBytes: this.#budgetBytes };
   }
 
   /** The memory limits in bytes, by keyspace. */
@@ -52,10 +53,16 @@ export class ServerUsers {
 }
 
 function openFile(path: string, budgetBytes: number, logger: Logger): FileValue<LoadedUsers> {
+  let hasStarted = false;
   const read = (): LoadedUsers => {
-    const loaded = readUsers(path, budgetBytes);
+    const loaded = readUsers(path);
     const { file, revision } = loaded;
     const { users, allowAnonymous } = file;
+    const reason = checkLimitSum(users, budgetBytes);
+    if (reason !== undefined && hasStarted) throw new Error(`cannot use ${path}: ${reason}`);
+    // Otherwise one wrong limit would stop each member at its next restart.
+    if (reason !== undefined) logger.error('starting with reduced memory limits', { reason });
+    hasStarted = true;
     logger.info('loaded the users file', { revision, users: users.length, allowAnonymous });
     return loaded;
   };
@@ -66,13 +73,10 @@ function openFile(path: string, budgetBytes: number, logger: Logger): FileValue<
   return forFlag('--users_file', () => new FileValue([path], read, options));
 }
 
-function readUsers(path: string, budgetBytes: number): LoadedUsers {
+function readUsers(path: string): LoadedUsers {
   try {
     const text = textOf(path);
-    const file = parseUsersFile(text);
-    const fault = checkLimitSum(file.users, budgetBytes);
-    if (fault !== undefined) throw new Error(fault);
-    return { file, revision: usersRevisionOf(text) };
+    return { file: parseUsersFile(text), revision: usersRevisionOf(text) };
   } catch (cause) {
     throw new RaftError('EINVAL', `cannot use ${path}: ${messageOf(cause)}`, { cause });
   }

@@ -40,13 +40,14 @@ const newCaller = () => new GrpcCaller({ port: PORT });
 const newClient = () => RawClient.connect(cluster.server(0).respPort);
 const log = () => readFileSync(cluster.server(0).log, 'utf8');
 
-async function activeRevision(): Promise<string | undefined> {
+async function memberStatus() {
   using caller = newCaller();
   const { path, requestSerialize, responseDeserialize } = CliServiceService.getStatus;
   const request = requestSerialize({ groupId: 'Atomic', peerId: '', linearizable: false });
-  return responseDeserialize((await caller.call(path, request, ADMINISTRATOR)).response)
-    .usersRevision;
+  return responseDeserialize((await caller.call(path, request, ADMINISTRATOR)).response);
 }
+
+const activeRevision = async () => (await memberStatus()).usersRevision;
 
 async function activate(users: readonly TestUser[], allowAnonymous = false): Promise<void> {
   const revision = await writeUsersFile(usersFile, users, allowAnonymous);
@@ -277,6 +278,18 @@ describe('a change of the users', () => {
     expect(await activeRevision()).toBe(revision);
     using caller = newCaller();
     expect(await add(caller, 'j', AS_SHOP)).toBe(1n);
+  });
+
+  it('does not keep the server from restarting if its limits exceed the budget', async () => {
+    const limits = { memoryBytes: 9 << 20 };
+    const usersRevision = await writeUsersFile(usersFile, [{ ...SHOP, limits }]);
+    await cluster.kill(cluster.server(0));
+    cluster.restart(cluster.server(0));
+    await cluster.leader();
+    expect(await memberStatus()).toMatchObject({ usersRevision, memoryBudgetBytes: 8 << 20 });
+    expect(log()).toContain('starting with reduced memory limits');
+    using caller = newCaller();
+    expect(await add(caller, 'k', AS_SHOP)).toBe(1n);
   });
 });
 

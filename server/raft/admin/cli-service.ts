@@ -36,8 +36,8 @@ export type CliServiceOptions = {
   readonly joinFresh?: (group: string, old: Incarnation) => Promise<void>;
   /** Returns the current state hash of the group's only node. */
   readonly stateHash?: (group: string) => StateHashAt | undefined;
-  /** Returns the revision of the server's users file, if it has one. */
-  readonly usersRevision?: () => string | undefined;
+  /** Returns the part of the status that describes the server's users file. */
+  readonly usersStatus?: () => Pick<wire.GetStatusResponse, 'usersRevision' | 'memoryBudgetBytes'>;
   /** Returns the origin metadata to send with GetLeader and ListPeers responses. */
   readonly origin?: (group: string) => Metadata | undefined;
   /**
@@ -197,7 +197,7 @@ function inspectionHandlers(options: CliServiceOptions, guarded: Guarded, find: 
         return {
           ...statusToWire(node.status(), options.version),
           ...(linearizable && positionsOf(node, position)),
-          usersRevision: options.usersRevision?.(),
+          ...options.usersStatus?.(),
         };
       },
     ),

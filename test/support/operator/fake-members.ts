@@ -27,6 +27,8 @@ export class FakeMembers {
   readonly problems = new Map<string, ReplicaStatus['problems']>();
   /** Returns the text of the users file that a pod has mounted. */
   usersFileOf: (pod: string) => string = () => '';
+  /** The budget that every member reports. */
+  memoryBudgetBytes: number | undefined;
   calls = 0;
 
   /** Starts a server at `ip`, with an empty disk if the member has none yet. */
@@ -160,6 +162,7 @@ export class FakeMembers {
       version: '1.0.0',
       firstIndex: 1,
       usersRevision: usersRevisionOf(this.usersFileOf(disk.pod)),
+      memoryBudgetBytes: this.memoryBudgetBytes,
     };
     if (group === undefined || !hasVoter(group, disk)) {
       return { ...EMPTY, ...own, state: 'UNINITIALIZED' };

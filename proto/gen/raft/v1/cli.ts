@@ -290,7 +290,11 @@ export interface GetStatusResponse {
     | boolean
     | undefined;
   /** Identifies the server's active users file. Not set without --users_file. */
-  usersRevision?: string | undefined;
+  usersRevision?:
+    | string
+    | undefined;
+  /** The server's own memory budget, which the limits in its users file must not exceed. */
+  memoryBudgetBytes?: number | undefined;
 }
 
 /** A fault that the member has detected. It stays listed for 15 minutes after it is resolved. */
@@ -2862,6 +2866,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     commitPosition: undefined,
     lacksPosition: undefined,
     usersRevision: undefined,
+    memoryBudgetBytes: undefined,
   };
 }
 
@@ -2956,6 +2961,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.usersRevision !== undefined) {
       writer.uint32(242).string(message.usersRevision);
+    }
+    if (message.memoryBudgetBytes !== undefined) {
+      writer.uint32(248).uint64(message.memoryBudgetBytes);
     }
     return writer;
   },
@@ -3213,6 +3221,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.usersRevision = reader.string();
             continue;
           }
+          case 31: {
+            if (tag !== 248) {
+              break;
+            }
+
+            message.memoryBudgetBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3260,6 +3276,7 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.commitPosition = object.commitPosition ?? undefined;
     message.lacksPosition = object.lacksPosition ?? undefined;
     message.usersRevision = object.usersRevision ?? undefined;
+    message.memoryBudgetBytes = object.memoryBudgetBytes ?? undefined;
     return message;
   },
 };

@@ -166,6 +166,15 @@ describe('memory limits beyond the budget of a member', () => {
     },
   );
 
+  it('are rejected if they exceed the budget that pods without a memory limit report', async () => {
+    kubernetes.members.memoryBudgetBytes = 100 << 20;
+    await rig.apply({ users: [limited('64Mi')] });
+    await rig.apply({ users: [limited('64Gi'), { name: 'new' }] }, 'LimitsRejected');
+    await rig.clock.advance(6_000);
+    expect(limitMib()).toBe(64);
+    expectToWork('new');
+  });
+
   it('wait for the pods that get more memory in the same edit', async () => {
     await rig.apply({ pod, users: [limited('44Mi')] });
     const larger = { resources: { limits: { memory: '1Gi' } } };
