@@ -17,6 +17,9 @@ import {
 /** Evicting a session with at most this many results frees too little to be worth it. */
 const SMALL_SESSION_RESULTS = 32;
 
+/** Small sessions are spared up to one for this many bytes of a quota, which leaves 30% of it free. */
+const QUOTA_BYTES_PER_SPARED_SESSION = 3_072;
+
 const NO_RESULTS = new Int32Array(0);
 
 /** The content of an entry that opens a session. */
@@ -107,10 +110,15 @@ export class Sessions {
     return sessionBytes(isMember ? this.digest.members : this.digest.clients);
   }
 
-  /** Spares small sessions, so that senders which store many results only evict each other. */
+  /**
+   * Spares small sessions, so that senders which store many results only evict each other. It spares
+   * only so many, because abandoned ones would otherwise fill the quota and keep those senders out.
+   */
   evictBeyond(bytesMax: number, isMember: boolean): void {
-    while (this.bytesOf(isMember) > bytesMax) {
-      this.#evictOldest(isMember, SMALL_SESSION_RESULTS + 1);
+    const totals = isMember ? this.digest.members : this.digest.clients;
+    while (sessionBytes(totals) > bytesMax) {
+      const isCrowded = totals.sessions * QUOTA_BYTES_PER_SPARED_SESSION > bytesMax;
+      this.#evictOldest(isMember, isCrowded ? 0 : SMALL_SESSION_RESULTS + 1);
     }
   }
 

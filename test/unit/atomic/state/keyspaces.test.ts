@@ -284,6 +284,26 @@ describe('the sessions of keyspaces', () => {
     expect(ids.map((id) => group.hasSession('quiet', id))).toEqual([true, true]);
   });
 
+  it.each([0, 32])(
+    'leave room for a busy client after others with %i results were abandoned',
+    (results) => {
+      const group = new Group().limit({ shop: 1_024 * KIB });
+      for (let count = 0; count < 200; count++) {
+        if (results === 0) group.register({ keyspace: 'shop', sessionsMax: 4_096 });
+        else group.busySession('shop', results);
+      }
+      expect(group.hasSession('shop', group.busySession('shop', 1_000))).toBe(true);
+    },
+  );
+
+  it('leave room for a busy member after many restarts', () => {
+    const group = new Group().configure();
+    for (let restart = 0; restart < 160; restart++) {
+      for (const keyspace of NAMES) group.register({ keyspace, isMember: true, sessionsMax: 256 });
+    }
+    expect(group.hasSession('team-7', group.busySession('team-7', 1_000, true))).toBe(true);
+  });
+
   it.each([
     ['clients', false, CLIENT_BYTES_MAX],
     ['members', true, MEMBER_BYTES_MAX],
