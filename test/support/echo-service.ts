@@ -21,10 +21,12 @@ export function addEcho(
   {
     lastRole = 'client',
     requestBytesMax = 4_194_304,
+    usesKeyspace = false,
     onResponse,
   }: {
     readonly lastRole?: MethodRule['role'];
     readonly requestBytesMax?: number;
+    readonly usesKeyspace?: boolean;
     readonly onResponse?: () => void;
   } = {},
 ): void {
@@ -41,7 +43,8 @@ export function addEcho(
     done(null, request);
     onResponse?.();
   };
-  port.addService({ echo: method }, { echo }, () => ({ role: lastRole, requestBytesMax }));
+  const rule = { role: lastRole, requestBytesMax, usesKeyspace };
+  port.addService({ echo: method }, { echo }, () => rule);
 }
 
 /** A client for the services of `addEcho`. */

@@ -131,7 +131,7 @@ export class MemoryBudget {
 export class Account implements MemoryHolder {
   heldBytes = 0;
   isStalled = false;
-  readonly isAuthenticated: boolean;
+  isAuthenticated: boolean;
   readonly keyspace: string;
   readonly budget: MemoryBudget;
   readonly #onEvicted: (reason: string) => void;

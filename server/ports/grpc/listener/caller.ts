@@ -96,6 +96,8 @@ export class Caller {
       this.session.close();
     };
     this.#identities.set(identity, identity.addConnection(close));
+    // Otherwise callers without credentials could get it closed because of its public calls.
+    this.account('callers', NO_KEYSPACE).isAuthenticated = true;
     return undefined;
   }
 

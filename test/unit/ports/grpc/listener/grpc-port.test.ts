@@ -13,7 +13,10 @@ import { MemoryBudget } from '../../../../../server/ports/resources/memory-budge
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/port-limits.ts';
 import { addEcho, EchoClient } from '../../../../support/echo-service.ts';
+import { grpcFrame } from '../../../../support/greedy-callers.ts';
+import { GrpcCaller } from '../../../../support/grpc-caller.ts';
 import { RecordingLogger, until } from '../../../../support/transport-host.ts';
+import { usersWith } from '../../../../support/users.ts';
 
 /** The HTTP/2 client preface followed by an empty SETTINGS frame. */
 const PREFACE = Buffer.concat([
@@ -184,6 +187,31 @@ describe('GrpcPort', () => {
     expect(logger.lines).toContainEqual(expect.stringContaining('had the most'));
     expect(await second.echo(10)).toBe(10);
     expect(await third.echo(10)).toBe(10);
+  });
+
+  it("does not let callers without credentials displace a user's public call", async () => {
+    const users = await usersWith(systemClock, [{ name: 'shop', password: 'right' }]);
+    const listener = new GrpcPort({ clock: systemClock, users, memory: new MemoryBudget(80_000) });
+    open.push(listener);
+    addEcho(listener, 'public');
+    addEcho(listener, 'private', { usesKeyspace: true });
+    const port = await listener.listen('127.0.0.1', 0);
+    const beginPublicCall = (caller: GrpcCaller, bytes: number) =>
+      caller.begin('/public/echo').write(grpcFrame(Buffer.alloc(bytes)).subarray(0, -1));
+    using user = new GrpcCaller({ port });
+    const echo = () =>
+      user.call('/private/echo', Buffer.of(1), { authorization: 'Bearer shop:right' });
+    beginPublicCall(user, 4_000);
+    await echo();
+
+    using strangers = new DisposableStack();
+    const closed = Array.from({ length: 4 }, () => {
+      const stranger = strangers.use(new GrpcCaller({ port }));
+      beginPublicCall(stranger, 2_000);
+      return stranger.closed.then(() => 'stranger');
+    });
+    expect(await Promise.race([user.closed.then(() => 'user'), ...closed])).toBe('stranger');
+    expect(await echo()).toMatchObject({ code: status.OK });
   });
 
   it('rejects further calls of a connection that nearly fills the budget', async () => {
