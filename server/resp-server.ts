@@ -48,11 +48,11 @@ export async function openRespPort(
   const descriptors = new DescriptorBudget(clock);
   const facts = new Map<string, ServerFacts>();
   const newFacts = (keyspace: string): ServerFacts => {
-    const created = serverFacts(group, keyspace, deps.version, () => port.connectionsIn(keyspace));
+    const created = serverFacts(group, keyspace, deps.version);
     facts.set(keyspace, created);
     return created;
   };
-  const port: RespPort = new RespPort({
+  const port = new RespPort({
     clock,
     senderOf: (keyspace) => group.router.senderOf(keyspace),
     users: deps.users,
@@ -86,7 +86,6 @@ function serverFacts(
   { node, stateMachine, scripts }: GroupServer,
   keyspace: string,
   version: string,
-  countConnections: () => number,
 ): ServerFacts {
   return {
     version,
@@ -97,9 +96,9 @@ function serverFacts(
         .view(keyspace)
         .usage();
       const uptimeSeconds = Math.floor(process.uptime());
-      return { uptimeSeconds, connections: countConnections(), allocatedBytes, keys, expiringKeys };
+      return { uptimeSeconds, allocatedBytes, keys, expiringKeys };
     },
-    received: { connections: 0, commands: 0 },
+    counts: { openConnections: 0, totalConnections: 0, totalCommands: 0 },
     scripts: scripts.of(keyspace),
   };
 }

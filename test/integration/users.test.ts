@@ -175,6 +175,24 @@ describe('a Redis connection', () => {
     expect(await pipeline(client, ...commands)).toEqual(['+OK', ':2', '+RESET', ':1']);
   });
 
+  it('counts in the INFO of its keyspace until it logs in elsewhere or closes', async () => {
+    await activate([DEFAULT, { ...SHOP, keyspace: 'counted' }]);
+    using observer = await newClient();
+    const connected = async () =>
+      /connected_clients:(-?\d+)/.exec(await observer.call('INFO'))?.[1];
+    await observer.call('AUTH', 'shop', 'hunter2');
+    {
+      using client = await newClient();
+      const counts = [];
+      for (const command of ['AUTH shop hunter2', 'AUTH hunter1', 'AUTH shop hunter2']) {
+        await pipeline(client, command);
+        counts.push(await connected());
+      }
+      expect(counts).toEqual(['2', '1', '2']);
+    }
+    await cluster.until('the closed one is not counted', async () => (await connected()) === '1');
+  });
+
   it('cannot change its keyspace within a transaction or a watch', async () => {
     using client = await newClient();
     await client.call('AUTH', 'shop', 'hunter2');

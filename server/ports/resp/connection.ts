@@ -147,10 +147,10 @@ export class Connection implements MemoryHolder {
       this.#state = 'closed';
       context.memory.delete(this);
       this.#login.close();
+      this.#server().counts.openConnections--;
     });
     context.memory.add(this);
     this.#start();
-    this.#server().received.connections++;
   }
 
   /** Whether the client has authenticated, or need not. */
@@ -214,8 +214,15 @@ export class Connection implements MemoryHolder {
   #start(): void {
     this.#isBusy = true;
     const reply = this.#login.reset() ? '' : TOO_MANY_CLIENTS;
+    this.#countConnection();
     this.#isBusy = false;
     if (reply !== '') this.#complete(() => reply);
+  }
+
+  #countConnection(): void {
+    const { counts } = this.#server();
+    counts.openConnections++;
+    counts.totalConnections++;
   }
 
   /** The interpreter plans no command on the counters without an identity. */
@@ -363,7 +370,10 @@ export class Connection implements MemoryHolder {
     this.#plans.advance();
     const { keyspace } = this;
     this.#login.execute(plan, (reply) => {
-      if (this.keyspace !== keyspace) this.#server().received.connections++;
+      if (this.keyspace !== keyspace) {
+        this.#context.serverOf(keyspace).counts.openConnections--;
+        this.#countConnection();
+      }
       this.#completeLater(reply);
     });
   }

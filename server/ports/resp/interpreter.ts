@@ -89,7 +89,7 @@ export class Interpreter {
    * @throws ProtocolError if the caller uses HTTP.
    */
   plan(request: Request): RequestPlan {
-    this.#client.server.received.commands++;
+    this.#client.server.counts.totalCommands++;
     const name = request[0].toLowerCase();
     // A web page can send a request to a local port, whose body would be read as inline commands.
     if (name === 'post' || name === 'host:')

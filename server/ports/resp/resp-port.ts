@@ -122,14 +122,6 @@ export class RespPort {
     return [...this.#connections.keys()].some(({ isClosing }) => !isClosing);
   }
 
-  /** Returns the number of open connections that work in a keyspace. */
-  connectionsIn(keyspace: string): number {
-    let count = 0;
-    for (const connection of this.#connections.keys())
-      if (connection.keyspace === keyspace) count++;
-    return count;
-  }
-
   /** Resolves with the port number. Rejects with the system's error. */
   async listen(host: string, port: number): Promise<number> {
     // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.

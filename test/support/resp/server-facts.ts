@@ -10,12 +10,11 @@ export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
     quorumSize: () => 2,
     usage: () => ({
       uptimeSeconds: 0,
-      connections: 1,
       allocatedBytes: 0,
       keys: 0,
       expiringKeys: 0,
     }),
-    received: { connections: 0, commands: 0 },
+    counts: { openConnections: 0, totalConnections: 0, totalCommands: 0 },
     scripts: new ScriptCaches().of(DEFAULT_KEYSPACE),
     ...overrides,
   };

@@ -15,8 +15,6 @@ const OOM = error(OOM_MESSAGE);
 /** The measurements that INFO reports. They describe one keyspace at this member, which may lag. */
 export type ServerUsage = {
   readonly uptimeSeconds: number;
-  /** The open RESP connections. */
-  readonly connections: number;
   /** The memory that is allocated for the state. */
   readonly allocatedBytes: number;
   readonly keys: number;
@@ -32,8 +30,8 @@ export type ServerFacts = {
   /** Returns how many members have synced a write before it is acknowledged. */
   readonly quorumSize: () => number;
   readonly usage: () => ServerUsage;
-  /** Totals for INFO since the server started, which the connections count. */
-  readonly received: { connections: number; commands: number };
+  /** For INFO. The connections keep these up to date, and the totals are since the server started. */
+  readonly counts: { openConnections: number; totalConnections: number; totalCommands: number };
   readonly scripts: ScriptCache;
 };
 
