@@ -10,6 +10,9 @@ import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../proto/model/fair-shar
 /** The most that an entry's header and a batch's header, without its names, take together. */
 const BATCH_HEADER_BYTES = 52;
 
+/** About this many calls that each need a log entry of their own fill the capacity. */
+const OWN_ENTRIES_MAX = 1_024;
+
 /** The capacity that a write holds until it completes. */
 export type AdmittedLoad = { readonly operations: number; readonly bytes: number };
 
@@ -63,6 +66,12 @@ export class Admission {
 
   get operationsInFlight(): number {
     return this.#operations.total;
+  }
+
+  /** What a call counts as if it needs an entry of its own, which costs far more than an operation. */
+  get operationsPerEntry(): number {
+    const { inFlightOperationsMax, batchOperationsMax } = this.#limits;
+    return Math.min(batchOperationsMax, Math.ceil(inFlightOperationsMax / OWN_ENTRIES_MAX));
   }
 
   /** Returns a failure if a message of this size is too large. */

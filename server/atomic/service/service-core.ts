@@ -400,7 +400,9 @@ export class AtomicServiceCore implements GroupService {
 
   #proposeNow(keyspace: string, call: Call<void>, data: Uint8Array): void {
     const { node } = this.#options;
-    const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(keyspace, 1);
+    const operations = this.#admission.operationsPerEntry;
+    const rejection =
+      this.#checkLeader(call.deadline) ?? this.#admission.admit(keyspace, operations);
     if (rejection !== undefined) {
       this.#reject(keyspace, call, rejection);
       return;
@@ -413,7 +415,7 @@ export class AtomicServiceCore implements GroupService {
     const deadlineLink = this.#deadlines.add({ deadline: call.deadline, expire });
     const finish = (failure: Failure | undefined): void => {
       this.#deadlines.remove(deadlineLink);
-      this.#admission.release(keyspace, 1);
+      this.#admission.release(keyspace, operations);
       if (hasExpired) return;
       if (failure === undefined) call.succeeded(undefined, node.commitPosition());
       else call.failed(failure);

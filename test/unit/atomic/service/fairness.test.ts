@@ -66,6 +66,18 @@ describe('a keyspace that floods the leader', () => {
     expect(results.filter((result) => Array.isArray(result))).toHaveLength(4);
   });
 
+  it("with sessions queues only about a thousand entries before another keyspace's", async () => {
+    const rig = await ServiceRig.configured();
+    const register = (keyspace: string) =>
+      rig.call<number>((call) => {
+        rig.core.registerSession(keyspace, call);
+      });
+    const flood = Array.from({ length: 1_100 }, () => register('flood'));
+    expect(await register('shop')).toEqual(expect.any(Number));
+    expect((await Promise.all(flood)).at(-1)).toMatchObject({ reason: 'EBUSY' });
+    expect(rig.core.operationsInFlight).toBe(0);
+  });
+
   it("with list calls delays another keyspace's by one page", async () => {
     const rig = await ServiceRig.configured();
     const pages: string[] = [];
