@@ -43,8 +43,9 @@ export function noConnectionText({
   const cause = /Last error: (?:Error[^:]*: )?(.*?)(?:\. Resolution note:|$)/s.exec(details);
   const why = cause?.[1] ?? '';
   if (/certificate|TLS/.test(why)) return `: ${why}`;
+  if (why.startsWith('Protocol error')) return ' does not speak gRPC: check the port';
   const wasClosed = /Failed to connect|ECONNRESET/.test(why);
   return wasClosed
-    ? ' closed the connection: it may require a client certificate'
+    ? ' closed the connection: it may require TLS or a client certificate'
     : ' cannot be reached';
 }

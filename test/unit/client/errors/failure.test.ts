@@ -17,14 +17,15 @@ describe('noConnectionText', () => {
     [lastError('Error: connect ECONNREFUSED 127.0.0.1:1'), ' cannot be reached'],
     ['Name resolution failed for target dns:nowhere:1', ' cannot be reached'],
     [lastError('Error: the server does not use TLS'), ': the server does not use TLS'],
+    [lastError('Protocol error (2026-01-01)'), ' does not speak gRPC: check the port'],
     [lastError('Error [ERR_X]: the certificate is bad'), ': the certificate is bad'],
     [
       lastError('Failed to connect (2026-01-01)'),
-      ' closed the connection: it may require a client certificate',
+      ' closed the connection: it may require TLS or a client certificate',
     ],
     [
       lastError('Error: read ECONNRESET'),
-      ' closed the connection: it may require a client certificate',
+      ' closed the connection: it may require TLS or a client certificate',
     ],
   ])('maps %j to %j', (details, text) => {
     expect(noConnectionText({ code: status.UNAVAILABLE, details })).toBe(text);
