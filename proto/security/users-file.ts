@@ -44,8 +44,8 @@ const hashSchema = z
   .string()
   .refine(
     (hash) => parsePasswordHash(hash) !== undefined,
-    'is not a password hash; use the form pbkdf2-sha256$ITERATIONS$SALT$HASH with ' +
-      `${ITERATIONS_MIN} to ${ITERATIONS_MAX} iterations`,
+    'is not a password hash; create one with `atomic admin hash_password`, or use the form ' +
+      `pbkdf2-sha256$ITERATIONS$SALT$HASH with ${ITERATIONS_MIN} to ${ITERATIONS_MAX} iterations`,
   );
 
 const userSchema = z
@@ -204,9 +204,10 @@ function jsonOf(text: string): unknown {
   }
   try {
     return JSON.parse(text);
-  } catch {
-    // The parser's message quotes the text, which may hold a password by mistake.
-    throw new RaftError('EINVAL', 'it is not valid JSON; correct its syntax');
+  } catch (error) {
+    // The parser's message may quote the text, which may hold a password by mistake.
+    const [position = ''] = / \(line \d+ column \d+\)$/.exec(String(error)) ?? [];
+    throw new RaftError('EINVAL', `it is not valid JSON${position}; correct its syntax`);
   }
 }
 

@@ -38,6 +38,7 @@ describe('a users file', () => {
     [[{ name: 'Shop' }], 'users[0].name: is not a valid name'],
     [[{ name: 'a', keyspace: '' }], 'users[0].keyspace: is not a valid name'],
     [[{ name: 'a', acess: 'ReadOnly' }], 'acess'],
+    [[{ name: 'a', passwordHashes: ['hunter2'] }], 'atomic admin hash_password'],
     [[{ name: 'a', limits: { connections: 0 } }], 'users[0].limits.connections'],
     [[{ name: 'a' }, { name: 'a' }], 'the user a appears twice'],
     [[limited('a', 'k', 1), limited('b', 'k', 2)], 'a and b give the keyspace k different'],
@@ -52,6 +53,11 @@ describe('a users file', () => {
     '{"users": hunter2}',
   ])('is rejected without quoting a password: %s', (text) => {
     expect(() => parseUsersFile(text)).toThrow(/^(?!.*hunter2)/s);
+  });
+
+  it('is rejected with the position of a missing comma', () => {
+    const text = '{"users": [\n{"name": "a"}\n{"name": "b"}]}';
+    expect(() => parseUsersFile(text)).toThrow('not valid JSON (line 3 column 1)');
   });
 
   it('counts the limit of a shared keyspace once', () => {
