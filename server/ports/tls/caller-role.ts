@@ -66,7 +66,7 @@ export const PASSWORD_CALLER: CallerIdentity = {
 export function checkRole(role: CallerRole, required: CallerRole): string | undefined {
   if (CALLER_ROLES.indexOf(role) <= CALLER_ROLES.indexOf(required)) return undefined;
   return (
-    `permission denied: the certificate identifies the caller as ${ROLE_TEXTS[role]}, who ` +
+    `permission denied: the server treats the caller as ${ROLE_TEXTS[role]}, who ` +
     `may not call this method; use a certificate that matches ${ROLE_FLAGS[required]}`
   );
 }
