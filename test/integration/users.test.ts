@@ -97,9 +97,10 @@ describe('a password', () => {
       'AUTH hunter1',
       'AUTH shop:hunter2',
       'HELLO 3 AUTH default hunter1',
+      'HELLO 3 AUTH default shop:hunter2',
     ];
     const replies = await pipeline(client, ...logins.flatMap((login) => [login, 'INCR a']));
-    expect(replies).toEqual(['+OK', ':4', '+OK', ':3', '+OK', ':5', '%7', ':4']);
+    expect(replies).toEqual(['+OK', ':4', '+OK', ':3', '+OK', ':5', '%7', ':4', '%7', ':6']);
   });
 
   it('serves the calls that have waited for its first check, with large messages too', async () => {

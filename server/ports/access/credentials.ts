@@ -1,9 +1,11 @@
-import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import { KEYSPACE_NAME_BYTES_MAX, checkKeyspaceName } from '../../../proto/model/keyspace.ts';
 import { DEFAULT_USER, PASSWORD_BYTES_MAX } from '../../../proto/security/users-file.ts';
 
 /** Byte strings, as a caller has sent them. Never log either: a mistake can swap them. */
 export type Credentials = { readonly user: string; readonly password: string };
 
+/** The longest `user:password`. */
+const TOKEN_BYTES_MAX = KEYSPACE_NAME_BYTES_MAX + 1 + PASSWORD_BYTES_MAX;
 const AUTHORIZATION = /^(basic|bearer) +(.*)$/is;
 
 /**
@@ -13,23 +15,27 @@ const AUTHORIZATION = /^(basic|bearer) +(.*)$/is;
 export function boundedCopyOf({ user, password }: Credentials): Credentials {
   return structuredClone({
     user: checkKeyspaceName(user) === undefined ? user : '',
-    password: password.slice(0, PASSWORD_BYTES_MAX + 1),
+    password: password.slice(0, TOKEN_BYTES_MAX + 1),
   });
 }
 
-/** Parses `user:password`. Text that does not start with a name and a colon is a bare password. */
-export function credentialsOfToken(token: string): Credentials {
-  const colon = token.indexOf(':');
-  const user = token.slice(0, Math.max(0, colon));
-  if (checkKeyspaceName(user) !== undefined) return { user: DEFAULT_USER, password: token };
-  return { user, password: token.slice(colon + 1) };
+/**
+ * Returns what credentials can mean, the more likely first. A client without a user name setting sends
+ * `user:password` as the password, and with RESP3 it adds the name `default`. The password of the
+ * user `default` may contain a colon too.
+ */
+export function interpretationsOf(sent: Credentials): readonly [Credentials, ...Credentials[]] {
+  const colon = sent.user === DEFAULT_USER ? sent.password.indexOf(':') : -1;
+  const user = sent.password.slice(0, Math.max(0, colon));
+  if (checkKeyspaceName(user) !== undefined) return [sent];
+  return [{ user, password: sent.password.slice(colon + 1) }, sent];
 }
 
 /** Parses `Basic BASE64` (RFC 7617) or `Bearer TOKEN`. Returns undefined for any other header. */
 export function credentialsOfHeader(header: string): Credentials | undefined {
   const [, scheme, value] = AUTHORIZATION.exec(header) ?? [];
   if (scheme === undefined || value === undefined) return undefined;
-  if (scheme.toLowerCase() === 'bearer') return credentialsOfToken(value);
+  if (scheme.toLowerCase() === 'bearer') return { user: DEFAULT_USER, password: value };
   const pair = Buffer.from(value, 'base64').toString('latin1');
   const colon = pair.indexOf(':');
   if (colon === -1) return undefined;

@@ -7,7 +7,7 @@ import {
   verifyPassword,
   type User,
 } from '../../../proto/security/users-file.ts';
-import type { Credentials } from './credentials.ts';
+import { interpretationsOf, type Credentials } from './credentials.ts';
 
 /** The password hashes of the users, and the passwords that are known to match them. */
 export class Passwords {
@@ -41,7 +41,16 @@ export class Passwords {
    * Checks credentials in the thread pool, and makes right ones known to `userOf`. Wrong ones take
    * the same work and number of steps for every name, so that they do not reveal which users exist.
    */
-  async verify(credentials: Credentials): Promise<void> {
+  async verify(sent: Credentials): Promise<void> {
+    for (const credentials of interpretationsOf(sent)) {
+      const hash = await this.#matchingHash(credentials);
+      if (hash === undefined) continue;
+      this.#verified.set(this.digestOf(sent), { user: credentials.user, hash });
+      return;
+    }
+  }
+
+  async #matchingHash(credentials: Credentials): Promise<string | undefined> {
     const { user } = credentials;
     const password = Buffer.from(credentials.password, 'latin1');
     const hashes = checkPassword(password) === undefined ? (this.#hashes.get(user) ?? []) : [];
@@ -50,11 +59,10 @@ export class Passwords {
       const hash = hashes[at];
       const matches = await verifyPassword(password, hash ?? decoyHash(1));
       // The file may have changed meanwhile.
-      if (!matches || hash === undefined || !this.#hasHash(user, hash)) continue;
-      this.#verified.set(this.digestOf(credentials), { user, hash });
-      return;
+      if (matches && hash !== undefined && this.#hasHash(user, hash)) return hash;
     }
     await verifyPassword(password, decoyHash(remainingIterations + 1));
+    return undefined;
   }
 
   #hasHash(user: string, hash: string): boolean {

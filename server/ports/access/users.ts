@@ -2,7 +2,7 @@ import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { User, UsersFile } from '../../../proto/security/users-file.ts';
 import type { Clock } from '../../raft/clock/clock.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
-import { boundedCopyOf, type Credentials } from './credentials.ts';
+import { boundedCopyOf, interpretationsOf, type Credentials } from './credentials.ts';
 import { HashingQueue } from './hashing-queue.ts';
 import { Identity, type Grant } from './identity.ts';
 import { PasswordThrottle } from './password-throttle.ts';
@@ -87,7 +87,8 @@ export class Users {
   logIn(sent: Credentials, host: string, listener: LoginListener): PendingLogin {
     const credentials = boundedCopyOf(sent);
     const digest = this.digestOf(credentials);
-    const source = `${host} ${credentials.user}`;
+    const [{ user }] = interpretationsOf(credentials);
+    const source = `${host} ${user}`;
     let state: 'throttled' | 'checking' | 'cancelled' = 'throttled';
     let mayRetry = true;
     const check = async (): Promise<boolean> => {
@@ -96,7 +97,7 @@ export class Users {
         await this.#passwords.verify(credentials).catch(() => undefined);
       }
       const identity = this.recognize(digest);
-      const named = this.#identities.get(credentials.user);
+      const named = this.#identities.get(user);
       if (identity === undefined && named !== undefined) named.denials.wrong_password++;
       if (state !== 'cancelled') listener(identity, mayRetry);
       return identity !== undefined;

@@ -1,6 +1,6 @@
 // Commands that set up a connection.
 import { DEFAULT_USER } from '../../../../proto/security/users-file.ts';
-import { credentialsOfToken, type Credentials } from '../../access/credentials.ts';
+import type { Credentials } from '../../access/credentials.ts';
 import {
   OK,
   array,
@@ -99,8 +99,10 @@ function auth(request: Request, client: Client): Reply | LoginPlan {
         'sure your configuration is correct?',
     );
   }
-  const credentials =
-    password === undefined ? credentialsOfToken(first) : { user: first, password };
+  const credentials = {
+    user: password === undefined ? DEFAULT_USER : first,
+    password: password ?? first,
+  };
   return logIn({ credentials, reply: () => OK }, client);
 }
 

@@ -1,5 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { credentialsOfHeader } from '../../../../server/ports/access/credentials.ts';
+import {
+  credentialsOfHeader,
+  interpretationsOf,
+} from '../../../../server/ports/access/credentials.ts';
 
 describe('the authorization metadata', () => {
   it.each([
@@ -10,7 +13,8 @@ describe('the authorization metadata', () => {
     ['Bearer Not a name:b', 'default', 'Not a name:b'],
     ['Bearer default:shop:a', 'default', 'shop:a'],
   ])('%s selects the user %s', (header, user, password) => {
-    expect(credentialsOfHeader(header)).toEqual({ user, password });
+    const sent = credentialsOfHeader(header);
+    expect(sent && interpretationsOf(sent)[0]).toEqual({ user, password });
   });
 
   it.each(['', 'shop:a', 'Digest shop:a', `Basic ${btoa('shop')}`])(

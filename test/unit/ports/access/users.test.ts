@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createHook } from 'node:async_hooks';
+import { KEYSPACE_NAME_BYTES_MAX } from '../../../../proto/model/keyspace.ts';
 import { hashPassword } from '../../../../proto/security/users-file.ts';
 import type { Identity } from '../../../../server/ports/access/identity.ts';
 import type { Users } from '../../../../server/ports/access/users.ts';
@@ -45,6 +46,18 @@ describe('a login', () => {
     ] as const) {
       expect(await logIn(users, user, password)).toBeUndefined();
     }
+  });
+
+  it('accepts user:password as the password of default, whose own may contain a colon', async () => {
+    const longest = { name: 'n'.repeat(KEYSPACE_NAME_BYTES_MAX), password: 'p'.repeat(512) };
+    const own = { name: 'default', password: 'shop:other' };
+    const users = await usersWith(new ManualClock(), [SHOP, STOCK, longest, own]);
+    const token = `${longest.name}:${longest.password}`;
+    expect(await logIn(users, 'default', 'shop:right')).toMatchObject({ user: 'shop' });
+    expect(await logIn(users, 'default', 'shop:other')).toMatchObject({ user: 'default' });
+    expect(await logIn(users, 'default', token)).toMatchObject({ user: longest.name });
+    expect(await logIn(users, 'default', `${token}p`)).toBeUndefined();
+    expect(await logIn(users, 'stock', 'shop:right')).toBeUndefined();
   });
 
   it('hashes a right password only once, even for concurrent logins', async () => {
