@@ -271,7 +271,8 @@ module.exports = {
       allowed: [
         BACKUP,
         GENERATED,
-        '^proto/model/(commit-position|error|host-port|lineage-path|logger|printable|problem|shortened)\\.ts$',
+        '^proto/model/(commit-position|error|host-port|keyspace|lineage-path|logger|memory-budget|printable|problem|shortened)\\.ts$',
+        '^proto/security/users-file\\.ts$',
         '^server/(version|node-version|log-output|log-transport|process-output)\\.ts$',
         CLIENT,
         'node_modules/',

@@ -1069,7 +1069,7 @@ spec:
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, a.name == b.name))
                       message: "two users have the same name: remove or rename one of them"
-                    - rule: "self.all(a, !(has(a.limits) && has(a.limits.memory)) || !self.exists(b, (has(b.limits) && has(b.limits.memory)) && (has(a.keyspace) ? a.keyspace : a.name) == (has(b.keyspace) ? b.keyspace : b.name) && quantity(a.limits.memory) != quantity(b.limits.memory)))"
+                    - rule: "self.all(a, !(has(a.limits) && has(a.limits.memory)) || !self.exists(b, (has(b.limits) && has(b.limits.memory)) && (has(a.keyspace) ? a.keyspace : a.name) == (has(b.keyspace) ? b.keyspace : b.name) && quantity(a.limits.memory).asInteger() != quantity(b.limits.memory).asInteger()))"
                       message: "two users give one keyspace different memory limits: set the limit on only one of them"
                     - rule: self.all(a, oldSelf.all(b, a.name != b.name || size(a.passwordKeys) == 0 || size(b.passwordKeys) == 0 || a.passwordKeys.exists(k, k in b.passwordKeys)))
                       message: "this replaces all passwords of a user at once: keep a name of its present passwordKeys until the applications have the new password"

@@ -204,13 +204,13 @@ describe('GrpcPort', () => {
     beginPublicCall(user, 4_000);
     await echo();
 
-    using strangers = new DisposableStack();
+    using callers = new DisposableStack();
     const closed = Array.from({ length: 4 }, () => {
-      const stranger = strangers.use(new GrpcCaller({ port }));
-      beginPublicCall(stranger, 2_000);
-      return stranger.closed.then(() => 'stranger');
+      const unauthorized = callers.use(new GrpcCaller({ port }));
+      beginPublicCall(unauthorized, 2_000);
+      return unauthorized.closed.then(() => 'unauthorized');
     });
-    expect(await Promise.race([user.closed.then(() => 'user'), ...closed])).toBe('stranger');
+    expect(await Promise.race([user.closed.then(() => 'user'), ...closed])).toBe('unauthorized');
     expect(await echo()).toMatchObject({ code: status.OK });
   });
 
