@@ -6,8 +6,6 @@ import { MembershipError } from '../errors/membership-error.ts';
 /** After a follower has named a leader, the wait for a member that reports itself as the leader. */
 const CONFIRMATION_WAIT_MS = 1_000;
 
-const DENIED: ReadonlySet<string> = new Set(['EACCES', 'PERMISSION_DENIED', 'UNAUTHENTICATED']);
-
 /** The leader, if any member knows one, and the errors of the members that failed to name one. */
 export type LeaderReports = {
   readonly leader: PeerId | undefined;
@@ -36,7 +34,7 @@ export async function leaderAmong(
         if (isDecided) resolve();
         else timer ??= setTimeout(resolve, CONFIRMATION_WAIT_MS);
       } catch (error) {
-        if (error instanceof MembershipError && DENIED.has(error.code)) denials.push(error);
+        if (error instanceof MembershipError && error.isDenied) denials.push(error);
         errors[at] = `${peer}: ${messageOf(error)}`;
       }
     });

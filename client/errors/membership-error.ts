@@ -1,5 +1,7 @@
 import type { Outcome } from './atomic-error.ts';
 
+const DENIED: ReadonlySet<string> = new Set(['EACCES', 'PERMISSION_DENIED', 'UNAUTHENTICATED']);
+
 /** A failed administrative call, with the name and number of the Raft error as in braft. */
 export class MembershipError extends Error {
   override readonly name = 'MembershipError';
@@ -18,5 +20,10 @@ export class MembershipError extends Error {
     this.code = code;
     this.number = details.number;
     this.outcome = details.outcome;
+  }
+
+  /** Whether the server has rejected the caller's credentials. */
+  get isDenied(): boolean {
+    return DENIED.has(this.code);
   }
 }

@@ -29,7 +29,6 @@ export type Download = BackupSource & AsyncDisposable & { readonly peer: PeerId 
 /** Failures after which a new attempt may find a leader or reach the member. */
 const TRANSIENT = ['EAGAIN', 'EHOSTDOWN', 'EHOSTUNREACH', 'EPERM', 'UNAVAILABLE'];
 /** Failures that mean that the member does not accept this caller. */
-const DENIED = ['EACCES', 'PERMISSION_DENIED', 'UNAUTHENTICATED'];
 
 /**
  * Starts to download a new snapshot of a running member. Unless `allowStale` is set, it includes
@@ -57,7 +56,8 @@ export async function startDownload(
 
 function clusterFailure(cause: unknown): BackupError {
   const code = cause instanceof MembershipError ? cause.code : '';
-  const reason = DENIED.includes(code) ? 'AccessDenied' : 'ClusterUnavailable';
+  const isDenied = cause instanceof MembershipError && cause.isDenied;
+  const reason = isDenied ? 'AccessDenied' : 'ClusterUnavailable';
   // EAGAIN means that there is no leader or that it could not confirm a member.
   const alternatives =
     '; if the group has lost its quorum, stop a member and back up its --data-path, or accept a ' +

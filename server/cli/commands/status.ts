@@ -7,7 +7,12 @@ import { accessOptionsOf } from './access-flags.ts';
 import { withGroupFlags, type GroupFlags } from './arguments.ts';
 import { parsePeers } from '../../../proto/model/peer-id.ts';
 
-type Row = { readonly peer: string; readonly status?: MemberStatus; readonly error?: string };
+type Row = {
+  readonly peer: string;
+  readonly status?: MemberStatus;
+  readonly error?: string;
+  readonly denied?: boolean;
+};
 
 /** Creates `atomic status`, which prints the status of every member as a table. */
 export function statusCommand(terminal: Terminal): Command {
@@ -72,7 +77,7 @@ async function rowOf(peer: string, response: Promise<MemberStatus>): Promise<Row
     return { peer: status.peerId, status };
   } catch (error) {
     if (!(error instanceof MembershipError)) throw error;
-    return { peer, error: error.message };
+    return { peer, error: error.message, ...(error.isDenied && { denied: true }) };
   }
 }
 
@@ -89,9 +94,9 @@ const COLUMNS: readonly (readonly [string, (status: MemberStatus) => string | nu
 ];
 
 function tableOf(rows: readonly Row[]): string {
-  const lines = rows.map(({ peer, status, error }) =>
+  const lines = rows.map(({ peer, status, error, denied = false }) =>
     status === undefined
-      ? [peer, `UNREACHABLE: ${error ?? ''}`]
+      ? [peer, `${denied ? 'DENIED' : 'UNREACHABLE'}: ${error ?? ''}`]
       : [peer, ...COLUMNS.map(([, cell]) => String(cell(status)))],
   );
   return tableText([['PEER', ...COLUMNS.map(([name]) => name)], ...lines]);
