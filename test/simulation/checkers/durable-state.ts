@@ -209,8 +209,9 @@ export class DurableState {
   #checkRecoveredVote(found: HardState): void {
     const promised = this.#hardState;
     if (promised === undefined || found.term > promised.term) return;
+    // A crash can interrupt the save of the term's first vote after the file was replaced.
     check(
-      found.term === promised.term && found.votedFor === promised.votedFor,
+      found.term === promised.term && found.votedFor === (promised.votedFor ?? found.votedFor),
       'one vote per term',
       () =>
         `${this.#name} persisted term ${promised.term} and vote ` +
