@@ -298,7 +298,7 @@ spec:
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     leaderLease:
                       default: false
-                      description: Allow lease-based reads; unsafe if nodes can be suspended.
+                      description: Allow lease-based reads, which all Redis reads then use; unsafe if nodes can be suspended.
                       type: boolean
                     memoryBudgetMiB:
                       description: "Memory for keys; new keys beyond it are rejected. Lowering it deletes no key. Default: derived from the server's memory limit."

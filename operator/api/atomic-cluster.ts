@@ -163,7 +163,10 @@ const raftSchema = z
       'Time between snapshots, if the state has changed, rounded up to seconds; 0s disables ' +
         'periodic snapshots.',
     ),
-    leaderLease: flag(false, 'Allow lease-based reads; unsafe if nodes can be suspended.'),
+    leaderLease: flag(
+      false,
+      'Allow lease-based reads, which all Redis reads then use; unsafe if nodes can be suspended.',
+    ),
     memoryBudgetMiB: optionalInteger(
       1_000_000,
       'Memory for keys; new keys beyond it are rejected. Lowering it deletes no key. Default: ' +

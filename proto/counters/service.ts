@@ -24,15 +24,20 @@ export type Call<Value> = {
   readonly failed: (failure: Failure) => void;
 };
 
-export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
+/** Lets the leader respond without a log entry if the call changes nothing. */
+type Attempt = {
+  /** No other attempt with the same numbers may have been applied, or may still arrive. */
+  readonly isOnlyCopy?: boolean | undefined;
+};
+
+export type WriteCall = Call<ResultColumns> & Attempt & { readonly batch: WriteBatch };
 
 /** A member's procedures (procedures.ts). The result has one output for each. */
-export type EvaluateCall = Call<readonly Uint8Array[]> & {
-  readonly procedures: readonly Uint8Array[];
-  readonly writeId: WriteId;
-  /** An earlier attempt had an unknown outcome. */
-  readonly isResent: boolean;
-};
+export type EvaluateCall = Call<readonly Uint8Array[]> &
+  Attempt & {
+    readonly procedures: readonly Uint8Array[];
+    readonly writeId: WriteId;
+  };
 
 export type RegisterCall = Call<number> & {
   /** Selects the members' quota and window. A port may set it only for an authenticated peer. */

@@ -2,7 +2,13 @@ import type { Failure } from '../counters/failure.ts';
 import { encodeRows } from '../counters/row-writer.ts';
 import type { RowOperation } from '../counters/operation.ts';
 import type { Rows } from '../counters/rows.ts';
-import type { Call, LinkService, ListQuery, ReadConsistency } from '../counters/service.ts';
+import type {
+  Call,
+  LinkService,
+  ListQuery,
+  ReadConsistency,
+  WriteCall,
+} from '../counters/service.ts';
 import type { WriteBatch } from '../counters/write-batch.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import type { Link } from '../model/linked-list.ts';
@@ -18,7 +24,7 @@ export type Request =
   | { readonly type: 'closeSession'; readonly sessionId: number };
 
 /** Any call of a `Sender`. The value of `succeeded` depends on the request. */
-export type Caller = Omit<Call<never>, 'succeeded'> & {
+export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
   /** Present if the call can share a batch. Its results then start at `at`. */
   readonly operations?: readonly RowOperation[];
   readonly procedure?: Uint8Array;
@@ -158,6 +164,7 @@ export class Batch {
     const { request, numbers } = this;
     const seen = this.calls[0]?.caller.seen;
     const isAwaited = (): boolean => this.state !== 'done';
+    const isOnlyCopy = this.#isOnlyCopy();
     let deadline = 0;
     for (const { caller } of this.calls) deadline = Math.max(deadline, caller.deadline);
     switch (request.type) {
@@ -165,15 +172,14 @@ export class Batch {
         const { transaction, requestId } = request;
         const writeId = request.writeId ?? numbers?.numbering.writeIdOf(numbers);
         const batch = { rows: this.rows(), transaction, writeId, requestId };
-        link.write({ deadline, seen, isAwaited, succeeded, failed, batch });
+        link.write({ deadline, seen, isAwaited, succeeded, failed, batch, isOnlyCopy });
         return;
       }
       case 'evaluate': {
         if (numbers === undefined) throw new Error('procedures need a session');
         const writeId = numbers.numbering.writeIdOf(numbers);
         const procedures = this.calls.flatMap(({ caller }) => caller.procedure ?? []);
-        const isResent = this.#hadUnknownOutcome;
-        link.evaluate({ deadline, isAwaited, succeeded, failed, procedures, writeId, isResent });
+        link.evaluate({ deadline, isAwaited, succeeded, failed, procedures, writeId, isOnlyCopy });
         return;
       }
       case 'read': {
@@ -190,5 +196,13 @@ export class Batch {
       case 'closeSession':
         link.closeSession({ ...request, deadline, seen, isAwaited, succeeded, failed });
     }
+  }
+
+  /** A barrier is of use only in the log. A caller that numbers a write may resend it itself. */
+  #isOnlyCopy(): boolean {
+    const { request } = this;
+    if (this.#hadUnknownOutcome || this.isBarrier) return false;
+    const hasOwnNumbers = request.type === 'write' && request.writeId !== undefined;
+    return !hasOwnNumbers || this.calls[0]?.caller.isOnlyCopy === true;
   }
 }

@@ -172,6 +172,7 @@ export class SenderStream implements LinkService {
     batch.transaction = transaction;
     batch.firstWriteId = writeId;
     batch.requestId = requestId;
+    batch.onlyCopy = call.isOnlyCopy === true;
     this.#enqueue(call, batch, rows.count, call.succeeded);
   }
 
@@ -182,10 +183,10 @@ export class SenderStream implements LinkService {
   }
 
   evaluate(call: EvaluateCall): void {
-    const { procedures, writeId, isResent } = call;
-    const kind = isResent ? Kind.KIND_EVALUATE_AGAIN : Kind.KIND_EVALUATE;
-    const batch = batchOf(kind, packParts(procedures));
+    const { procedures, writeId } = call;
+    const batch = batchOf(Kind.KIND_EVALUATE, packParts(procedures));
     batch.firstWriteId = writeId;
+    batch.onlyCopy = call.isOnlyCopy === true;
     this.#enqueue(call, batch, procedures.length, ({ outputs = NO_BYTES }, position) => {
       const parts = unpackParts(outputs);
       if (parts?.length === procedures.length) call.succeeded(parts, position);
@@ -274,6 +275,8 @@ export class SenderStream implements LinkService {
       const { call, batch } = open;
       batch.number = this.#nextNumber = (this.#nextNumber + 1) >>> 0;
       batch.timeoutMs = Math.min(Math.max(Math.ceil(call.deadline - now), 1), TIMEOUT_MS_MAX);
+      // Until the response headers have arrived, a proxy may replay the stream to another server.
+      batch.onlyCopy &&= this.#hasHeaders;
       this.#sent.set(batch.number, open);
       batches.push(batch);
       bytes += bytesOf(batch);
@@ -337,6 +340,7 @@ function batchOf(kind: Kind, operations: Uint8Array = NO_BYTES): OperationBatch 
     timeoutMs: 0,
     sessionId: 0,
     list: undefined,
+    onlyCopy: false,
   };
 }
 

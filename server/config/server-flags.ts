@@ -170,7 +170,7 @@ const TIMING_FLAGS = section('Timing', {
   ),
   raftEnableLeaderLease: boolean(
     false,
-    'Allow reads under the leader lease. Needs clocks that drift less than --max_clock_drift_ms per lease; unsafe if machines are suspended.',
+    'Allow reads under the leader lease, and use it for all reads on the Redis port. Needs clocks that drift less than --max_clock_drift_ms per lease; unsafe if machines are suspended.',
   ),
   maxClockDriftMs: integer(
     { min: 0, max: DAY_MS, fallback: 1000 },
@@ -184,7 +184,10 @@ const SERVICE_FLAGS = section('Counter service', {
     true,
     'Attach the term of the leader to each proposal, so that it is rejected after a leader change.',
   ),
-  logAppliedTask: boolean(false, 'Log every applied operation.'),
+  logAppliedTask: boolean(
+    false,
+    'Log every operation in the Raft log, which rejected ones may skip.',
+  ),
   allowAbsentKey: boolean(
     false,
     'Has no effect, as in braft: a compare-exchange always treats an absent id as 0.',

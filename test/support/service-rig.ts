@@ -2,7 +2,7 @@ import { resultAt, type Result, type ResultColumns } from '../../proto/counters/
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import type { RowOperation } from '../../proto/counters/operation.ts';
 import type { Failure } from '../../proto/counters/failure.ts';
-import type { Call, ReadCall } from '../../proto/counters/service.ts';
+import type { Call, ReadCall, WriteCall } from '../../proto/counters/service.ts';
 import {
   AtomicServiceCore,
   type AtomicServiceOptions,
@@ -14,6 +14,7 @@ import { ManualClock } from './manual-clock.ts';
 import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 
 type InKeyspace = { readonly keyspace?: string };
+type WriteOptions = Omit<WriteBatch, 'rows'> & Pick<WriteCall, 'isOnlyCopy'> & InKeyspace;
 
 /** A leader's service on an in-memory node, with a clock that only the test advances. */
 export class ServiceRig {
@@ -43,11 +44,11 @@ export class ServiceRig {
 
   write(
     operations: readonly RowOperation[],
-    { keyspace = DEFAULT_KEYSPACE, ...options }: Omit<WriteBatch, 'rows'> & InKeyspace = {},
+    { keyspace = DEFAULT_KEYSPACE, isOnlyCopy, ...options }: WriteOptions = {},
   ): Promise<readonly Result[] | Failure> {
     const batch = { ...options, rows: encodeRows(operations) };
     return this.#results((call) => {
-      this.core.write(keyspace, { ...call, batch });
+      this.core.write(keyspace, { ...call, batch, isOnlyCopy });
     });
   }
 

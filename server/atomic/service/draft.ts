@@ -1,10 +1,16 @@
 import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
-import { MEMORY_FULL, resultAt, type Result } from '../../../proto/counters/results.ts';
+import {
+  MEMORY_FULL,
+  resultAt,
+  type Result,
+  type ResultColumns,
+} from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
+import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { Counters } from '../state/counters.ts';
 import { KeyVersions } from '../state/key-versions.ts';
@@ -119,6 +125,23 @@ export class Draft implements DraftTime {
     const results = operations.map((_, at) => resultAt(this.#results, at));
     this.wasFull ||= results.some(({ status }) => status === MEMORY_FULL);
     return results;
+  }
+
+  /**
+   * Returns the results of a batch if it needs no log entry: it changes nothing, and depends neither
+   * on an expiry that has no stamp yet nor on the quota. Otherwise the draft must be discarded.
+   */
+  resultsIfUnchanged(batch: WriteBatch): ResultColumns | undefined {
+    if (this.#hasReleasesPending || this.hasEndedReservations) return undefined;
+    const rows = withRelativeTimes(batch.rows, this.wallTimeMs);
+    const results = new Results(rows.count);
+    const counters = this.#counters;
+    const { changes } = counters;
+    if (batch.transaction === true) counters.executeAtomically(rows, results, 0, 'atAnyFailure');
+    else counters.executeUntilChange(rows, results);
+    const needsLog =
+      counters.changes !== changes || this.needsStamp || results.statuses.includes(MEMORY_FULL);
+    return needsLog ? undefined : results.columns(0, rows.count);
   }
 
   /** Returns a word that changes when the key is written or expires, and differs at other members. */

@@ -1,4 +1,3 @@
-import type { Failure } from '../../../proto/counters/failure.ts';
 import { DEFERRED, packParts, unpackParts } from '../../../proto/counters/procedures.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
@@ -20,6 +19,7 @@ import {
 } from './failures.ts';
 import { PendingWrite } from './pending-write.ts';
 import { ProcedureQueue } from './procedure-queue.ts';
+import { confirmTerm } from './unchanged-writes.ts';
 
 /** The output of a procedure, and the draft's mark after it. */
 export type Evaluated = { readonly output: Uint8Array; readonly mark: number };
@@ -132,12 +132,13 @@ export class Evaluations {
     let at = 0;
     let from = 0;
     for (const pending of candidates) {
-      const { procedures: own, isResent } = pending.request;
+      const { procedures: own, isOnlyCopy = false } = pending.request;
       const started = evaluated.slice(at, (at += own.length));
       const to = started.at(-1)?.mark;
       if (to === undefined) break;
       // Another copy of a resent batch may have been applied, or may still be. The log decides.
-      const rows = to > from || isResent || isDeleted ? draft.writesBetween(from, to) : undefined;
+      const rows =
+        to > from || !isOnlyCopy || isDeleted ? draft.writesBetween(from, to) : undefined;
       batches.push({ pending, rows, outputs: own.map((_, n) => started[n]?.output ?? DEFERRED) });
       from = to;
     }
@@ -147,15 +148,11 @@ export class Evaluations {
 
   /** Responds as to reads: the applied state was current if this member has remained the leader. */
   async #confirm(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
-    const { node, stateMachine, expiry, leader } = this.#deps;
-    let failure: Failure | undefined;
-    try {
-      if (draft.needsStamp) await expiry.commitStamp(term, draft.timeMs);
-      else await node.readIndex({ consistency: 'linearizable' });
-      if (stateMachine.leaderTerm !== term) failure = notLeader(leader());
-    } catch (error) {
-      failure = failureOfRead(error, leader());
-    }
+    const { node, expiry } = this.#deps;
+    const roundTrip = draft.needsStamp
+      ? expiry.commitStamp(term, draft.timeMs)
+      : node.readIndex({ consistency: 'linearizable' });
+    const failure = await confirmTerm(term, roundTrip, this.#deps);
     for (const { pending, outputs } of batches) {
       if (failure === undefined) pending.succeed(outputs, node.commitPosition());
       else pending.fail(failure);

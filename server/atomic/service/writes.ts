@@ -3,7 +3,7 @@ import {
   REQUEST_TABLE_FULL,
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
-import type { Term } from '../../raft/index.ts';
+import { fail, type Term } from '../../raft/index.ts';
 import { Results } from '../state/results.ts';
 import { encodeWrites } from '../state/command.ts';
 import { fingerprintOf } from '../state/fingerprint.ts';
@@ -18,6 +18,7 @@ import type { ServiceNode } from './service-node.ts';
 import { Evaluations, type Evaluator } from './evaluations.ts';
 import { BATCH_FAILURES, RESULT_LOST, failureOfWrite, notLeader } from './failures.ts';
 import { PendingWrite } from './pending-write.ts';
+import { confirmTerm, resultsIfUnchanged } from './unchanged-writes.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 
 /** Bytes of batches in one entry. A larger batch is not split; it gets an entry of its own. */
@@ -33,7 +34,8 @@ export type WriteBatcherDependencies = BatcherDependencies & {
 
 /**
  * Combines the writes of all clients into log entries; see `BatchPacer`. It proposes every entry that
- * writes counters, so it knows when the applied state is the latest, which procedures require.
+ * writes counters, so it knows when the applied state is the latest, which procedures and
+ * writes without an entry require.
  */
 export class WriteBatcher {
   readonly #deps: WriteBatcherDependencies;
@@ -42,6 +44,8 @@ export class WriteBatcher {
   #entriesInFlight = 0;
   #waiting: PendingBatch[] = [];
   #operationsWaiting = 0;
+  /** How many of the waiting writes are known to change nothing without the entries in flight. */
+  #unchanged = 0;
   /** The term in which the oldest waiting write was admitted. */
   #waitingTerm: Term | undefined;
 
@@ -96,8 +100,61 @@ export class WriteBatcher {
       if (this.#entriesInFlight > 0) return;
       void this.#evaluate();
     }
-    this.#proposeWrites();
+    const isBusy = this.#entriesInFlight > 0;
+    const results = resultsIfUnchanged(
+      this.#waiting.slice(isBusy ? this.#unchanged : 0),
+      this.#deps,
+    );
+    if (results === undefined) {
+      this.#proposeWrites();
+    } else if (isBusy) {
+      // They are tried again after those entries. If they were proposed, a flood would always have
+      // an entry in flight.
+      this.#unchanged = this.#waiting.length;
+      return;
+    } else if (results.length > 0) {
+      void this.#confirm(results);
+    }
     this.#schedule();
+  }
+
+  #takeWaiting(): readonly PendingBatch[] {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#operationsWaiting = this.#unchanged = 0;
+    return waiting;
+  }
+
+  /** Responds to the waiting writes, which change nothing, as to reads. */
+  async #confirm(results: readonly ResultColumns[]): Promise<void> {
+    const { node, counts, leader } = this.#deps;
+    const load = { requests: this.#waiting.length, operations: this.#operationsWaiting };
+    const writes = this.#takeWaiting();
+    const term = this.#admittedTerm();
+    if (term === undefined) {
+      failAll(writes, notLeader(leader()));
+      return;
+    }
+    this.#started(load, 0);
+    const roundTrip = node.readIndex({ consistency: 'linearizable' });
+    const failure = await confirmTerm(term, roundTrip, this.#deps);
+    this.#finished(load, 0);
+    if (failure !== undefined) {
+      failAll(writes, failure);
+      return;
+    }
+    const position = node.commitPosition();
+    for (const [at, write] of writes.entries()) {
+      const columns = results[at] ?? fail(`write ${at} has no results`);
+      counts.record(write.keyspace, write.request.batch.rows, columns.statuses);
+      write.succeed(columns, position);
+    }
+  }
+
+  /** Undefined if the term has changed. Its checks, such as that of the lineage, may no longer hold. */
+  #admittedTerm(): Term | undefined {
+    const term = this.#deps.stateMachine.leaderTerm;
+    return term === this.#waitingTerm ? term : undefined;
   }
 
   async #evaluate(): Promise<void> {
@@ -121,13 +178,10 @@ export class WriteBatcher {
   }
 
   #proposeWrites(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#operationsWaiting = 0;
     let entry: PendingBatch[] = [];
     let operations = 0;
     let bytes = 0;
-    for (const write of waiting) {
+    for (const write of this.#takeWaiting()) {
       const writeBytes = write.load.bytes;
       const fits =
         operations + write.load.operations <= this.#deps.entryOperationsMax &&
@@ -146,10 +200,8 @@ export class WriteBatcher {
   }
 
   async #proposeEntry(writes: readonly PendingBatch[], operations: number): Promise<void> {
-    const { apply, stateMachine, clock, leader, onLatency } = this.#deps;
-    const term = stateMachine.leaderTerm;
-    // The checks of an earlier term, such as that of the lineage, may no longer hold.
-    if (term === undefined || term !== this.#waitingTerm) {
+    const { apply, clock, leader, onLatency } = this.#deps;
+    if (this.#admittedTerm() === undefined) {
       failAll(writes, notLeader(leader()));
       return;
     }

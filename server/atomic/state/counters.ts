@@ -105,16 +105,17 @@ export class Counters<Table extends RecordTable = KeyTable> {
   execute(row: RowReader, count: number, results: Results, at: number): void {
     checkCapacity(results, at, count);
     for (let index = 0; index < count;) {
-      if (!row.next()) fail(`the batch has only ${index} of ${count} rows`);
-      const { parts } = row;
-      if (row.has(LINKED)) {
-        const linked = linkedRows(row, count - index);
-        this.executeAtomically(linked, results, at + index, 'atMemoryFull');
-        index += linked.count;
-      } else {
-        this.#run(row, results, at + index);
-        index += 1 + parts;
-      }
+      index += this.#executeNext(row, count - index, results, at + index);
+    }
+  }
+
+  /** As `execute` for all rows, but stops after the first operation that changes something. */
+  executeUntilChange({ bytes, count }: Rows, results: Results): void {
+    checkCapacity(results, 0, count);
+    const row = new RowReader(bytes);
+    const { changes } = this;
+    for (let index = 0; index < count && this.changes === changes;) {
+      index += this.#executeNext(row, count - index, results, index);
     }
   }
 
@@ -190,6 +191,19 @@ export class Counters<Table extends RecordTable = KeyTable> {
   set(key: Key, value: bigint): void {
     const row = new RowReader(encodeRows([{ type: 'exchange', key, value }]).bytes);
     this.execute(row, 1, new Results(1), 0);
+  }
+
+  /** Executes the next operation and those linked to it, and returns how many of `left` rows they have. */
+  #executeNext(row: RowReader, left: number, results: Results, at: number): number {
+    if (!row.next()) fail(`the batch ends ${left} rows too early`);
+    const { parts } = row;
+    if (!row.has(LINKED)) {
+      this.#run(row, results, at);
+      return 1 + parts;
+    }
+    const linked = linkedRows(row, left);
+    this.executeAtomically(linked, results, at, 'atMemoryFull');
+    return linked.count;
   }
 
   /** Executes a row with its parts, writes their results, and returns the status. */

@@ -35,7 +35,8 @@ export class TableOverlay implements RecordTable {
   readonly #journal: Change[] = [];
   readonly #latest = new Map<string, Change>();
   // The result of the last `find`.
-  #id = '';
+  /** Undefined if the overlay had no change, in which case only a write needs the ID. */
+  #id: string | undefined;
   #foundAt = NO_RECORD;
   /** The array of the last `find`, which is nearly always the same, and its bytes. */
   #probe: { readonly words: Int32Array; readonly bytes: Buffer } | undefined;
@@ -56,7 +57,7 @@ export class TableOverlay implements RecordTable {
 
   /** Whether the overlay has changed the key of the last `find`. */
   get isChanged(): boolean {
-    return this.#latest.has(this.#id);
+    return this.#id !== undefined && this.#latest.has(this.#id);
   }
 
   /** The hash position of the key of the last `find`, unless `isChanged`. */
@@ -70,8 +71,8 @@ export class TableOverlay implements RecordTable {
   }
 
   find(words: Int32Array): number {
-    this.#id = this.#idOf(words);
-    const change = this.#latest.get(this.#id);
+    this.#id = this.#latest.size === 0 ? undefined : this.#idOf(words, 0);
+    const change = this.#id === undefined ? undefined : this.#latest.get(this.#id);
     if (change !== undefined) {
       this.hasReadChange = true;
       this.found = change.words;
@@ -112,7 +113,7 @@ export class TableOverlay implements RecordTable {
     const length = recordEnd(source, at) - at;
     const words = new Int32Array(RECORD_AT + length);
     for (let n = 0; n < length; n++) words[RECORD_AT + n] = source[at + n] ?? 0;
-    const id = this.#id;
+    const id = (this.#id ??= this.#idOf(source, at));
     const oldLength =
       this.#foundAt === NO_RECORD ? 0 : recordEnd(this.found, this.#foundAt) - this.#foundAt;
     const added = Number(!isRemoval) - Number(oldLength > 0);
@@ -129,11 +130,11 @@ export class TableOverlay implements RecordTable {
   }
 
   /** Names are padded with zeros, and may equal the bytes of an ID, so their length is included. */
-  #idOf(words: Int32Array): string {
+  #idOf(words: Int32Array, at: number): string {
     if (this.#probe?.words !== words) {
       this.#probe = { words, bytes: Buffer.from(words.buffer, words.byteOffset, words.byteLength) };
     }
-    const end = valueAt(words, 0) * WORD_BYTES;
-    return `${nameLength(words, 0)} ${this.#probe.bytes.toString('latin1', KEY_AT * WORD_BYTES, end)}`;
+    const end = valueAt(words, at) * WORD_BYTES;
+    return `${nameLength(words, at)} ${this.#probe.bytes.toString('latin1', (at + KEY_AT) * WORD_BYTES, end)}`;
   }
 }

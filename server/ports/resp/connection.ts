@@ -62,6 +62,12 @@ const OVERLOAD_OPERATIONS = 8_192;
 const STEP_OPERATIONS_MAX = 32;
 /** The size of a batch while other connections wait, which bounds their delay and the memory. */
 const CONTENDED_BATCH_SIZE = 16;
+/**
+ * The longest delay of a reply such as that to MULTI. It is short, because some clients resend a
+ * transaction after a broken connection unless they have received this reply.
+ */
+const HELD_REPLY_MS = 10;
+const HELD_REPLY_BYTES_MAX = 2_048;
 /** The socket is not read while more input than this waits. */
 const QUEUED_BYTES_MAX = 1 << 20;
 /**
@@ -95,6 +101,9 @@ export class Connection implements MemoryHolder {
   #plans: PlanReader;
   /** The commands at the leader, or those of them that it has left for another attempt. */
   #procedure: Procedure | undefined;
+  /** Replies that wait for those of the commands in flight. */
+  #held: Reply = '';
+  #cancelHold: (() => void) | undefined;
   #isBusy = false;
   /** A write of this sender has an unknown outcome, and could still apply after a later command. */
   #barrierSender: KeyspaceSender | undefined;
@@ -294,8 +303,10 @@ export class Connection implements MemoryHolder {
       this.#evaluate(this.#procedure);
       return;
     }
-    this.#write(this.#takeReadyReplies());
+    const ready = this.#takeReadyReplies();
     const plan = this.#plans.peek();
+    if (typeof plan === 'object' && ready.length <= HELD_REPLY_BYTES_MAX) this.#hold(ready);
+    else this.#write(ready);
     if (plan === undefined) {
       this.#isStreaming &&= this.#plans.expectsMore;
       if (this.#isDone()) this.#close();
@@ -332,9 +343,23 @@ export class Connection implements MemoryHolder {
     });
   }
 
+  /** Keeps replies for the socket write of the next ones, which costs more than a command. */
+  #hold(replies: Reply): void {
+    if (replies === '') return;
+    this.#held = replies;
+    this.#cancelHold = this.#context.clock.after(HELD_REPLY_MS, this.#sendHeld);
+  }
+
+  readonly #sendHeld = (): void => {
+    this.#write('');
+  };
+
   #write(replies: Reply): void {
     const wasDrained = this.#replies.unsentBytes === 0;
-    const unsentBytes = this.#replies.write(replies);
+    const unsentBytes = this.#replies.write(this.#held + replies);
+    this.#cancelHold?.();
+    this.#cancelHold = undefined;
+    this.#held = '';
     if (unsentBytes === 0) return;
     this.#progressAt = this.#context.clock.now();
     if (wasDrained) this.#unsentSince = this.#progressAt;
@@ -351,10 +376,7 @@ export class Connection implements MemoryHolder {
     this.#count(operations, outcome === 'unknown' ? 'unknown' : 'not_applied');
   }
 
-  /**
-   * Takes the leading commands that do not need the counters. Their replies are sent at once, because
-   * some clients resend a transaction only if they have not received the reply to MULTI.
-   */
+  /** Takes the leading commands that do not need the counters, such as MULTI. */
   #takeReadyReplies(): Reply {
     let replies = '';
     for (let left = this.#batchSize(); left > 0; left--) {
@@ -397,7 +419,8 @@ export class Connection implements MemoryHolder {
     }
     this.#afterBarrier(deadline, failed, () => {
       sender.enqueue({
-        path: hasWrites ? 'write' : 'linearizable',
+        // Without --raft_enable_leader_lease, a lease read uses ReadIndex.
+        path: hasWrites ? 'write' : 'lease',
         operations: batch.operations,
         deadline,
         isPinned: true,

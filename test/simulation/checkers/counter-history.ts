@@ -66,14 +66,14 @@ export class CounterHistory {
     if (isUnique(write)) this.#attempts.calledAtMs.set(identityOf(write), nowMs);
   }
 
-  /** Records that a write was reported as definitely not applied. */
+  /** Records that a write was reported as definitely not applied, or as rejected without an entry. */
   writeRejected(write: Write): void {
     if (!isUnique(write)) return;
     const identity = identityOf(write);
     check(
       !this.#attempts.executed.has(identity),
       'definite failures',
-      () => `${describe(write.operations)} was rejected as not proposed, but was already committed`,
+      () => `${describe(write.operations)} was rejected, but was already committed`,
     );
     this.#attempts.rejected.add(identity);
   }
@@ -92,7 +92,7 @@ export class CounterHistory {
     check(
       !rejected.has(identity),
       'definite failures',
-      () => `${describe(write)} was rejected as not proposed, but is committed at ${index}`,
+      () => `${describe(write)} was rejected, but is committed at ${index}`,
     );
     executed.add(identity);
     this.#barred.executed(identity, execution);

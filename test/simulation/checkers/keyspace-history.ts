@@ -2,15 +2,18 @@ import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/cou
 import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
 import { DONE, type Result } from '../../../proto/counters/results.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
-import { describe, identityOf, type Write } from '../clients/write-identity.ts';
+import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
 import type { KeysModel } from '../model/keys-model.ts';
 import type { Execution } from '../model/service-model.ts';
 import { CANARY } from './canary.ts';
 import { LiveReservations, type Listed } from './live-reservations.ts';
+import { UnloggedWrites, isSameResult } from './unlogged-writes.ts';
 import { check } from './violation.ts';
 
 /** The commit indexes at the start and at the end of a call. */
 export type Span = { readonly calledAfter: number; readonly returnedAt: number };
+
+type CompletedWrite = Write & { readonly requestId?: string | undefined };
 
 /** The state of a key from the log index `from` on, at which the group time was `timeMs`. */
 type Version = { readonly from: number; readonly timeMs: number; readonly state: KeyState };
@@ -24,6 +27,7 @@ const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
  */
 export class KeyspaceHistory {
   readonly #reservations = new LiveReservations();
+  readonly #unlogged = new UnloggedWrites();
   /** The number of keys from each log index on at which it changed. */
   readonly #sizes = [{ from: 0, size: 0 }];
   readonly #versions = new Map<Key, Version[]>();
@@ -34,6 +38,7 @@ export class KeyspaceHistory {
   committed(index: number, keys: KeysModel): void {
     const { timeMs, size, reservations } = keys;
     this.#reservations.committed(index, reservations);
+    this.#unlogged.committed(index, keys);
     if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
     for (const [key, state] of keys.takeChanges()) {
       append(this.#versions, key, { from: index, timeMs, state });
@@ -44,9 +49,18 @@ export class KeyspaceHistory {
     append(this.#unacknowledged, identityOf(execution.write), execution);
   }
 
-  writeCompleted(write: Write, results: readonly Result[], span: Span): void {
+  /** Checks a response, and returns whether an execution in the log explains it. */
+  writeCompleted(
+    write: CompletedWrite,
+    results: readonly Result[],
+    span: Span,
+  ): 'logged' | 'unlogged' {
     const { calledAfter, returnedAt } = span;
     const unacknowledged = this.#unacknowledged.get(identityOf(write)) ?? [];
+    // The execution of a write that is not unique may be that of another client.
+    const mayBeUnlogged =
+      write.requestId === undefined && (unacknowledged.length === 0 || !isUnique(write));
+    if (mayBeUnlogged && this.#unlogged.explains(write, results, span)) return 'unlogged';
     // Match the earliest execution, which leaves the most candidates for later responses.
     const at = unacknowledged.findIndex(
       ({ index, results: expected }) =>
@@ -64,6 +78,7 @@ export class KeyspaceHistory {
         describe(unacknowledged.map((one) => ({ index: one.index, results: one.results }))),
     );
     unacknowledged.splice(at, 1);
+    return 'logged';
   }
 
   readCompleted(key: Key, result: Result | undefined, span: Span): void {
@@ -152,16 +167,6 @@ function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value
   const list = lists.get(name);
   if (list === undefined) lists.set(name, [value]);
   else list.push(value);
-}
-
-function isSameResult(expected: Result, found: Result | undefined): boolean {
-  const { status, value, exists, ttlMs } = expected;
-  return (
-    found?.status === status &&
-    found.value === value &&
-    found.exists === exists &&
-    found.ttlMs === ttlMs
-  );
 }
 
 /** The remaining TTL depends on when the key was read, so only its limits are known. */

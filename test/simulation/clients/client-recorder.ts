@@ -64,7 +64,8 @@ export class ClientRecorder {
       const history = counters.of(this.#keyspace);
       const span = spanOf({ committed }, observer);
       if (request.type === 'write') {
-        history.writeCompleted(request, outcome.results, span);
+        const path = history.writeCompleted(request, outcome.results, span);
+        if (path === 'unlogged') counters.writeRejected(request);
         return;
       }
       for (const [at, { type, key }] of request.operations.entries()) {

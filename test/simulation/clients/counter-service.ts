@@ -59,6 +59,8 @@ export type RequestEnvelope = {
   /** Stands for the client's credentials. */
   readonly keyspace: string;
   readonly caller: Metadata;
+  /** No earlier attempt of a write may have been applied. */
+  readonly isOnlyCopy?: boolean;
   /** The highest commit position that the client has seen, as text. */
   readonly position: string | undefined;
 };

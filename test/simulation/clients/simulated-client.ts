@@ -259,8 +259,16 @@ export class SimulatedClient {
     const target = this.#targetOf(request);
     const { seen: origin } = this.#guard;
     const position = this.#positions.textFor(origin.lineage);
-    const { keyspace } = this.#profile;
-    const envelope = { request, keyspace, position, caller: callMetadata(GROUP, origin) };
+    const { keyspace, number } = this.#profile;
+    // Half of the clients stand for stock ones, which number their writes without this flag.
+    const isOnlyCopy = !attempt.mayBeApplied && number % 2 === 0;
+    const envelope = {
+      request,
+      keyspace,
+      position,
+      isOnlyCopy,
+      caller: callMetadata(GROUP, origin),
+    };
     const checkOrigin = this.#guard.beginCall(target);
     const reply = await call(target, envelope, ATTEMPT_TIMEOUT_MS);
     const mismatch = reply.server && checkOrigin(reply.server);

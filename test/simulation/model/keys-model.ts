@@ -64,6 +64,15 @@ export class KeysModel {
     return this.#reservations;
   }
 
+  /** Returns a model with the same keys, reservations and time, and without a budget. */
+  copy(): KeysModel {
+    const copy = new KeysModel();
+    copy.#timeMs = this.#timeMs;
+    copy.#stored = new Map(this.#stored);
+    copy.#reservations = this.#reservations;
+    return copy;
+  }
+
   /** Advances the time, and ends the expired reservations. They are too few to need several entries. */
   stamp(stampMs: number): void {
     this.#timeMs = Math.max(this.#timeMs, stampMs);

@@ -15,6 +15,14 @@ import type { AddressedMessage, Transport } from '../../../server/raft/transport
 import type { NodeStatus } from '../../../server/raft/node/node-status.ts';
 import type { flipSomeBit } from '../faults/corruption.ts';
 
+/** What a bug in a keyspace's local service can use besides that service. */
+type LocalParts = {
+  readonly keyspace: string;
+  readonly machine: AtomicStateMachine;
+  /** The local service of the keyspace `default`. */
+  readonly inDefault: LinkService;
+};
+
 /** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
 export type Bug = {
   /** Replaces the format versions by which the leader checks operations. */
@@ -32,8 +40,8 @@ export type Bug = {
   readonly service?: (service: CounterService) => CounterService;
   /** Replaces the sender's barrier. */
   readonly barrier?: (sender: CounterService) => (call: Call<ResultColumns>) => void;
-  /** Wraps a keyspace's local service, which receives the senders' calls. It also gets that of `default`. */
-  readonly local?: (local: LinkService, inDefault: LinkService) => LinkService;
+  /** Wraps a keyspace's local service, which receives the senders' calls. */
+  readonly local?: (local: LinkService, member: LocalParts) => LinkService;
   /** Replaces the fault tolerance that a leader reports. */
   readonly faultTolerance?: ReportedTolerance;
   /** Replaces the handler of the `reset_peer` command. */

@@ -27,7 +27,7 @@ export const ISOLATION: readonly Mutant[] = [
   {
     name: 'serves every read from the default keyspace',
     bug: {
-      local: (local, inDefault) => replaced(local, { read: (call) => inDefault.read(call) }),
+      local: (local, { inDefault }) => replaced(local, { read: (call) => inDefault.read(call) }),
     },
     settings: SEVERAL,
   },

@@ -1,5 +1,5 @@
 import { STOPPING, type Failure } from '../../../proto/counters/failure.ts';
-import type { Call, LinkService } from '../../../proto/counters/service.ts';
+import type { Call, LinkService, WriteCall } from '../../../proto/counters/service.ts';
 import { callMetadata } from '../../../proto/grpc/call-metadata.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { percentEncoded } from '../../../proto/model/lineage-path.ts';
@@ -30,7 +30,10 @@ type Member = {
   readonly targetAt: (peer: PeerId) => ForwardingTarget | undefined;
 };
 
-type Invoke<Value> = (target: ForwardingTarget, reply: Call<Value>) => void;
+type Invoke<Value> = (
+  target: ForwardingTarget,
+  reply: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>,
+) => void;
 
 type OpenCall = Pick<Call<never>, 'failed'> & { readonly sentAt: number };
 
@@ -104,7 +107,7 @@ class SimulatedConnection implements LeaderConnection {
     };
   }
 
-  #send<Value>(call: Call<Value>, invoke: Invoke<Value>): void {
+  #send<Value>(call: Call<Value> & Pick<WriteCall, 'isOnlyCopy'>, invoke: Invoke<Value>): void {
     const { peer, gate, clock, network, random, targetAt } = this.#member;
     const leader = this.#leader;
     const timeoutMs = call.deadline - clock.now();
@@ -134,6 +137,8 @@ class SimulatedConnection implements LeaderConnection {
       invoke(target, {
         deadline: target.clock.now() + timeoutMs,
         seen: call.seen,
+        // A duplicate stands for a proxy's replay of a new stream, on which no call has this flag.
+        isOnlyCopy: call.isOnlyCopy === true && copies === 1,
         succeeded: (value, position) => respond(() => call.succeeded(value, position)),
         failed,
       });

@@ -15,6 +15,7 @@ import type {
   CounterPage,
   CounterService,
   LinkService,
+  WriteCall,
 } from '../../../proto/counters/service.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
@@ -105,7 +106,13 @@ export class CounterFront {
     this.origin = new OriginMetadata(() => node.origin());
     this.localOf = (keyspace) => {
       const local = this.core.serviceOf(keyspace);
-      return bug.local?.(local, this.core.serviceOf(DEFAULT_KEYSPACE)) ?? local;
+      return (
+        bug.local?.(local, {
+          inDefault: this.core.serviceOf(DEFAULT_KEYSPACE),
+          keyspace,
+          machine,
+        }) ?? local
+      );
     };
     this.#availability = new Availability({
       node,
@@ -173,7 +180,7 @@ export class CounterFront {
 
   /** Does the work of the gRPC adapter. */
   handle(
-    { request, keyspace, caller, position }: RequestEnvelope,
+    { request, keyspace, caller, position, isOnlyCopy }: RequestEnvelope,
     respond: Call<CounterResponse>['succeeded'],
   ): void {
     const failed = (failure: Failure): void => {
@@ -189,11 +196,10 @@ export class CounterFront {
     }
     const deadline = this.core.deadlineAfter(REQUEST_TIMEOUT_MS);
     const seen = parsePosition(position);
-    this.#submit(
-      keyspace,
-      request,
-      this.#calls.track({ deadline, seen, succeeded: respond, failed }),
-    );
+    this.#submit(keyspace, request, {
+      ...this.#calls.track({ deadline, seen, succeeded: respond, failed }),
+      isOnlyCopy,
+    });
   }
 
   #barrierOf(sender: Sender, bug: Bug): (call: Call<ResultColumns>) => void {
@@ -207,7 +213,11 @@ export class CounterFront {
     };
   }
 
-  #submit(keyspace: string, request: CounterRequest, reply: Call<CounterResponse>): void {
+  #submit(
+    keyspace: string,
+    request: CounterRequest,
+    reply: Call<CounterResponse> & Pick<WriteCall, 'isOnlyCopy'>,
+  ): void {
     const { service, barriers } =
       this.#entrances.get(keyspace) ?? fail(`no client is in ${keyspace}`);
     const callOf = <Value>(convert: (value: Value) => CounterResponse): Call<Value> => ({
@@ -222,7 +232,7 @@ export class CounterFront {
         const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
         const call = callOf(resultsOf);
         const watched = isSentOnce(request) ? barriers?.watch(request, call) : undefined;
-        service.write({ ...(watched ?? call), batch });
+        service.write({ ...(watched ?? call), batch, isOnlyCopy: reply.isOnlyCopy });
         return;
       }
       case 'read': {

@@ -146,11 +146,6 @@ export const BATCH_ATTEMPTS: readonly BatchAttempt[] = [
     request: batchOf({ kind: Kind.KIND_REGISTER_MEMBER }),
   },
   { class: 'members', title: 'procedures', request: batchOf({ kind: Kind.KIND_EVALUATE }) },
-  {
-    class: 'members',
-    title: 'resent procedures',
-    request: batchOf({ kind: Kind.KIND_EVALUATE_AGAIN }),
-  },
 ];
 
 function write<Request>(

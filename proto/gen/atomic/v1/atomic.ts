@@ -517,7 +517,15 @@ export interface OperationBatch {
   /** For KIND_CLOSE_SESSION. */
   sessionId: number;
   /** For KIND_LIST. */
-  list?: ListRequest | undefined;
+  list?:
+    | ListRequest
+    | undefined;
+  /**
+   * With first_write_id, promises that no other attempt with these numbers may have been applied or
+   * may still arrive. If the batch changes nothing, the leader can then respond without a log entry.
+   * A proxy can replay a stream until the response headers have arrived, so do not set it earlier.
+   */
+  onlyCopy: boolean;
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
@@ -536,8 +544,6 @@ export const OperationBatch_Kind = {
    * members may send them.
    */
   KIND_EVALUATE: 6,
-  /** KIND_EVALUATE_AGAIN - As KIND_EVALUATE, after an attempt with an unknown outcome. */
-  KIND_EVALUATE_AGAIN: 7,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -551,7 +557,6 @@ export namespace OperationBatch_Kind {
   export type KIND_PING = typeof OperationBatch_Kind.KIND_PING;
   export type KIND_REGISTER_MEMBER = typeof OperationBatch_Kind.KIND_REGISTER_MEMBER;
   export type KIND_EVALUATE = typeof OperationBatch_Kind.KIND_EVALUATE;
-  export type KIND_EVALUATE_AGAIN = typeof OperationBatch_Kind.KIND_EVALUATE_AGAIN;
   export type UNRECOGNIZED = typeof OperationBatch_Kind.UNRECOGNIZED;
 }
 
@@ -4181,6 +4186,7 @@ function createBaseOperationBatch(): OperationBatch {
     kind: 0,
     sessionId: 0,
     list: undefined,
+    onlyCopy: false,
   };
 }
 
@@ -4218,6 +4224,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.list !== undefined) {
       ListRequest.encode(message.list, writer.uint32(114).fork()).join();
+    }
+    if (message.onlyCopy !== false) {
+      writer.uint32(120).bool(message.onlyCopy);
     }
     return writer;
   },
@@ -4315,6 +4324,14 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.list = ListRequest.decode(reader, reader.uint32());
             continue;
           }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.onlyCopy = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4346,6 +4363,7 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     message.list = (object.list !== undefined && object.list !== null)
       ? ListRequest.fromPartial(object.list)
       : undefined;
+    message.onlyCopy = object.onlyCopy ?? false;
     return message;
   },
 };

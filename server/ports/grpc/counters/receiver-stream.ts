@@ -44,7 +44,6 @@ export type SessionCall = {
   end(): unknown;
 };
 
-const EVALUATE_KINDS: ReadonlySet<Kind> = new Set([Kind.KIND_EVALUATE, Kind.KIND_EVALUATE_AGAIN]);
 const NO_BYTES = new Uint8Array(0);
 const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
 /**
@@ -169,7 +168,7 @@ export class ReceiverStream {
     }
     try {
       if (batch.kind === Kind.KIND_UNSPECIFIED) this.#runOperations(batch, seen);
-      else if (EVALUATE_KINDS.has(batch.kind)) this.#runProcedures(batch);
+      else if (batch.kind === Kind.KIND_EVALUATE) this.#runProcedures(batch);
       else if (this.#source === 'member' || this.#others < OTHER_BATCHES_MAX)
         this.#runOther(batch, seen);
       else this.#fail(batch.number, TOO_MANY_OTHERS);
@@ -196,7 +195,8 @@ export class ReceiverStream {
       const consistency = consistencyOf(batch.consistency);
       this.#service.read({ rows, consistency, deadline, seen, succeeded, failed });
     } else {
-      this.#service.write({ batch: parsed, deadline, seen, succeeded, failed });
+      const isOnlyCopy = batch.onlyCopy;
+      this.#service.write({ batch: parsed, isOnlyCopy, deadline, seen, succeeded, failed });
     }
   }
 
@@ -205,7 +205,7 @@ export class ReceiverStream {
     if (this.#source !== 'member') throw new ArgumentError('kind: is only for members');
     this.#core.serviceOf(this.#keyspace).evaluate({
       ...parseProcedures(batch),
-      isResent: batch.kind === Kind.KIND_EVALUATE_AGAIN,
+      isOnlyCopy: batch.onlyCopy,
       deadline: this.#core.deadlineAfter(batch.timeoutMs),
       succeeded: (outputs, position) => {
         this.#finish(

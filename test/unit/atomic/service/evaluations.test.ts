@@ -24,7 +24,9 @@ const countUpTo: Evaluator = (procedures, draft) =>
     return { output: Buffer.from(String(result?.value)), mark: draft.mark };
   });
 
-type Attempt = { readonly sequence: number } & Partial<Pick<EvaluateCall, 'isResent' | 'writeId'>>;
+type Attempt = { readonly sequence: number } & Partial<
+  Pick<EvaluateCall, 'isOnlyCopy' | 'writeId'>
+>;
 
 class Rig {
   readonly service: ServiceRig;
@@ -43,11 +45,11 @@ class Rig {
   }
 
   async evaluate(limits: readonly number[], attempt: Attempt): Promise<string[] | Failure> {
-    const { sequence, isResent = false } = attempt;
+    const { sequence, isOnlyCopy = true } = attempt;
     const { writeId = { sessionId: this.sessionId, sequence, lowestPending: 1 } } = attempt;
     const procedures = limits.map((limit) => Buffer.from(String(limit)));
     const result = await this.service.call<readonly Uint8Array[]>((call) => {
-      this.service.core.evaluate(DEFAULT_KEYSPACE, { ...call, procedures, writeId, isResent });
+      this.service.core.evaluate(DEFAULT_KEYSPACE, { ...call, procedures, writeId, isOnlyCopy });
     });
     return 'reason' in result ? result : result.map((output) => Buffer.from(output).toString());
   }
@@ -132,7 +134,7 @@ describe('procedures at the leader', () => {
   it('return the first outputs of a resent batch, and evaluate the batches behind it again', async () => {
     const rig = await Rig.create();
     await rig.settle(rig.evaluate([9], { sequence: 1 }));
-    const resent = rig.evaluate([9], { sequence: 1, isResent: true });
+    const resent = rig.evaluate([9], { sequence: 1, isOnlyCopy: false });
     const behind = [rig.evaluate([0], { sequence: 2 }), rig.evaluate([9], { sequence: 3 })];
     expect(await rig.settle(Promise.all([resent, ...behind]))).toEqual([['1'], ['1'], ['2']]);
     expect(rig.value).toBe(2n);
@@ -142,7 +144,7 @@ describe('procedures at the leader', () => {
     const rig = await Rig.create();
     const { service } = rig;
     await rig.settle(service.write([{ type: 'exchange', key: 'k', value: 9n }]));
-    expect(await rig.settle(rig.evaluate([9], { sequence: 1, isResent: true }))).toEqual(['9']);
+    expect(await rig.settle(rig.evaluate([9], { sequence: 1, isOnlyCopy: false }))).toEqual(['9']);
     await rig.settle(service.write([{ type: 'exchange', key: 'k', value: 0n }]));
     await rig.settle(rig.evaluate([9], { sequence: 1 }));
     expect(rig.value).toBe(0n);

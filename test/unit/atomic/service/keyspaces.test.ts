@@ -29,7 +29,7 @@ async function evaluate(rig: ServiceRig, keyspace: string, delta: number, sequen
   const writeId = { sessionId: 7, sequence, lowestPending: 1 };
   const procedures = [Uint8Array.of(delta)];
   const result = await rig.call<readonly Uint8Array[]>((call) => {
-    rig.core.serviceOf(keyspace).evaluate({ ...call, procedures, writeId, isResent: false });
+    rig.core.serviceOf(keyspace).evaluate({ ...call, procedures, writeId, isOnlyCopy: true });
   });
   return 'reason' in result ? result.reason : result[0]?.[0];
 }

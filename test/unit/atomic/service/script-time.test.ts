@@ -49,7 +49,7 @@ async function run(...callers: Caller[]): Promise<{ shares: number[]; calls: num
     await rig.call<number>((call) => service.registerSession(call));
     for (let sequence = 1; clock.now() < RUN_MS; sequence++) {
       const writeId = { sessionId: 7, sequence, lowestPending: sequence };
-      const batch = { procedures: [Uint8Array.of(1)], writeId, isResent: false };
+      const batch = { procedures: [Uint8Array.of(1)], writeId, isOnlyCopy: true };
       const result = await (roundMs === 'reads'
         ? rig.get('k', { keyspace })
         : rig.call<readonly Uint8Array[]>((call) => service.evaluate({ ...call, ...batch })));

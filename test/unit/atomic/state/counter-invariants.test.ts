@@ -11,7 +11,7 @@ const GET = encodeRows([{ type: 'get', key: 'a' }]);
 
 it.each<[string, (counters: Counters) => void]>([
   [
-    'only 1 of 2 rows',
+    'ends 1 rows too early',
     (counters) => counters.execute(new RowReader(ADD.bytes), 2, new Results(2), 0),
   ],
   [

@@ -159,6 +159,7 @@ describe('order', () => {
     await client.send('PING', 'GET k');
     expect([server.inFlight(), client.lines()]).toEqual([['write add'], []]);
     await server.commit();
+    await server.clock.advance(10);
     expect([server.inFlight(), client.lines()]).toEqual([['read get'], [':1', '+PONG']]);
   });
 
@@ -169,9 +170,25 @@ describe('order', () => {
     expect(client.lines()).toEqual([':1', '*2', '$1', '0', '*1', '$1', 'k', ':1']);
   });
 
-  it('replies to MULTI and the queued commands before the commit', async () => {
+  it('replies to a transaction with one write', async () => {
     const { server, client } = connected();
     await client.send('MULTI', 'INCR k', 'EXEC');
+    expect(client.lines()).toEqual([]);
+    await server.commit();
+    await server.clock.advance(10);
+    expect(client.lines()).toEqual(['+OK', '+QUEUED', '*1', ':1']);
+  });
+
+  it('reads under the lease, if the leader has one', async () => {
+    const { server, client } = connected();
+    await client.send('GET k');
+    expect(server.calls).toMatchObject([{ consistency: 'lease' }]);
+  });
+
+  it('replies to MULTI and the queued commands before a slow commit', async () => {
+    const { server, client } = connected();
+    await client.send('MULTI', 'INCR k', 'EXEC');
+    await server.clock.advance(10);
     expect(client.lines()).toEqual(['+OK', '+QUEUED']);
     await server.commit();
     expect(client.lines()).toEqual(['*1', ':1']);

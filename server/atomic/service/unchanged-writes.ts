@@ -1,0 +1,50 @@
+// Writes that would change nothing, such as rejected ones, are served like reads and stay out of the
+// log. See docs/design/reads.md.
+import type { Failure } from '../../../proto/counters/failure.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import type { WriteCall } from '../../../proto/counters/service.ts';
+import type { Term } from '../../raft/index.ts';
+import type { BatcherDependencies } from './batching.ts';
+import { Draft } from './draft.ts';
+import { failureOfRead, notLeader } from './failures.ts';
+
+type Write = { readonly keyspace: string; readonly request: WriteCall };
+
+/** Returns the results of all writes on the applied state, or undefined if one needs the log. */
+export function resultsIfUnchanged(
+  writes: readonly Write[],
+  { stateMachine, groupClock }: Pick<BatcherDependencies, 'stateMachine' | 'groupClock'>,
+): readonly ResultColumns[] | undefined {
+  // Only the log can keep another copy from being applied, and remember a request ID.
+  const needsLog = ({ request }: Write): boolean =>
+    request.isOnlyCopy !== true || request.batch.requestId !== undefined;
+  if (writes.some(needsLog)) return undefined;
+  const time = { wallTimeMs: Date.now(), timeMs: groupClock.now() };
+  const drafts = new Map<string, Draft>();
+  const all: ResultColumns[] = [];
+  for (const { keyspace, request } of writes) {
+    const draft = drafts.get(keyspace) ?? new Draft(stateMachine.state, keyspace, time);
+    drafts.set(keyspace, draft);
+    const results = draft.resultsIfUnchanged(request.batch);
+    if (results === undefined) return undefined;
+    all.push(results);
+  }
+  return all;
+}
+
+/**
+ * Shows that the state which the leader of `term` has just read was current, by `roundTrip` to a
+ * quorum. Resolves with a failure if it cannot. No entry that writes counters may have been in flight.
+ */
+export async function confirmTerm(
+  term: Term,
+  roundTrip: Promise<unknown>,
+  { stateMachine, leader }: Pick<BatcherDependencies, 'stateMachine' | 'leader'>,
+): Promise<Failure | undefined> {
+  try {
+    await roundTrip;
+    return stateMachine.leaderTerm === term ? undefined : notLeader(leader());
+  } catch (error) {
+    return failureOfRead(error, leader());
+  }
+}

@@ -1,0 +1,64 @@
+import type { Result } from '../../../proto/counters/results.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Write } from '../clients/write-identity.ts';
+import { KeysModel } from '../model/keys-model.ts';
+
+/** Far more entries than a keyspace commits during one call. */
+const STATES_MAX = 4_096;
+
+/** Explains the responses to writes that have no log entry, by the recent states of one keyspace. */
+export class UnloggedWrites {
+  /** The keys from each log index on, oldest first. */
+  readonly #states: { readonly from: number; readonly keys: KeysModel }[] = [];
+
+  committed(index: number, keys: KeysModel): void {
+    this.#states.push({ from: index, keys: keys.copy() });
+    if (this.#states.length > 2 * STATES_MAX) this.#states.splice(0, STATES_MAX);
+  }
+
+  /** Whether the write changes nothing and has these results in a state between two commit indexes. */
+  explains(
+    write: Write,
+    results: readonly Result[],
+    span: { readonly calledAfter: number; readonly returnedAt: number },
+  ): boolean {
+    // As in the log, a name that is a decimal number becomes an ID.
+    const logged = { ...write, operations: decodeRows(encodeRows(write.operations)) };
+    for (let at = this.#states.length - 1; at >= -1; at--) {
+      const { from, keys } = this.#states[at] ?? { from: 0, keys: new KeysModel() };
+      if (from <= span.returnedAt && hasResults(keys, logged, results)) return true;
+      if (from <= span.calledAfter) break;
+    }
+    return false;
+  }
+}
+
+/**
+ * The leader's time is ahead of the last stamp, by as much as the remaining TTLs show. No outcome may
+ * depend on that, because the next leader continues from the stamp.
+ */
+function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): boolean {
+  const atStamp = keys.copy().execute(write);
+  const isSameOutcome = ({ status, exists }: Result, at: number): boolean =>
+    status === results[at]?.status && exists === results[at].exists;
+  if (atStamp.hasChanged || !atStamp.results.every(isSameOutcome)) return false;
+  const aheadMs = atStamp.results.map(({ ttlMs = 0 }, at) => ttlMs - (results[at]?.ttlMs ?? 0));
+  const later = keys.copy();
+  later.stamp(keys.timeMs + Math.max(0, ...aheadMs));
+  const expected = later.execute(write).results;
+  return (
+    expected.length === results.length &&
+    expected.every((one, at) => isSameResult(one, results[at]))
+  );
+}
+
+export function isSameResult(expected: Result, found: Result | undefined): boolean {
+  const { status, value, exists, ttlMs } = expected;
+  return (
+    found?.status === status &&
+    found.value === value &&
+    found.exists === exists &&
+    found.ttlMs === ttlMs
+  );
+}
