@@ -3,7 +3,14 @@ import { writeFile } from 'node:fs/promises';
 import { seconds, wholeNumber } from '../../server/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
 import { COMPARISON_SLOT, measureComparison } from './comparison/rounds.ts';
-import { PARTS, type Part } from './comparison/workloads.ts';
+import { BASELINE_COMMIT } from './comparison/figures.ts';
+import {
+  PARTS,
+  workloadsOf,
+  WORKLOAD_NAMES,
+  type Part,
+  type Workload,
+} from './comparison/workloads.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
 import { measureChurn, measureNames, measureRequestIds } from './modes/key-memory.ts';
@@ -22,7 +29,8 @@ type Flags = {
   readonly inFlight: readonly number[];
   readonly operations: readonly LoadKind[];
   readonly peer?: 'etcd' | 'valkey';
-  readonly only: readonly Part[];
+  readonly only?: readonly (Part | Workload)[];
+  readonly baseline?: string | false;
   readonly failover?: number;
   readonly signal: 'SIGKILL' | 'SIGTERM';
   readonly restart?: number;
@@ -79,7 +87,7 @@ function positiveSeconds(text: string): number {
   return value;
 }
 
-/** Mutually exclusive modes that replace the default throughput and latency measurement. */
+/** Mutually exclusive modes that replace the comparison. */
 const MODES = [
   'goals',
   'failover',
@@ -103,7 +111,7 @@ const OWN_MODES: readonly string[] = [
   'users',
   'overload',
 ];
-/** The comparison with Valkey has a fixed workload. */
+/** The comparison with Valkey has fixed workloads. It runs unless one of these or --peer is set. */
 const NOT_WITH_VALKEY: readonly string[] = [...MODES, 'inFlight', 'operations', 'servers'];
 /** Flags that apply to one mode only. */
 const MODE_OF_FLAG = { of: 'scale', signal: 'failover', counters: 'restart' } as const;
@@ -171,7 +179,7 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Benchmark real servers on this machine, with every write synced to disk. Reports throughput, latency and CPU time as medians over rounds in which the workloads alternate. Each flag from --goals to --overload selects a different measurement.',
+    'Benchmark real servers on this machine, with every write synced to disk. By default, compares them with Valkey, etcd and an earlier commit for about ten minutes, and fails if a goal is missed; this requires Go. --in-flight, --operations, --servers or --peer etcd measure the throughput, latency and CPU time of our client instead. Each flag from --goals to --overload selects a different measurement.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
@@ -188,14 +196,20 @@ function commandLine(): Command {
     .addOption(
       new Option(
         '--peer <system>',
-        'etcd: also measure etcd, and our servers with a standard Go client; valkey: compare fixed workloads with Valkey and etcd, and fail if a goal is missed; the first build requires Go',
+        'etcd: also measure etcd, and our servers with a standard Go client; valkey: the default comparison; the first build requires Go',
       ).choices(['etcd', 'valkey']),
     )
     .addOption(
-      new Option('--only <list>', 'parts of --peer valkey to run')
-        .argParser(words(PARTS))
-        .default(PARTS, PARTS.join(',')),
+      new Option(
+        '--only <list>',
+        `parts (${PARTS.join(', ')}) or workloads (${WORKLOAD_NAMES.join(', ')}) of the comparison to run`,
+      ).argParser(words([...PARTS, ...WORKLOAD_NAMES])),
     )
+    .option(
+      '--baseline <commit>',
+      `also measure this commit in the comparison (default: ${BASELINE_COMMIT}, or none with --only)`,
+    )
+    .option('--no-baseline', 'measure no earlier commit')
     .addOption(
       new Option('--signal <name>', 'signal that stops the leader with --failover')
         .choices(['SIGKILL', 'SIGTERM'])
@@ -219,13 +233,13 @@ function commandLine(): Command {
     )
     .option(
       '--slot-seconds <n>',
-      `duration of one measurement; ${COMPARISON_SLOT.durationMs / MILLISECONDS} with --peer valkey`,
+      `duration of one measurement; ${COMPARISON_SLOT.durationMs / MILLISECONDS} in the comparison`,
       positiveSeconds,
       8,
     )
     .option(
       '--warm-up-seconds <n>',
-      `unmeasured load before each measurement; ${COMPARISON_SLOT.warmUpMs / MILLISECONDS} with --peer valkey`,
+      `unmeasured load before each measurement; ${COMPARISON_SLOT.warmUpMs / MILLISECONDS} in the comparison`,
       seconds,
       2,
     )
@@ -246,14 +260,16 @@ function readFlags(): Flags {
     if (command.getOptionValueSource(flag) !== 'cli' || flags[mode] !== undefined) continue;
     command.error(`error: --${flag} requires --${mode}; add --${mode} or remove --${flag}`);
   }
-  if (flags.peer === 'valkey') return comparisonFlags(command);
-  if (command.getOptionValueSource('only') === 'cli') {
-    command.error('error: --only requires --peer valkey; add --peer valkey or remove --only');
+  const isSet = (name: string): boolean => command.getOptionValueSource(name) === 'cli';
+  const isDefault = flags.peer === undefined && !NOT_WITH_VALKEY.some(isSet);
+  if (isDefault || flags.peer === 'valkey') return comparisonFlags(command);
+  for (const flag of ['only', 'baseline'].filter(isSet)) {
+    command.error(`error: --${flag} applies only to the default comparison; remove --${flag}`);
   }
   return flags;
 }
 
-/** Rejects the flags that do not apply to --peer valkey, and sets its default durations. */
+/** Rejects the flags that do not apply to --peer valkey, and sets its defaults. */
 function comparisonFlags(command: Command): Flags {
   for (const option of command.options) {
     const name = option.attributeName();
@@ -268,13 +284,19 @@ function comparisonFlags(command: Command): Flags {
     if (command.getOptionValueSource(name) !== 'cli')
       command.setOptionValue(name, ms / MILLISECONDS);
   }
-  return command.opts<Flags>();
+  const flags = command.opts<Flags>();
+  const baseline = flags.baseline ?? (flags.only === undefined && BASELINE_COMMIT);
+  return { ...flags, peer: 'valkey', baseline };
 }
 
 /** Returns the measurement of key memory, of users or the comparison that the flags select, if any. */
 function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outcome> | undefined {
   const { peer, names, churn, requestIds } = flags;
-  if (peer === 'valkey') return measureComparison({ ...options, parts: flags.only });
+  if (peer === 'valkey') {
+    const workloads = workloadsOf(flags.only ?? PARTS);
+    const baselineCommit = flags.baseline === false ? undefined : flags.baseline;
+    return measureComparison({ ...options, workloads, baselineCommit });
+  }
   if (flags.users === true) return measureUsers(options);
   if (names !== undefined) return measureNames({ ...options, keys: names });
   if (churn !== undefined) return measureChurn({ ...options, keys: churn });

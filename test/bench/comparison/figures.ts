@@ -3,12 +3,24 @@ import { ratioOf } from '../report/results.ts';
 import type { Goal } from '../report/verdict.ts';
 import { failuresOf } from '../systems/slot.ts';
 import {
+  SYNCED,
+  WORKLOAD_NAMES,
   WORKLOADS,
   type CountingSlot,
   type Measurements,
+  type PeakMemory,
   type Row,
+  type Setup,
+  type SystemId,
   type Workload,
 } from './workloads.ts';
+
+/** The commit whose figures the goals refer to. */
+export const BASELINE_COMMIT = '297c2de8';
+/** How far a throughput that must only be kept may fall below the baseline's. */
+export const SPEED_TOLERANCE = 0.1;
+/** How far a pause may exceed the baseline's. It is wide because election timeouts are random. */
+export const PAUSE_TOLERANCE = { share: 0.2, seconds: 0.05 };
 
 /** The medians over the slots of a row, and the range of its throughput. */
 export type RowResult = Row & {
@@ -19,96 +31,135 @@ export type RowResult = Row & {
   readonly p99Us: number;
 };
 
-/** One of our workloads, and the alternative forms of the workload that it is compared with. */
-export type Pairing = { readonly own: Workload; readonly others: readonly Workload[] };
+/** One of our workloads, and the alternative rows that it is compared with. */
+export type Pairing = {
+  readonly workload: Workload;
+  /** `self` is the system that is being judged. */
+  readonly others: readonly (Setup | 'self')[];
+  /** The workload of the others. Default: the same. */
+  readonly on?: Workload;
+};
 
 type SpeedGoal = Pairing & {
   readonly what: string;
   readonly atLeast: number;
-  readonly aim: number;
+  readonly aim?: number;
+  /** The bound is the figure of `BASELINE_COMMIT`, so it is enough to be near the baseline. */
+  readonly isKept?: true;
 };
 
 const SPEED_GOALS: readonly SpeedGoal[] = [
   {
-    what: 'INCR, one key, 64 connections at the leader / synced Valkey',
-    own: 'leader',
-    others: ['pipelined', 'apart'],
+    what: 'MULTI, INCR, PEXPIRE NX, EXEC on 100,000 keys / synced Valkey',
+    workload: 'transaction',
+    others: SYNCED,
     atLeast: 1.1,
-    aim: 1.6,
+    aim: 1.5,
   },
   {
-    what: 'The same, spread over all members / at the leader',
-    own: 'spread',
-    others: ['leader'],
-    atLeast: 0.6,
-    aim: 0.8,
+    what: 'INCR / synced Valkey',
+    workload: 'incr',
+    others: SYNCED,
+    atLeast: 1.2,
+    aim: 1.5,
+    isKept: true,
   },
   {
-    what: '1,000 connections / 64 connections',
-    own: 'many',
-    others: ['leader'],
-    atLeast: 0.8,
-    aim: 1,
+    what: 'Pipelines of 16 / synced Valkey',
+    workload: 'pipeline',
+    others: SYNCED,
+    atLeast: 1,
+    aim: 1.4,
+    isKept: true,
   },
   {
-    what: 'Fixed-window script, 100,000 keys, 64 connections at the leader / synced Valkey',
-    own: 'script',
-    others: ['scriptPipelined', 'scriptApart'],
+    what: 'Rejected INCREX / our own INCR',
+    workload: 'rejected',
+    others: ['self'],
+    on: 'incr',
+    atLeast: 1.6,
+    aim: 2.5,
+  },
+  {
+    what: 'Linearizable GET / Valkey',
+    workload: 'get',
+    others: ['valkey'],
+    atLeast: 0.5,
+    aim: 0.7,
+  },
+  {
+    what: 'Our client, 64 callers / etcd',
+    workload: 'client',
+    others: ['etcd'],
+    atLeast: 7.5,
+    aim: 12,
+    isKept: true,
+  },
+  {
+    what: 'Stock Go gRPC client / etcd',
+    workload: 'stock',
+    others: ['etcd'],
+    atLeast: 1.4,
+    isKept: true,
+  },
+  {
+    what: 'Fixed-window script on 100,000 keys / synced Valkey',
+    workload: 'script',
+    others: SYNCED,
     atLeast: 0.9,
     aim: 1.3,
   },
   {
     what: 'The script on one key, over all members / synced Valkey on 100,000 keys',
-    own: 'scriptHot',
-    others: ['scriptPipelined', 'scriptApart'],
+    workload: 'hot-script',
+    others: SYNCED,
+    on: 'script',
     atLeast: 0.45,
     aim: 0.65,
   },
   {
-    what: 'CL.THROTTLE, 100,000 keys, 64 connections at the leader / the script on synced Valkey',
-    own: 'throttle',
-    others: ['scriptPipelined', 'scriptApart'],
+    what: 'CL.THROTTLE on 100,000 keys / the script on synced Valkey',
+    workload: 'throttle',
+    others: SYNCED,
+    on: 'script',
     atLeast: 1.25,
     aim: 2,
   },
-  {
-    what: 'Stock Go gRPC Add, 64 connections / etcd CAS',
-    own: 'stock',
-    others: ['etcdConnections'],
-    atLeast: 2,
-    aim: 3,
-  },
-  {
-    what: 'Our client, 64 callers / etcd',
-    own: 'client',
-    others: ['etcdClient'],
-    atLeast: 8,
-    aim: 15,
-  },
-  {
-    what: 'Our client, one caller / etcd',
-    own: 'clientSingle',
-    others: ['etcdSingle'],
-    atLeast: 0.9,
-    aim: 1.5,
-  },
 ];
+
+/** The bounds are the pauses of `BASELINE_COMMIT`, in seconds. */
+const PAUSE_GOALS = [
+  { workload: 'killed', atMost: 0.4 },
+  { workload: 'stopped', atMost: 0.1 },
+  { workload: 'frozen', atMost: 1.1 },
+] as const;
 
 export const rateOf = ({ operations, seconds }: CountingSlot): number =>
   Math.round(operations / seconds);
 
-/** Returns a result for each measured row, in the order of `WORKLOADS`. */
+export const pauseSecondsOf = ({ longestGapMs = NaN }: CountingSlot): number =>
+  longestGapMs / 1_000;
+
+export const isRow = (row: Row, { workload, setup }: Row): boolean =>
+  row.workload === workload && row.setup === setup;
+
+/** Returns the slots of each measured row, in the order of `WORKLOAD_NAMES`. */
+export function rowsOf(all: readonly CountingSlot[]): readonly (Row & { slots: CountingSlot[] })[] {
+  return WORKLOAD_NAMES.flatMap((workload) => {
+    const ofWorkload = all.filter((slot) => slot.workload === workload);
+    const bySetup = Map.groupBy(ofWorkload, ({ setup }) => setup);
+    return [...bySetup].map(([setup, slots]) => ({ workload, setup, slots }));
+  });
+}
+
+/** Returns a result for each measured row, except those of failovers. */
 export function resultsOf(all: readonly CountingSlot[]): readonly RowResult[] {
-  return Object.keys(WORKLOADS).flatMap((name) => {
-    const ofWorkload = all.filter((slot) => slot.workload === name);
-    const firsts = new Map(ofWorkload.map((slot) => [slot.system, slot]));
-    return [...firsts.values()].map(({ part, system, workload }) => {
-      const slots = ofWorkload.filter((slot) => slot.system === system);
+  return rowsOf(all)
+    .filter(({ workload }) => WORKLOADS[workload].part !== 'failover')
+    .map(({ slots, ...row }) => {
       const rates = slots.map(rateOf);
       return {
-        part,
-        system,
-        workload,
+        ...row,
         opsPerSecond: Math.round(median(rates)),
         opsPerSecondLowest: Math.min(...rates),
         opsPerSecondHighest: Math.max(...rates),
@@ -116,34 +167,93 @@ export function resultsOf(all: readonly CountingSlot[]): readonly RowResult[] {
         p99Us: median(slots.map(({ p99Us }) => p99Us)),
       };
     });
-  });
 }
 
 /**
- * Returns the form of the other workload against which ours does worst, and the median of the
- * throughput ratios in each round. Returns undefined if the pairing was not measured.
+ * Returns the other row against which `system` does worst, and the median of the throughput ratios
+ * in each round. Returns undefined if the pairing was not measured.
  */
 export function compare(
-  { own, others }: Pairing,
+  { workload, others, on = workload }: Pairing,
   slots: readonly CountingSlot[],
-): { readonly other: Workload; readonly ratio: number } | undefined {
-  const of = (workload: Workload) => slots.filter((slot) => slot.workload === workload);
-  if (of(own).length === 0) return undefined;
+  system: SystemId = 'own',
+): { readonly other: Row; readonly ratio: number } | undefined {
+  const of = (row: Row) => slots.filter((slot) => isRow(slot, row));
+  const ours = of({ workload, setup: system });
+  if (ours.length === 0) return undefined;
   return others
-    .map((other) => ({ other, ratio: ratioOf(of(own), of(other), rateOf) }))
+    .map((setup): Row => ({ workload: on, setup: setup === 'self' ? system : setup }))
+    .filter((other) => of(other).length > 0)
+    .map((other) => ({ other, ratio: ratioOf(ours, of(other), rateOf) }))
     .toSorted((a, b) => a.ratio - b.ratio)[0];
 }
 
-/** Returns the goals of the parts that were measured. */
-export function goalsOf({ slots }: Measurements): readonly Goal[] {
-  const goals: Goal[] = SPEED_GOALS.flatMap(({ own, others, ...bounds }) => {
-    const measured = compare({ own, others }, slots)?.ratio;
-    return measured === undefined ? [] : [{ ...bounds, measured }];
-  });
+/** Returns the goals whose workloads were measured. */
+export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
   const inexact = slots.filter(({ discrepancy }) => discrepancy !== 0);
   return [
-    ...goals,
+    ...SPEED_GOALS.flatMap((goal) => speedGoal(goal, slots)),
+    ...loggedGoal(slots),
+    ...memoryGoal(memory),
+    ...PAUSE_GOALS.flatMap((goal) => pauseGoal(goal, slots)),
     { what: 'Failed calls', atMost: 0, measured: failuresOf(slots) },
     { what: 'Slots whose counters differ from the calls', atMost: 0, measured: inexact.length },
   ];
+}
+
+function speedGoal(goal: SpeedGoal, slots: readonly CountingSlot[]): readonly Goal[] {
+  const { what, atLeast, aim, isKept } = goal;
+  const measured = compare(goal, slots)?.ratio;
+  if (measured === undefined) return [];
+  const own = { what, atLeast, measured, ...(aim !== undefined && { aim }) };
+  const baseline = compare(goal, slots, 'baseline')?.ratio;
+  if (baseline === undefined) return [own];
+  if (isKept !== true) return [{ ...own, baseline }];
+  return [{ ...own, baseline, baselineBound: baseline * (1 - SPEED_TOLERANCE) }];
+}
+
+function loggedGoal(slots: readonly CountingSlot[]): readonly Goal[] {
+  const [measured, baseline] = ownAndBaseline('rejected', slots, (some) =>
+    some.reduce((sum, { logged = NaN }) => sum + logged, 0),
+  );
+  if (measured === undefined) return [];
+  const what = 'Rejected INCREX calls in the log';
+  return [{ what, atMost: 0, measured, ...(baseline !== undefined && { baseline }) }];
+}
+
+function memoryGoal(memory: readonly PeakMemory[]): readonly Goal[] {
+  const peaksOf = (system: SystemId): readonly number[] =>
+    memory
+      .filter((peak) => peak.system === system && peak.part !== 'scripts')
+      .map(({ resident }) => resident);
+  if (peaksOf('baseline').length === 0) return [];
+  const measured = Math.max(...peaksOf('own')) / Math.max(...peaksOf('baseline'));
+  const what = 'Peak resident memory without scripts / baseline';
+  return [{ what, atMost: 0.85, aim: 0.7, measured, baseline: 1 }];
+}
+
+function pauseGoal(
+  { workload, atMost }: (typeof PAUSE_GOALS)[number],
+  slots: readonly CountingSlot[],
+): readonly Goal[] {
+  const [measured, baseline] = ownAndBaseline(workload, slots, (some) =>
+    median(some.map(pauseSecondsOf)),
+  );
+  if (measured === undefined) return [];
+  const own = { what: `Longest pause when the leader is ${workload}, seconds`, atMost, measured };
+  if (baseline === undefined) return [own];
+  const baselineBound = baseline * (1 + PAUSE_TOLERANCE.share) + PAUSE_TOLERANCE.seconds;
+  return [{ ...own, baseline, baselineBound }];
+}
+
+/** Returns a figure of our slots and of the baseline's, or undefined where there are none. */
+function ownAndBaseline(
+  workload: Workload,
+  slots: readonly CountingSlot[],
+  figure: (slots: readonly CountingSlot[]) => number,
+): readonly (number | undefined)[] {
+  return (['own', 'baseline'] as const).map((setup) => {
+    const some = slots.filter((slot) => isRow(slot, { workload, setup }));
+    return some.length === 0 ? undefined : figure(some);
+  });
 }

@@ -1,8 +1,23 @@
 import type { BarChart } from '../report/chart.ts';
+import { median } from '../report/median.ts';
 import { table } from '../report/table.ts';
 import { verdictTable } from '../report/verdict.ts';
-import { compare, goalsOf, resultsOf, type Pairing, type RowResult } from './figures.ts';
 import {
+  compare,
+  goalsOf,
+  isRow,
+  PAUSE_TOLERANCE,
+  pauseSecondsOf,
+  rateOf,
+  resultsOf,
+  rowsOf,
+  SPEED_TOLERANCE,
+  type Pairing,
+  type RowResult,
+} from './figures.ts';
+import {
+  SETUP_NAMES,
+  SYNCED,
   SYSTEM_NAMES,
   WORKLOADS,
   type CountingSlot,
@@ -10,117 +25,229 @@ import {
   type Part,
   type PeakMemory,
   type Row,
-  type SystemId,
+  type Setup,
+  type Workload,
 } from './workloads.ts';
 
 /** Every comparison with another system. Those that we lose get a table of their own. */
 const PAIRINGS: readonly Pairing[] = [
-  { own: 'leader', others: ['pipelined', 'apart'] },
-  { own: 'spread', others: ['pipelined', 'apart'] },
-  { own: 'leader', others: ['unreplicated'] },
-  { own: 'leader', others: ['asynchronous'] },
-  { own: 'many', others: ['manyPipelined', 'manyApart'] },
-  { own: 'single', others: ['singleApart'] },
-  { own: 'single', others: ['singleAsynchronous'] },
-  { own: 'script', others: ['scriptPipelined', 'scriptApart'] },
-  { own: 'scriptSpread', others: ['scriptPipelined', 'scriptApart'] },
-  { own: 'throttle', others: ['scriptPipelined', 'scriptApart'] },
-  { own: 'stock', others: ['etcdConnections'] },
-  { own: 'client', others: ['etcdClient'] },
-  { own: 'clientSingle', others: ['etcdSingle'] },
+  { workload: 'transaction', others: SYNCED },
+  { workload: 'incr', others: SYNCED },
+  { workload: 'incr', others: ['asynchronous'] },
+  { workload: 'pipeline', others: SYNCED },
+  { workload: 'get', others: ['valkey'] },
+  { workload: 'spread', others: SYNCED, on: 'incr' },
+  { workload: 'many', others: SYNCED },
+  { workload: 'single', others: SYNCED },
+  { workload: 'single', others: ['asynchronous'] },
+  { workload: 'script', others: SYNCED },
+  { workload: 'hot-script', others: SYNCED, on: 'script' },
+  { workload: 'throttle', others: SYNCED, on: 'script' },
+  { workload: 'client', others: ['etcd'] },
+  { workload: 'stock', others: ['etcd'] },
 ];
 
-const LOADS_OF_PART: Readonly<Record<Part, string>> = {
-  resp: 'all INCR loads',
-  scripts: 'all rate limits, with 100,000 keys each',
-  grpc: 'all gRPC loads',
+/** Workloads that the plot shows in the panel of the workload that they are compared with. */
+const PANEL_OF: Readonly<Partial<Record<Workload, Workload>>> = {
+  rejected: 'incr',
+  spread: 'incr',
+  'hot-script': 'script',
+  throttle: 'script',
 };
 
-const COLOURS: Readonly<Record<SystemId, string>> = {
+const LOADS_OF_PART: Readonly<Record<Part, string>> = {
+  resp: 'Redis loads without scripts',
+  scripts: 'scripts and CL.THROTTLE',
+  grpc: 'gRPC loads',
+  failover: 'failovers',
+};
+
+const COLOURS: Readonly<Record<Setup, string>> = {
   own: '#0072b2',
+  baseline: '#a6cee3',
   valkey: '#e69f00',
+  pipelined: '#e69f00',
+  apart: '#e69f00',
+  asynchronous: '#d55e00',
   etcd: '#009e73',
 };
 
-export const labelOf = ({ system, workload }: Row): string =>
-  `${SYSTEM_NAMES[system]}, ${WORKLOADS[workload]}`;
+const TOLERANCES = [
+  'A goal "holds by the baseline" if its must is only an earlier figure that is to be kept, and this',
+  `run is near the baseline: at most ${SPEED_TOLERANCE * 100} % below its throughput ratio, or at most`,
+  `${PAUSE_TOLERANCE.share * 100} % plus ${PAUSE_TOLERANCE.seconds} s above its pause.`,
+].join('\n');
+
+/** Returns the line that is printed after a slot. */
+export function progressOf(slot: CountingSlot): string {
+  const { part, title } = WORKLOADS[slot.workload];
+  const logged = slot.logged === undefined ? '' : `, ${slot.logged} in the log`;
+  const speed = `${rateOf(slot)}/s, p99 ${milliseconds(slot.p99Us)} ms${logged}`;
+  const figure = part === 'failover' ? `${pauseSecondsOf(slot)} s` : speed;
+  return `${title}: ${SETUP_NAMES[slot.setup]}: ${figure}`;
+}
 
 /** Returns the tables of a run, in the form that docs/reference/performance.md shows. */
 export function markdownOf(measurements: Measurements): string {
   const { slots, memory } = measurements;
+  const goals = goalsOf(measurements);
   return [
-    verdictTable(goalsOf(measurements)),
-    '### Where we lose',
-    'Each comparison with a lower throughput or a higher latency, as ours / theirs:',
-    lossTable(slots),
-    'Peak resident memory of the largest server, with almost no data unless stated:',
-    memoryTable(memory),
-    '### All workloads',
-    resultTable(resultsOf(slots)),
+    verdictTable(goals),
+    ...(goals.some(({ baselineBound }) => baselineBound !== undefined) ? [TOLERANCES] : []),
+    ...section(
+      'Where we lose',
+      'Each comparison with a lower throughput or a higher latency, as ours / theirs:',
+      lossRows(slots),
+    ),
+    ...section(
+      'Memory',
+      'The peak of the largest server. Anonymous memory is sampled, and excludes mapped files such as the executable.',
+      memoryRows(memory),
+    ),
+    ...section(
+      'Pauses',
+      'The longest time without a reply, for one Redis connection that sends INCR to a follower:',
+      pauseRows(slots),
+    ),
+    ...section(
+      'Latency under a light load',
+      'An open loop: each latency counts from the time at which the request was due.',
+      pacedRows(slots),
+    ),
+    ...section(
+      'All workloads',
+      'Unless stated, 64 connections call the leader, on one key. A pipeline counts as 16 operations with one latency.',
+      resultRows(slots),
+    ),
   ].join('\n\n');
 }
 
-function lossTable(slots: readonly CountingSlot[]): string {
+/** The header and the rows of a table. */
+type Rows = Parameters<typeof table>[0];
+
+/** Returns the paragraphs of a section, or none if its table has only a header. */
+function section(title: string, introduction: string, rows: Rows): readonly string[] {
+  return rows.length > 1 ? [`### ${title}`, introduction, table(rows)] : [];
+}
+
+function lossRows(slots: readonly CountingSlot[]): Rows {
   const results = resultsOf(slots);
   const rows = PAIRINGS.flatMap((pairing) => {
     const compared = compare(pairing, slots);
-    const ours = results.find(({ workload }) => workload === pairing.own);
-    const theirs = results.find(({ workload }) => workload === compared?.other);
-    if (compared === undefined || ours === undefined || theirs === undefined) return [];
+    if (compared === undefined) return [];
+    const ours = results.find((row) => isRow(row, { workload: pairing.workload, setup: 'own' }));
+    const theirs = results.find((row) => isRow(row, compared.other));
+    if (ours === undefined || theirs === undefined) return [];
     const isSlower = ours.p50Us > theirs.p50Us || ours.p99Us > theirs.p99Us;
     if (compared.ratio >= 1 && !isSlower) return [];
     const p50 = `${milliseconds(ours.p50Us)} / ${milliseconds(theirs.p50Us)}`;
     const p99 = `${milliseconds(ours.p99Us)} / ${milliseconds(theirs.p99Us)}`;
-    return [[WORKLOADS[ours.workload], labelOf(theirs), compared.ratio.toFixed(2), p50, p99]];
+    const other = nameBeside(ours.workload, theirs);
+    return [[WORKLOADS[ours.workload].title, other, compared.ratio.toFixed(2), p50, p99]];
   });
-  return table([['Atomicraft', 'compared with', 'throughput', 'p50 ms', 'p99 ms'], ...rows]);
+  return [['workload', 'compared with', 'throughput', 'p50 ms', 'p99 ms'], ...rows];
 }
 
-function memoryTable(memory: readonly PeakMemory[]): string {
-  const rows = memory.map(({ part, system, mebibytes }) => [
-    SYSTEM_NAMES[system],
+/** Names a row's system, and also its workload if that is not `workload`. */
+function nameBeside(workload: Workload, row: Row): string {
+  const name = SETUP_NAMES[row.setup];
+  return row.workload === workload ? name : `${name}: ${WORKLOADS[row.workload].title}`;
+}
+
+function memoryRows(memory: readonly PeakMemory[]): Rows {
+  const rows = memory.map(({ part, system, resident, anonymous }) => [
     LOADS_OF_PART[part],
-    mebibytes,
+    SYSTEM_NAMES[system],
+    resident,
+    anonymous,
   ]);
-  return table([['system', 'after', 'MiB'], ...rows]);
+  return [['during', 'system', 'resident MiB', 'anonymous MiB'], ...rows];
 }
 
-function resultTable(results: readonly RowResult[]): string {
-  const rows = results.map((result) => [
-    labelOf(result),
+function pausesOf(all: readonly CountingSlot[]): readonly (Row & { seconds: number[] })[] {
+  return rowsOf(all)
+    .filter(({ workload }) => WORKLOADS[workload].part === 'failover')
+    .map(({ slots, ...row }) => ({ ...row, seconds: slots.map(pauseSecondsOf) }));
+}
+
+function pauseRows(slots: readonly CountingSlot[]): Rows {
+  const rows = pausesOf(slots).map(({ workload, setup, seconds }) => [
+    WORKLOADS[workload].title,
+    SETUP_NAMES[setup],
+    ...[median(seconds), Math.min(...seconds), Math.max(...seconds)].map((one) => one.toFixed(2)),
+  ]);
+  return [['event', 'system', 'median s', 'lowest', 'highest'], ...rows];
+}
+
+function pacedRows(slots: readonly CountingSlot[]): Rows {
+  const rows = resultsOf(slots)
+    .filter(({ workload }) => workload === 'paced')
+    .map(({ workload, setup, p50Us, p99Us }) => [
+      WORKLOADS[workload].title,
+      SETUP_NAMES[setup],
+      milliseconds(p50Us),
+      milliseconds(p99Us),
+    ]);
+  return [['workload', 'system', 'p50 ms', 'p99 ms'], ...rows];
+}
+
+function closedLoopsOf(slots: readonly CountingSlot[]): readonly RowResult[] {
+  return resultsOf(slots).filter(({ workload }) => workload !== 'paced');
+}
+
+function resultRows(slots: readonly CountingSlot[]): Rows {
+  const rows = closedLoopsOf(slots).map((result, at, results) => [
+    results[at - 1]?.workload === result.workload ? '' : WORKLOADS[result.workload].title,
+    SETUP_NAMES[result.setup],
     result.opsPerSecond,
     result.opsPerSecondLowest,
     result.opsPerSecondHighest,
     milliseconds(result.p50Us),
     milliseconds(result.p99Us),
   ]);
-  return table([['workload', 'ops/s', 'lowest', 'highest', 'p50 ms', 'p99 ms'], ...rows]);
+  return [['workload', 'system', 'ops/s', 'lowest', 'highest', 'p50 ms', 'p99 ms'], ...rows];
 }
 
-/** Returns a bar chart with a panel for the throughput over each protocol, and one for memory. */
+/** Returns a bar chart with a panel for each comparison of throughput, for memory and for pauses. */
 export function chartOf({ slots, memory }: Measurements): BarChart {
-  const throughput = (part: Part) =>
-    resultsOf(slots)
-      .filter((result) => result.part === part)
-      .map((result) => ({
-        name: labelOf(result),
-        value: result.opsPerSecond,
-        text: `${result.opsPerSecond.toLocaleString('en-US')} (p99 ${milliseconds(result.p99Us)} ms)`,
-        colour: COLOURS[result.system],
-      }));
-  const peaks = memory.map(({ part, system, mebibytes }) => ({
-    name: `${SYSTEM_NAMES[system]}, ${LOADS_OF_PART[part]}`,
-    value: mebibytes,
-    text: `${mebibytes} MiB`,
+  const byPanel = Map.groupBy(
+    closedLoopsOf(slots),
+    ({ workload }) => PANEL_OF[workload] ?? workload,
+  );
+  const throughputs = [...byPanel].map(([workload, results]) => ({
+    title: `${WORKLOADS[workload].title}: operations a second`,
+    bars: withoutSlowerSynced(results).map((result) => ({
+      name: isSynced(result) ? 'Synced Valkey' : nameBeside(workload, result),
+      value: result.opsPerSecond,
+      text: `${result.opsPerSecond.toLocaleString('en-US')} (p99 ${milliseconds(result.p99Us)} ms)`,
+      colour: COLOURS[result.setup],
+    })),
+  }));
+  const peaks = memory.map(({ part, system, resident, anonymous }) => ({
+    name: `${SYSTEM_NAMES[system]}: ${LOADS_OF_PART[part]}`,
+    value: resident,
+    text: `${resident} (${anonymous} anonymous)`,
     colour: COLOURS[system],
   }));
+  const pauses = pausesOf(slots).map(({ workload, setup, seconds }) => ({
+    name: `${SETUP_NAMES[setup]}: leader ${workload}`,
+    value: median(seconds),
+    text: `${median(seconds).toFixed(2)} s`,
+    colour: COLOURS[setup],
+  }));
   const panels = [
-    { title: 'Redis protocol: INCR of one key per second', bars: throughput('resp') },
-    { title: 'Redis protocol: rate limit calls per second', bars: throughput('scripts') },
-    { title: 'gRPC: writes per second', bars: throughput('grpc') },
-    { title: 'Peak resident memory of a server (less is better)', bars: peaks },
+    ...throughputs,
+    { title: 'Peak resident MiB of a server (less is better)', bars: peaks },
+    { title: 'Longest pause at a Redis client (less is better)', bars: pauses },
   ];
   return { panels: panels.filter(({ bars }) => bars.length > 0) };
+}
+
+const isSynced = ({ setup }: Row): boolean => SYNCED.some((one) => one === setup);
+
+function withoutSlowerSynced(results: readonly RowResult[]): readonly RowResult[] {
+  const [fastest] = results.filter(isSynced).toSorted((a, b) => b.opsPerSecond - a.opsPerSecond);
+  return results.filter((result) => !isSynced(result) || result === fastest);
 }
 
 function milliseconds(microseconds: number): string {

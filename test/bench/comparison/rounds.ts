@@ -2,37 +2,75 @@ import { run } from '../../../scripts/local-kubernetes/command.ts';
 import type { ModeOptions, Outcome } from '../modes/mode.ts';
 import { orderIn } from '../modes/turns.ts';
 import { holds, type Goal } from '../report/verdict.ts';
-import { memoryOf } from '../systems/process-usage.ts';
+import { MemoryWatch } from '../systems/process-usage.ts';
 import type { SlotLength } from '../systems/slot.ts';
-import { goalsOf, rateOf, resultsOf } from './figures.ts';
-import { startPart, type Contender } from './parts.ts';
-import { chartOf, labelOf, markdownOf } from './report.ts';
-import type { CountingSlot, Measurements, Part, PeakMemory } from './workloads.ts';
+import { buildPeers } from '../systems/targets.ts';
+import { buildBaseline, type Baseline } from './baseline.ts';
+import type { Contender, Context } from './contender.ts';
+import { groupLosingLeader } from './failover-loads.ts';
+import { goalsOf, resultsOf } from './figures.ts';
+import { etcd, groupOverGrpc } from './grpc-loads.ts';
+import { chartOf, markdownOf, progressOf } from './report.ts';
+import { groupOverResp, valkey } from './resp-loads.ts';
+import {
+  PARTS,
+  WORKLOADS,
+  type CountingSlot,
+  type Measurements,
+  type Part,
+  type Workload,
+} from './workloads.ts';
 
 /** Shorter than in the other modes, because there are many workloads. */
-export const COMPARISON_SLOT: SlotLength = { warmUpMs: 500, durationMs: 2_000 };
+export const COMPARISON_SLOT: SlotLength = { warmUpMs: 250, durationMs: 1_250 };
 /**
- * Length of each system's initial warm-up, as a multiple of a slot's warm-up. On two busy cores, V8
- * needs more than ten seconds to optimize the code that runs once per batch.
+ * Length of the initial warm-up of our servers, in all and for one load, as a multiple of a slot's
+ * warm-up. On two busy cores, V8 needs about ten seconds to optimize the code that runs once per batch.
  */
-const COLD_WARM_UPS = 40;
+const COLD_WARM_UPS = 60;
+const COLD_WARM_UPS_PER_LOAD_MAX = 32;
+
+type Start = (context: Context, baseline?: Baseline) => Promise<Contender>;
+
+/** How a part starts our group and the other system. */
+const STARTS: Readonly<Record<Part, { group: Start; other?: Start; skipsBaseline?: true }>> = {
+  resp: { group: groupOverResp, other: valkey },
+  scripts: { group: groupOverResp, other: valkey, skipsBaseline: true },
+  grpc: { group: groupOverGrpc, other: etcd },
+  failover: { group: groupLosingLeader },
+};
+
+type ComparisonOptions = ModeOptions & {
+  readonly workloads: readonly Workload[];
+  /** An earlier commit that runs in the same rounds. */
+  readonly baselineCommit: string | undefined;
+};
+
+type PartOptions = Omit<Context, 'running'> & {
+  readonly workloads: readonly Workload[];
+  readonly baseline: Baseline | undefined;
+};
 
 /**
- * Compares our servers with Valkey and etcd, one part after the other. Each
- * missed goal counts as a failure, including those that every call succeeds and is counted once.
+ * Compares our servers with Valkey, etcd and the baseline, one part after the other. Each missed
+ * goal counts as a failure, including those that every call succeeds and is counted once.
  */
 export async function measureComparison(
-  options: ModeOptions & { readonly parts: readonly Part[] },
+  options: ComparisonOptions,
 ): Promise<Outcome<{ goals: readonly Goal[] }>> {
-  const heading = await headingOf(options);
-  const slots: CountingSlot[] = [];
-  const memory: PeakMemory[] = [];
-  for (const part of options.parts) {
-    const measured = await measurePart(part, options);
-    slots.push(...measured.slots);
-    memory.push(...measured.memory);
+  const { baselineCommit, print } = options;
+  const peersProgram = await buildPeers(print);
+  const baseline =
+    baselineCommit === undefined ? undefined : await buildBaseline(baselineCommit, print);
+  const heading = await headingOf(options, baseline);
+  const parts: Measurements[] = [];
+  for (const part of PARTS) {
+    const workloads = options.workloads.filter((one) => WORKLOADS[one].part === part);
+    if (workloads.length === 0) continue;
+    parts.push(await measurePart(part, { ...options, workloads, peersProgram, baseline }));
   }
-  const measurements = { slots, memory };
+  const slots = parts.flatMap((part) => part.slots);
+  const measurements = { slots, memory: parts.flatMap((part) => part.memory) };
   const goals = goalsOf(measurements);
   const data = { goals, results: resultsOf(slots), ...measurements };
   return {
@@ -43,57 +81,79 @@ export async function measureComparison(
   };
 }
 
-async function headingOf({ rounds, length }: ModeOptions): Promise<string> {
+async function headingOf({ rounds, length }: ModeOptions, baseline?: Baseline): Promise<string> {
   const commit = await run('git', ['describe', '--always', '--dirty']).catch(() => 'unknown');
-  return `Commit ${commit.trim()}; rounds: ${rounds}; slots of ${length.durationMs / 1_000} s.`;
+  const earlier = baseline === undefined ? '' : `; baseline: commit ${baseline.commit}`;
+  return `Commit ${commit.trim()}${earlier}; rounds: ${rounds}; slots of ${length.durationMs / 1_000} s.`;
 }
 
-async function measurePart(part: Part, options: ModeOptions): Promise<Measurements> {
+async function measurePart(part: Part, options: PartOptions): Promise<Measurements> {
   await using running = new AsyncDisposableStack();
-  const contenders = await startPart(part, running, options);
+  const contenders = await startPart(part, { ...options, running });
+  await Promise.all(contenders.map(({ servers }) => servers.healthy()));
+  // Restarts would undo a warm-up and reset the peak of the memory.
+  if (part === 'failover') return { slots: await runRounds(contenders, options), memory: [] };
+  const watches = [];
   options.print(`${part}: warming up`);
-  for (const contender of contenders) await warmUp(contender, options);
-  const slots = await runRounds(part, contenders, options);
-  const memory: PeakMemory[] = [];
   for (const contender of contenders) {
-    const peaks = (await pidsOf([contender])).map((pid) => memoryOf(pid).residentPeak);
-    memory.push({ part, system: contender.system, mebibytes: Math.max(...peaks) });
+    const watch = running.use(new MemoryWatch(await pidsOf([contender])));
+    watches.push({ system: contender.system, watch });
+    await warmUp(contender, options);
   }
-  return { slots, memory };
+  const slots = await runRounds(contenders, options);
+  return { slots, memory: watches.map(({ system, watch }) => ({ part, system, ...watch.peak() })) };
+}
+
+/** Starts the systems of a part, each with its loads of the selected workloads. */
+async function startPart(
+  part: Part,
+  context: PartOptions & Context,
+): Promise<readonly Contender[]> {
+  const { baseline, workloads } = context;
+  const { group, other, skipsBaseline } = STARTS[part];
+  const contenders = [await group(context)];
+  if (baseline !== undefined && skipsBaseline !== true)
+    contenders.push(await group(context, baseline));
+  if (other !== undefined) contenders.push(await other(context));
+  return contenders.map((contender) => ({
+    ...contender,
+    loads: contender.loads.filter(({ workload }) => workloads.includes(workload)),
+  }));
 }
 
 /** Without this, the first round would measure JIT compilation. */
-async function warmUp({ servers, loads }: Contender, { length, stop }: ModeOptions): Promise<void> {
-  await servers.healthy();
-  const durationMs = Math.round((COLD_WARM_UPS * length.warmUpMs) / loads.size);
+async function warmUp({ system, servers, loads }: Contender, options: ModeOptions): Promise<void> {
+  if (system !== 'own' && system !== 'baseline') return;
+  const warmUps = Math.min(COLD_WARM_UPS / loads.length, COLD_WARM_UPS_PER_LOAD_MAX);
+  const durationMs = Math.round(warmUps * options.length.warmUpMs);
   if (durationMs === 0) return;
-  for (const load of loads.values()) {
-    stop.throwIfAborted();
-    await load(durationMs);
+  for (const load of loads) {
+    options.stop.throwIfAborted();
+    await load.run(durationMs);
   }
   await servers.healthy();
 }
 
 async function runRounds(
-  part: Part,
   contenders: readonly Contender[],
-  { rounds, length: { warmUpMs, durationMs }, stop, print }: ModeOptions,
+  { workloads, rounds, length: { warmUpMs, durationMs }, stop, print }: PartOptions,
 ): Promise<readonly CountingSlot[]> {
-  const turns = contenders.flatMap((contender) =>
-    [...contender.loads].map(([workload, load]) => ({ contender, workload, load })),
-  );
+  // The slots of a workload are neighbours, so that the machine changes little between them.
+  const turns = contenders
+    .flatMap((contender) => contender.loads.map((load) => ({ contender, ...load })))
+    .toSorted((a, b) => workloads.indexOf(a.workload) - workloads.indexOf(b.workload));
   const slots: CountingSlot[] = [];
   for (let round = 1; round <= rounds; round++) {
-    for (const { contender, workload, load } of orderIn(round, turns)) {
+    for (const turn of orderIn(round, turns)) {
       stop.throwIfAborted();
-      const idle = await pidsOf(contenders.filter((one) => one !== contender));
+      const idle = await pidsOf(contenders.filter((one) => one !== turn.contender));
       const outcome = await whileFrozen(idle, async () => {
-        if (warmUpMs > 0) await load(warmUpMs);
-        return load(durationMs);
+        if (warmUpMs > 0) await (turn.warmUp ?? turn.run)(warmUpMs);
+        return turn.run(durationMs);
       });
-      const slot = { part, system: contender.system, workload, ...outcome };
+      const slot = { workload: turn.workload, setup: turn.setup, ...outcome };
       slots.push(slot);
-      print(`round ${round} of ${rounds}: ${labelOf(slot)}: ${rateOf(slot)}/s`);
+      print(`round ${round} of ${rounds}: ${progressOf(slot)}`);
       // A lagging replica would otherwise catch up during the next slot.
       await Promise.all(contenders.map(({ servers }) => servers.healthy()));
     }

@@ -1,54 +1,99 @@
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 
-/** The parts of the comparison. Each runs two systems, and no ratio spans two parts. */
-export const PARTS = ['resp', 'scripts', 'grpc'] as const;
+/** The parts of the comparison. Each starts its own servers, and no ratio spans two parts. */
+export const PARTS = ['resp', 'scripts', 'grpc', 'failover'] as const;
 export type Part = (typeof PARTS)[number];
 
+/** The programs that are compared. `baseline` is an earlier commit of ours. */
 export const SYSTEM_NAMES = {
   own: 'Atomicraft',
+  baseline: 'Baseline',
   valkey: 'Valkey',
   etcd: 'etcd',
 };
 export type SystemId = keyof typeof SYSTEM_NAMES;
 
-/** Descriptions of the workloads, for the tables and the plot. */
-export const WORKLOADS = {
-  leader: '64 connections at the leader',
-  spread: '64 connections over all members',
-  pipelined: '64 connections, WAITAOF pipelined',
-  apart: '64 connections, WAITAOF apart',
-  unreplicated: '64 connections, no WAITAOF',
-  asynchronous: '64 connections, asynchronous',
-  many: '1,000 connections at the leader',
-  manyPipelined: '1,000 connections, WAITAOF pipelined',
-  manyApart: '1,000 connections, WAITAOF apart',
-  single: '1 connection at the leader',
-  singleApart: '1 connection, WAITAOF apart',
-  singleAsynchronous: '1 connection, asynchronous',
-  script: 'script, 100,000 keys, at the leader',
-  scriptSpread: 'script, 100,000 keys, over all members',
-  scriptHot: 'script, one key, over all members',
-  throttle: 'CL.THROTTLE, 100,000 keys, at the leader',
-  scriptPipelined: 'script, 100,000 keys, WAITAOF pipelined',
-  scriptApart: 'script, 100,000 keys, WAITAOF apart',
-  stock: 'stock Go client, Add, 64 connections',
-  etcdConnections: 'CAS, 64 connections',
-  client: 'our client, CAS, 64 callers',
-  clientShared: 'our client, add to one key, 64 callers',
-  etcdClient: 'one client, CAS, 64 callers',
-  clientSingle: 'our client, CAS, 1 caller',
-  etcdSingle: 'one client, CAS, 1 caller',
+/** The systems, and the ways in which Valkey runs a write. */
+export const SETUP_NAMES = {
+  ...SYSTEM_NAMES,
+  pipelined: 'Synced Valkey, WAITAOF pipelined',
+  apart: 'Synced Valkey, WAITAOF apart',
+  asynchronous: 'Asynchronous Valkey',
 };
-export type Workload = keyof typeof WORKLOADS;
+export type Setup = keyof typeof SETUP_NAMES;
+
+/** The two forms of synced Valkey. The faster one counts. */
+export const SYNCED = ['pipelined', 'apart'] as const;
+
+/** The names that `--only` takes, in the order of the tables. */
+export const WORKLOAD_NAMES = [
+  'transaction',
+  'incr',
+  'rejected',
+  'pipeline',
+  'get',
+  'spread',
+  'many',
+  'single',
+  'paced',
+  'script',
+  'hot-script',
+  'throttle',
+  'client',
+  'stock',
+  'killed',
+  'stopped',
+  'frozen',
+] as const;
+export type Workload = (typeof WORKLOAD_NAMES)[number];
+
+/** Unless a title says otherwise, 64 connections call the leader. */
+export const WORKLOADS: Readonly<Record<Workload, { part: Part; title: string }>> = {
+  transaction: { part: 'resp', title: 'MULTI, INCR, PEXPIRE NX, EXEC on 100,000 keys' },
+  incr: { part: 'resp', title: 'INCR' },
+  rejected: { part: 'resp', title: 'Rejected INCREX' },
+  pipeline: { part: 'resp', title: 'INCR in pipelines of 16' },
+  get: { part: 'resp', title: 'GET' },
+  spread: { part: 'resp', title: 'INCR spread over all members' },
+  many: { part: 'resp', title: 'INCR over 1,000 connections' },
+  single: { part: 'resp', title: 'INCR over one connection' },
+  paced: { part: 'resp', title: 'INCR at 200 requests a second' },
+  script: { part: 'scripts', title: 'Fixed-window script on 100,000 keys' },
+  'hot-script': { part: 'scripts', title: 'The script on one key, over all members' },
+  throttle: { part: 'scripts', title: 'CL.THROTTLE on 100,000 keys' },
+  client: { part: 'grpc', title: "CAS by 64 callers of the system's own client" },
+  stock: { part: 'grpc', title: 'Stock Go gRPC client (Add; CAS for etcd)' },
+  killed: { part: 'failover', title: 'The leader is killed (SIGKILL)' },
+  stopped: { part: 'failover', title: 'The leader is stopped (SIGTERM)' },
+  frozen: { part: 'failover', title: 'The leader is frozen (SIGSTOP)' },
+};
+
+/** Returns the named workloads and those of the named parts. */
+export function workloadsOf(names: readonly (Part | Workload)[]): readonly Workload[] {
+  return WORKLOAD_NAMES.filter((one) => names.includes(one) || names.includes(WORKLOADS[one].part));
+}
 
 /** Identifies a row of the results. */
-export type Row = { readonly part: Part; readonly system: SystemId; readonly workload: Workload };
+export type Row = { readonly workload: Workload; readonly setup: Setup };
+
+export type SlotOutcome = CountingOutcome & {
+  /** The longest time without a reply. Only the failover workloads use it. */
+  readonly longestGapMs?: number;
+  /** The operations that went through the log meanwhile. Only `rejected` has it. */
+  readonly logged?: number;
+};
 
 /** One timed measurement of a row. */
-export type CountingSlot = Row & CountingOutcome;
+export type CountingSlot = Row & SlotOutcome;
 
-/** The peak resident memory of a system's largest server, over all loads of a part. */
-export type PeakMemory = Pick<Row, 'part' | 'system'> & { readonly mebibytes: number };
+/** The highest memory use of any server of a system, in MiB, over all loads of a part. */
+export type PeakMemory = {
+  readonly part: Part;
+  readonly system: SystemId;
+  readonly resident: number;
+  /** Sampled, so it can miss a short peak. */
+  readonly anonymous: number;
+};
 
 export type Measurements = {
   readonly slots: readonly CountingSlot[];

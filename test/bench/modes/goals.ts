@@ -1,5 +1,6 @@
+import { BASELINE_COMMIT } from '../comparison/figures.ts';
 import { COMPARISON_SLOT, measureComparison } from '../comparison/rounds.ts';
-import { PARTS } from '../comparison/workloads.ts';
+import { WORKLOAD_NAMES } from '../comparison/workloads.ts';
 import { median } from '../report/median.ts';
 import { isSame, ratioOf, resultOf, slotsOf } from '../report/results.ts';
 import type { Spread } from '../report/spread.ts';
@@ -67,7 +68,12 @@ async function attempt(
 }
 
 async function comparison(options: ModeOptions): Promise<Part> {
-  const outcome = await measureComparison({ ...options, parts: PARTS, length: COMPARISON_SLOT });
+  const outcome = await measureComparison({
+    ...options,
+    workloads: WORKLOAD_NAMES,
+    baselineCommit: BASELINE_COMMIT,
+    length: COMPARISON_SLOT,
+  });
   // The outcome's failures are its missed goals, which must not be counted twice.
   return { outcomes: [{ ...outcome, failures: 0 }], goals: outcome.data.goals };
 }

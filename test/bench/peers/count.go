@@ -11,13 +11,13 @@ import (
 // A countingReport has the JSON fields of CountingOutcome in systems/closed-loop.ts.
 type countingReport struct {
 	report
-	// The increase of the counters minus the number of successful calls.
+	// The increase of the counters minus what the successful calls have added.
 	Discrepancy int64 `json:"discrepancy"`
 }
 
-// measureCounting measures calls that each add 1, and compares their number with the increase of
+// measureCounting measures calls that each add perCall, and compares their sum with the increase of
 // total, which reads the sum of the counters.
-func measureCounting(p plan, increment func(caller int64) error, total func() (int64, error)) (countingReport, error) {
+func measureCounting(p plan, perCall int64, increment func(caller int64) error, total func() (int64, error)) (countingReport, error) {
 	before, err := total()
 	if err != nil {
 		return countingReport{}, err
@@ -34,7 +34,7 @@ func measureCounting(p plan, increment func(caller int64) error, total func() (i
 		return 0, err
 	})
 	after, err := total()
-	return countingReport{measured, after - before - succeeded.Load()}, err
+	return countingReport{measured, after - before - perCall*succeeded.Load()}, err
 }
 
 // count increments one counter per caller with "add" or "cas". The callers are spread over the
@@ -74,5 +74,5 @@ func count(connect func() (client, error), connections int, p plan) (countingRep
 		}
 		return nil
 	}
-	return measureCounting(p, increment, total)
+	return measureCounting(p, 1, increment, total)
 }

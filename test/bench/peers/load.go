@@ -28,6 +28,8 @@ type plan struct {
 	DurationMs int64  `json:"durationMs"`
 	// Timeout of one attempt in milliseconds; 0 means callTimeout.
 	TryMs int64 `json:"tryMs"`
+	// If positive, the loop is open: the callers take turns to start this many calls a second.
+	PerSecond int `json:"perSecond"`
 }
 
 func (p plan) try() time.Duration {
@@ -77,6 +79,11 @@ func measure(p plan, try attempt) report {
 	var running sync.WaitGroup
 	for key := range callers {
 		one := &callers[key]
+		if p.PerSecond > 0 {
+			interval := time.Second / time.Duration(p.PerSecond)
+			one.due = start.Add(time.Duration(key) * interval)
+			one.period = time.Duration(p.InFlight) * interval
+		}
 		running.Go(func() { one.loop(try, record, int64(key), &ended) })
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
@@ -105,6 +112,21 @@ func measure(p plan, try attempt) report {
 type caller struct {
 	failures   int64
 	longestGap time.Duration
+	// In an open loop, the time of the next call and the time between calls.
+	due    time.Time
+	period time.Duration
+}
+
+// awaitTurn returns the time from which the next call's latency counts. In an open loop that is
+// when the call is due, so a slow server cannot hide a delay by holding back the next call.
+func (one *caller) awaitTurn() time.Time {
+	if one.period == 0 {
+		return time.Now()
+	}
+	due := one.due
+	one.due = due.Add(one.period)
+	time.Sleep(time.Until(due))
+	return due
 }
 
 func (one *caller) loop(try attempt, record func(time.Duration), key int64, ended *atomic.Bool) {
@@ -112,7 +134,7 @@ func (one *caller) loop(try attempt, record func(time.Duration), key int64, ende
 	held := int64(0)
 	lastSuccess := time.Now()
 	for !ended.Load() {
-		start := time.Now()
+		start := one.awaitTurn()
 		next, err := try(key, held)
 		if ended.Load() {
 			break

@@ -23,12 +23,14 @@ var (
 	waitCommand = encodeCommand("WAITAOF", "1", "1", "0")
 )
 
-// A respWorkload consists of requests that each add one unit to one of its keys.
+// A respWorkload consists of requests that each add one unit to one of its keys, or that all
+// change nothing.
 type respWorkload struct {
-	keys    []string
-	request func() []byte
-	unit    int64
-	// Reads one reply, and fails unless the request was applied.
+	keys           []string
+	request        func() []byte
+	unit           int64
+	changesNothing bool
+	// Reads one reply, and fails unless it is the expected one.
 	readReply func(respConnection) error
 }
 
@@ -40,9 +42,11 @@ var plainIncr = respWorkload{
 }
 
 func pipelinedIncr(length int) respWorkload {
-	request, prefixes := bytes.Repeat(incrCommand, length), strings.Repeat(":", length)
+	// A key of its own always holds a whole number of units.
+	key := sharedKey + "-by-" + strconv.Itoa(length)
+	request, prefixes := bytes.Repeat(encodeCommand("INCR", key), length), strings.Repeat(":", length)
 	return respWorkload{
-		keys:      plainIncr.keys,
+		keys:      []string{key},
 		request:   func() []byte { return request },
 		unit:      int64(length),
 		readReply: func(c respConnection) error { return c.readPositive(prefixes) },
@@ -54,10 +58,10 @@ type respPlan struct {
 	plan
 	// How WAITAOF follows each INCR: "none", "pipelined" or "apart" (after the reply to INCR).
 	Wait string `json:"wait"`
-	// If positive, a fixed-window script on this many keys replaces INCR.
-	ScriptKeys int `json:"scriptKeys"`
-	// If positive, CL.THROTTLE on this many keys replaces INCR.
-	ThrottleKeys int `json:"throttleKeys"`
+	// What each call sends; see workloadOf.
+	Request string `json:"request"`
+	// The number of keys of "transaction", "script" and "throttle".
+	Keys int `json:"keys"`
 	// If positive, each call is a pipeline of this many INCR.
 	Pipeline int `json:"pipeline"`
 	// The arguments of AUTH, if the connections log in.
@@ -98,21 +102,39 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			return countingReport{}, err
 		}
 	}
-	workload := plainIncr
-	var err error
-	if p.ScriptKeys > 0 {
-		workload, err = fixedWindow(connections, p.ScriptKeys)
-	} else if p.ThrottleKeys > 0 {
-		workload, err = throttle(connections[0], p.ThrottleKeys)
-	} else if p.Pipeline > 0 {
-		workload = pipelinedIncr(p.Pipeline)
-	}
+	workload, err := workloadOf(p, connections)
 	if err != nil {
 		return countingReport{}, err
 	}
 	increment := func(caller int64) error { return connections[caller].increment(workload, p.Wait) }
 	total := func() (int64, error) { return connections[0].sum(workload) }
-	return measureCounting(p.plan, increment, total)
+	if workload.changesNothing {
+		return measureCounting(p.plan, 0, increment, total)
+	}
+	return measureCounting(p.plan, 1, increment, total)
+}
+
+// workloadOf returns the workload of a plan, after it has prepared the keys.
+func workloadOf(p respPlan, connections []respConnection) (respWorkload, error) {
+	switch p.Request {
+	case "", "incr":
+		if p.Pipeline > 0 {
+			return pipelinedIncr(p.Pipeline), nil
+		}
+		return plainIncr, nil
+	case "transaction":
+		return transaction(connections[0], p.Keys)
+	case "script":
+		return fixedWindow(connections, p.Keys)
+	case "throttle":
+		return throttle(connections[0], p.Keys)
+	case "get":
+		return onFullKey(connections[0], encodeCommand("GET", fullKey), "$1\r\n1\r\n")
+	case "rejected":
+		return onFullKey(connections[0], encodeCommand("INCREX", fullKey, "UBOUND", "1"), "*2\r\n:1\r\n:0\r\n")
+	default:
+		return respWorkload{}, fmt.Errorf("unknown request %q", p.Request)
+	}
 }
 
 type respConnection struct {
@@ -181,6 +203,20 @@ func (c respConnection) increment(w respWorkload, wait string) error {
 	}
 	// The array's length, then the numbers of local and replica acknowledgements.
 	return c.readPositive("*::")
+}
+
+// readExactly reads as many lines as expected has, and fails unless they are equal.
+func (c respConnection) readExactly(expected string) error {
+	for wanted := range strings.Lines(expected) {
+		line, err := c.replies.ReadSlice('\n')
+		if err != nil {
+			return err
+		}
+		if string(line) != wanted {
+			return fmt.Errorf("expected the reply %q, got %q", wanted, line)
+		}
+	}
+	return nil
 }
 
 // readPositive reads one line with a positive number for each of the prefixes.

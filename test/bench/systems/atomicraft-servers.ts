@@ -1,5 +1,6 @@
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
+import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/cluster-process.ts';
 import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
@@ -18,6 +19,8 @@ export type AtomicraftOptions = {
   /** Flags for the Node runtime. */
   readonly nodeFlags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** The server bundle of another commit. It runs without `SERVER_ENVIRONMENT`. */
+  readonly program?: string;
 };
 
 /** A group of Atomicraft servers, run from the release bundle. */
@@ -30,8 +33,9 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
 
   /** Starts a new group and resolves when it is available. */
   static async start(options: AtomicraftOptions): Promise<AtomicraftServers> {
-    const program = await bundleProgram('atomic-server');
-    const servers = new AtomicraftServers(options, program);
+    const program = options.program ?? (await bundleProgram('atomic-server'));
+    const env = { ...(options.program === undefined && SERVER_ENVIRONMENT), ...options.env };
+    const servers = new AtomicraftServers({ ...options, env }, program);
     try {
       await servers.cluster.start();
       return servers;
@@ -81,6 +85,16 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
     await this.cluster.kill(leader, signal);
     return async () => {
       this.cluster.restart(leader);
+      await this.healthy();
+    };
+  }
+
+  /** Freezes the leader. Resolves with a function that resumes it and waits until all are healthy. */
+  async freezeLeader(): Promise<() => Promise<void>> {
+    const { child } = await this.cluster.leader();
+    child.kill('SIGSTOP');
+    return async () => {
+      child.kill('SIGCONT');
       await this.healthy();
     };
   }

@@ -6,7 +6,7 @@ export type CountingOutcome = Pick<
   LoadOutcome,
   'operations' | 'seconds' | 'p50Us' | 'p99Us' | 'failures'
 > & {
-  /** The increase of the counters minus the number of successful calls. It must be 0. */
+  /** The increase of the counters minus what the successful calls have added. It must be 0. */
   readonly discrepancy: number;
 };
 

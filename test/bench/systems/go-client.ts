@@ -8,19 +8,23 @@ import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome, type LoadPlan } fr
 /** Program name that selects the load generator; see test/bench/peers/main.go. */
 type LoadName = 'etcd-load' | 'atomic-load' | 'resp-load';
 
-/** A closed loop of callers that send INCR for one key, each on its own connection. */
+/** A closed loop of callers over the Redis protocol, each on its own connection. */
 export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
-  /** How `WAITAOF 1 1` follows each INCR: not at all, in the same write, or after the reply. */
+  /** How `WAITAOF 1 1` follows each call: not at all, in the same write, or after the reply. */
   readonly wait: 'none' | 'pipelined' | 'apart';
-  /** Replaces INCR with a fixed-window script, called by EVALSHA on one of this many keys. */
-  readonly scriptKeys?: number;
-  /** Replaces INCR with CL.THROTTLE on one of this many keys. */
-  readonly throttleKeys?: number;
-  /** Each call is a pipeline of this many INCR. No other load may use the keyspace. */
+  /** What each call sends; see `workloadOf` in test/bench/peers/resp.go. Default: `incr`. */
+  readonly request?: 'incr' | 'transaction' | 'script' | 'throttle' | 'get' | 'rejected';
+  /** The number of keys of `transaction`, `script` and `throttle`. */
+  readonly keys?: number;
+  /** Each call of `incr` is a pipeline of this many INCR. */
   readonly pipeline?: number;
+  /** Opens the loop: the callers take turns to start this many calls a second. */
+  readonly perSecond?: number;
   /** Each connection first sends AUTH with these. */
   readonly login?: readonly [user: string, password: string];
 };
+
+type RespOutcome = CountingOutcome & Pick<LoadOutcome, 'longestGapMs'>;
 
 /** A closed loop of callers that each increment their own counter with unary calls. */
 type CountPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
@@ -58,7 +62,7 @@ export class GoClient implements AsyncDisposable {
   }
 
   /** Runs a load over the Redis protocol, spread over the comma-separated `addresses`. */
-  increment(addresses: string, plan: IncrPlan): Promise<CountingOutcome> {
+  increment(addresses: string, plan: IncrPlan): Promise<RespOutcome> {
     return this.#send(addresses, plan);
   }
 

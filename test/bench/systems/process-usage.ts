@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 /** Linux counts the CPU time of other processes in hundredths of a second. */
 const MICROSECONDS_PER_TICK = 10_000;
 const KIBIBYTES_PER_MEBIBYTE = 1_024;
+const SAMPLE_INTERVAL_MS = 200;
 
 /** CPU time that a process has used so far, in microseconds, user and system together. */
 export function cpuTimeUs(pid: number): number {
@@ -34,4 +35,34 @@ export function memoryOf(pid: number): MemoryUse & { readonly residentPeak: numb
     anonymous: mebibytes('RssAnon'),
     residentPeak: mebibytes('VmHWM'),
   };
+}
+
+/** Finds the highest memory use among processes. Linux keeps no peak of anonymous memory. */
+export class MemoryWatch implements Disposable {
+  readonly #pids: readonly number[];
+  readonly #timer: NodeJS.Timeout;
+  #anonymous = 0;
+
+  constructor(pids: readonly number[]) {
+    this.#pids = pids;
+    this.#timer = setInterval(() => {
+      try {
+        this.peak();
+      } catch {
+        // A process has exited, which the owner's call of `peak` reports.
+      }
+    }, SAMPLE_INTERVAL_MS);
+  }
+
+  /** Takes a sample and returns the peaks so far. @throws Error if a process has exited. */
+  peak(): MemoryUse {
+    const uses = this.#pids.map(memoryOf);
+    this.#anonymous = Math.max(this.#anonymous, ...uses.map(({ anonymous }) => anonymous));
+    const resident = Math.max(...uses.map(({ residentPeak }) => residentPeak));
+    return { resident, anonymous: this.#anonymous };
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
 }

@@ -1,0 +1,113 @@
+import type { AtomicraftServers } from '../systems/atomicraft-servers.ts';
+import { GoClient, type IncrPlan } from '../systems/go-client.ts';
+import { findValkey, ValkeyServers, type FsyncPolicy } from '../systems/valkey-servers.ts';
+import type { Baseline } from './baseline.ts';
+import {
+  CALLERS,
+  OTHER_SYSTEM_PORTS,
+  startGroup,
+  type Contender,
+  type Context,
+  type Load,
+} from './contender.ts';
+import { SYNCED, type SlotOutcome, type Workload } from './workloads.ts';
+
+const KEYS = 100_000;
+/** A p99 needs hundreds of calls, so an open loop runs for this many times a slot's length. */
+const OPEN_LOOP_SLOTS = 2;
+
+const VALKEY_SETUPS = {
+  pipelined: { wait: 'pipelined', policy: 'always' },
+  apart: { wait: 'apart', policy: 'always' },
+  asynchronous: { wait: 'none', policy: 'everysec' },
+  valkey: { wait: 'none', policy: 'always' },
+} as const satisfies Record<string, Pick<IncrPlan, 'wait'> & { policy: FsyncPolicy }>;
+
+type RespWorkload = {
+  readonly workload: Workload;
+  /** By default, `CALLERS` connections send INCR for one key. */
+  readonly plan?: Partial<Omit<IncrPlan, 'wait' | 'durationMs'>>;
+  /** Spreads the connections over all of our members. */
+  readonly isSpread?: true;
+  /** The baseline runs what a goal needs, and what could raise the peak of its memory. */
+  readonly skipsBaseline?: true;
+  readonly valkey?: readonly (keyof typeof VALKEY_SETUPS)[];
+};
+
+const RESP_WORKLOADS: readonly RespWorkload[] = [
+  { workload: 'transaction', plan: { request: 'transaction', keys: KEYS }, valkey: SYNCED },
+  { workload: 'incr', valkey: [...SYNCED, 'asynchronous'] },
+  { workload: 'rejected', plan: { request: 'rejected' } },
+  { workload: 'pipeline', plan: { pipeline: 16 }, valkey: SYNCED },
+  { workload: 'get', plan: { request: 'get' }, valkey: ['valkey'] },
+  { workload: 'spread', isSpread: true, skipsBaseline: true },
+  { workload: 'many', plan: { inFlight: 1_000 }, valkey: SYNCED },
+  // With one connection, a pipelined WAITAOF takes up to a second per call on Valkey 9.1.0.
+  {
+    workload: 'single',
+    plan: { inFlight: 1 },
+    skipsBaseline: true,
+    valkey: ['apart', 'asynchronous'],
+  },
+  { workload: 'paced', plan: { perSecond: 200 } },
+  { workload: 'script', plan: { request: 'script', keys: KEYS }, valkey: SYNCED },
+  { workload: 'hot-script', plan: { request: 'script', keys: 1 }, isSpread: true },
+  { workload: 'throttle', plan: { request: 'throttle', keys: KEYS } },
+];
+
+/** Starts a group of this commit or of the baseline, with its loads over the Redis protocol. */
+export async function groupOverResp(context: Context, baseline?: Baseline): Promise<Contender> {
+  const { system, servers } = await startGroup(context, { resp: true, baseline });
+  const { cluster } = servers;
+  const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));
+  const loadOf = ({ workload, plan, isSpread }: RespWorkload): Load => {
+    const run: Load['run'] = async (durationMs) => {
+      const members = isSpread === true ? cluster.servers : [await cluster.leader()];
+      const addresses = members.map(({ respPort }) => `127.0.0.1:${respPort}`).join(',');
+      return send(client, addresses, { inFlight: CALLERS, ...plan, durationMs, wait: 'none' });
+    };
+    const isRejected = workload === 'rejected';
+    return { workload, setup: system, run: isRejected ? countingLogged(servers, run) : run };
+  };
+  const workloads = RESP_WORKLOADS.filter((one) => system === 'own' || one.skipsBaseline !== true);
+  return { system, servers, loads: workloads.map(loadOf) };
+}
+
+/** Starts a Valkey primary with two replicas. */
+export async function valkey(context: Context): Promise<Contender> {
+  const { running, peersProgram, firstPort, print } = context;
+  const program = await findValkey(print);
+  const servers = running.use(new ValkeyServers(program, firstPort + OTHER_SYSTEM_PORTS));
+  const client = running.use(new GoClient(peersProgram, 'resp-load'));
+  const loads = RESP_WORKLOADS.flatMap(({ workload, plan, valkey: setups = [] }) =>
+    setups.map((setup): Load => {
+      const { wait, policy } = VALKEY_SETUPS[setup];
+      const run: Load['run'] = (durationMs) =>
+        servers.withFsync(policy, () =>
+          send(client, servers.primaryAddress, { inFlight: CALLERS, ...plan, durationMs, wait }),
+        );
+      return { workload, setup, run };
+    }),
+  );
+  return { system: 'valkey', servers, loads };
+}
+
+/** Each INCR of a pipeline counts as an operation. The latency is that of the whole pipeline. */
+async function send(client: GoClient, addresses: string, plan: IncrPlan): Promise<SlotOutcome> {
+  const durationMs = plan.durationMs * (plan.perSecond === undefined ? 1 : OPEN_LOOP_SLOTS);
+  const outcome = await client.increment(addresses, { ...plan, durationMs });
+  return { ...outcome, operations: outcome.operations * (plan.pipeline ?? 1) };
+}
+
+/** Also reports how many operations the leader has applied from its log during the load. */
+function countingLogged({ cluster }: AtomicraftServers, run: Load['run']): Load['run'] {
+  return async (durationMs) => {
+    // The first load writes the key, which is not a rejected call.
+    await run(0);
+    const leader = await cluster.leader();
+    const applied = () => cluster.metric(leader, 'atomic_applied_operations_total');
+    const before = await applied();
+    const outcome = await run(durationMs);
+    return { ...outcome, logged: (await applied()) - before };
+  };
+}
