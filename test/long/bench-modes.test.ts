@@ -39,11 +39,12 @@ it('measures real servers and writes a flat list of results', async () => {
   }
 });
 
-it('compares with Valkey and etcd, and fails only if a goal is missed', async () => {
+it('compares with Valkey, etcd and a baseline, and fails only if a goal is missed', async () => {
   const json = join(folder, 'comparison.json');
   const svg = join(folder, 'comparison.svg');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
-    '--peer=valkey',
+    // A shallow clone lacks the default baseline.
+    '--baseline=HEAD',
     '--port=25200',
     '--rounds=1',
     '--slot-seconds=0.5',
@@ -56,10 +57,10 @@ it('compares with Valkey and etcd, and fails only if a goal is missed', async ()
     readonly slots: unknown;
     readonly goals: readonly Goal[];
   };
-  expect(slots).toMatchObject(Array(25).fill({ failures: 0, discrepancy: 0 }));
-  expect(goals).toHaveLength(11);
+  expect(slots).toMatchObject(Array(45).fill({ failures: 0, discrepancy: 0 }));
+  expect(goals).toHaveLength(17);
   expect(code).toBe(goals.every(holds) ? 0 : 1);
-  expect(readFileSync(svg, 'utf8')).toContain('Valkey, 64 connections, asynchronous');
+  expect(readFileSync(svg, 'utf8')).toContain('Asynchronous Valkey');
 });
 
 it('measures users, and fails only if the goal is missed', async () => {

@@ -21,8 +21,9 @@ it('rejects a workload flag in the comparison with Valkey', async () => {
 });
 
 it.each([
-  [['--only=resp'], '--only requires --peer valkey'],
-  [['--peer=valkey', '--only=resp,disk'], 'expected resp, scripts, grpc'],
+  [['--peer=etcd', '--only=resp'], '--only applies only to the default comparison'],
+  [['--restart=1', '--baseline=HEAD'], '--baseline applies only to the default comparison'],
+  [['--only=resp,disk'], 'expected resp, scripts, grpc'],
   [['--slot-seconds=0'], 'expected more than 0 seconds'],
 ])('rejects %j', async (flags, message) => {
   const { code, stderr } = await runProgram('test/bench/main.ts', flags);

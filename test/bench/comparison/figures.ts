@@ -192,8 +192,10 @@ export function compare(
 export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
   const inexact = slots.filter(({ discrepancy }) => discrepancy !== 0);
   return [
-    ...SPEED_GOALS.flatMap((goal) => speedGoal(goal, slots)),
-    ...loggedGoal(slots),
+    ...SPEED_GOALS.flatMap((goal) => [
+      ...speedGoal(goal, slots),
+      ...(goal.workload === 'rejected' ? loggedGoal(slots) : []),
+    ]),
     ...memoryGoal(memory),
     ...PAUSE_GOALS.flatMap((goal) => pauseGoal(goal, slots)),
     { what: 'Failed calls', atMost: 0, measured: failuresOf(slots) },

@@ -23,10 +23,12 @@ const VALKEY_SETUPS = {
   valkey: { wait: 'none', policy: 'always' },
 } as const satisfies Record<string, Pick<IncrPlan, 'wait'> & { policy: FsyncPolicy }>;
 
+/** By default, `CALLERS` connections send INCR for one key. */
+type Plan = Partial<IncrPlan> & Pick<IncrPlan, 'wait' | 'durationMs'>;
+
 type RespWorkload = {
   readonly workload: Workload;
-  /** By default, `CALLERS` connections send INCR for one key. */
-  readonly plan?: Partial<Omit<IncrPlan, 'wait' | 'durationMs'>>;
+  readonly plan?: Omit<Plan, 'wait' | 'durationMs'>;
   /** Spreads the connections over all of our members. */
   readonly isSpread?: true;
   /** The baseline runs what a goal needs, and what could raise the peak of its memory. */
@@ -61,13 +63,17 @@ export async function groupOverResp(context: Context, baseline?: Baseline): Prom
   const { cluster } = servers;
   const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));
   const loadOf = ({ workload, plan, isSpread }: RespWorkload): Load => {
-    const run: Load['run'] = async (durationMs) => {
+    const run = async (durationMs: number, isWarmUp = false): Promise<SlotOutcome> => {
       const members = isSpread === true ? cluster.servers : [await cluster.leader()];
       const addresses = members.map(({ respPort }) => `127.0.0.1:${respPort}`).join(',');
-      return send(client, addresses, { inFlight: CALLERS, ...plan, durationMs, wait: 'none' });
+      return send(client, addresses, { ...plan, durationMs, isWarmUp, wait: 'none' });
     };
-    const isRejected = workload === 'rejected';
-    return { workload, setup: system, run: isRejected ? countingLogged(servers, run) : run };
+    return {
+      workload,
+      setup: system,
+      run: workload === 'rejected' ? countingLogged(servers, run) : run,
+      warmUp: (durationMs) => run(durationMs, true),
+    };
   };
   const workloads = RESP_WORKLOADS.filter((one) => system === 'own' || one.skipsBaseline !== true);
   return { system, servers, loads: workloads.map(loadOf) };
@@ -82,20 +88,20 @@ export async function valkey(context: Context): Promise<Contender> {
   const loads = RESP_WORKLOADS.flatMap(({ workload, plan, valkey: setups = [] }) =>
     setups.map((setup): Load => {
       const { wait, policy } = VALKEY_SETUPS[setup];
-      const run: Load['run'] = (durationMs) =>
+      const run = (durationMs: number, isWarmUp = false): Promise<SlotOutcome> =>
         servers.withFsync(policy, () =>
-          send(client, servers.primaryAddress, { inFlight: CALLERS, ...plan, durationMs, wait }),
+          send(client, servers.primaryAddress, { ...plan, durationMs, isWarmUp, wait }),
         );
-      return { workload, setup, run };
+      return { workload, setup, run, warmUp: (durationMs) => run(durationMs, true) };
     }),
   );
   return { system: 'valkey', servers, loads };
 }
 
 /** Each INCR of a pipeline counts as an operation. The latency is that of the whole pipeline. */
-async function send(client: GoClient, addresses: string, plan: IncrPlan): Promise<SlotOutcome> {
+async function send(client: GoClient, addresses: string, plan: Plan): Promise<SlotOutcome> {
   const durationMs = plan.durationMs * (plan.perSecond === undefined ? 1 : OPEN_LOOP_SLOTS);
-  const outcome = await client.increment(addresses, { ...plan, durationMs });
+  const outcome = await client.increment(addresses, { inFlight: CALLERS, ...plan, durationMs });
   return { ...outcome, operations: outcome.operations * (plan.pipeline ?? 1) };
 }
 

@@ -93,7 +93,7 @@ async function measurePart(part: Part, options: PartOptions): Promise<Measuremen
   await Promise.all(contenders.map(({ servers }) => servers.healthy()));
   // Restarts would undo a warm-up and reset the peak of the memory.
   if (part === 'failover') return { slots: await runRounds(contenders, options), memory: [] };
-  const watches = [];
+  const watches: { system: Contender['system']; watch: MemoryWatch }[] = [];
   options.print(`${part}: warming up`);
   for (const contender of contenders) {
     const watch = running.use(new MemoryWatch(await pidsOf([contender])));
@@ -129,7 +129,7 @@ async function warmUp({ system, servers, loads }: Contender, options: ModeOption
   if (durationMs === 0) return;
   for (const load of loads) {
     options.stop.throwIfAborted();
-    await load.run(durationMs);
+    await (load.warmUp ?? load.run)(durationMs);
   }
   await servers.healthy();
 }

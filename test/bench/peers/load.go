@@ -30,6 +30,8 @@ type plan struct {
 	TryMs int64 `json:"tryMs"`
 	// If positive, the loop is open: the callers take turns to start this many calls a second.
 	PerSecond int `json:"perSecond"`
+	// The slot begins when the first call returns.
+	fromFirstReply bool
 }
 
 func (p plan) try() time.Duration {
@@ -75,6 +77,12 @@ func measure(p plan, try attempt) report {
 		defer recording.Unlock()
 		_ = all.RecordValue(min(latencyMaxUs, latency.Microseconds()))
 	}
+	replied := make(chan struct{})
+	noteReply := sync.OnceFunc(func() { close(replied) })
+	tryAndNote := func(caller, held int64) (int64, error) {
+		defer noteReply()
+		return try(caller, held)
+	}
 	cpu, start := cpuUs(), time.Now()
 	var running sync.WaitGroup
 	for key := range callers {
@@ -84,7 +92,11 @@ func measure(p plan, try attempt) report {
 			one.due = start.Add(time.Duration(key) * interval)
 			one.period = time.Duration(p.InFlight) * interval
 		}
-		running.Go(func() { one.loop(try, record, int64(key), &ended) })
+		running.Go(func() { one.loop(tryAndNote, record, int64(key), &ended) })
+	}
+	if p.fromFirstReply {
+		<-replied
+		cpu, start = cpuUs(), time.Now()
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
 	ended.Store(true)

@@ -64,6 +64,8 @@ type respPlan struct {
 	Keys int `json:"keys"`
 	// If positive, each call is a pipeline of this many INCR.
 	Pipeline int `json:"pipeline"`
+	// Skips the totals, which take long to read from many keys.
+	IsWarmUp bool `json:"isWarmUp"`
 	// The arguments of AUTH, if the connections log in.
 	Login []string `json:"login"`
 }
@@ -96,22 +98,40 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			return countingReport{}, err
 		}
 	}
-	// The reads also make the server accept every connection before the measurement starts.
-	for _, connection := range connections {
-		if _, err := connection.sum(plainIncr); err != nil {
-			return countingReport{}, err
-		}
+	if err := awaitAccepted(connections); err != nil {
+		return countingReport{}, err
 	}
 	workload, err := workloadOf(p, connections)
 	if err != nil {
 		return countingReport{}, err
 	}
+	// All callers start together, which can make their first WAITAOF stall for a second. That would
+	// take most of a short slot from Valkey.
+	p.fromFirstReply = p.Wait != "none"
 	increment := func(caller int64) error { return connections[caller].increment(workload, p.Wait) }
 	total := func() (int64, error) { return connections[0].sum(workload) }
+	if p.IsWarmUp {
+		return measureCounting(p.plan, 0, increment, func() (int64, error) { return 0, nil })
+	}
 	if workload.changesNothing {
 		return measureCounting(p.plan, 0, increment, total)
 	}
 	return measureCounting(p.plan, 1, increment, total)
+}
+
+// awaitAccepted reads over each connection, so that the server has accepted all of them.
+func awaitAccepted(connections []respConnection) error {
+	for _, connection := range connections {
+		if err := connection.send(encodeCommand("GET", sharedKey)); err != nil {
+			return err
+		}
+	}
+	for _, connection := range connections {
+		if _, err := connection.readBulk(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // workloadOf returns the workload of a plan, after it has prepared the keys.

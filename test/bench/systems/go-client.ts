@@ -20,6 +20,8 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly pipeline?: number;
   /** Opens the loop: the callers take turns to start this many calls a second. */
   readonly perSecond?: number;
+  /** Skips the check of the total, which takes long with many keys. */
+  readonly isWarmUp?: boolean;
   /** Each connection first sends AUTH with these. */
   readonly login?: readonly [user: string, password: string];
 };

@@ -1,45 +1,43 @@
 import { expect, it } from '@jest/globals';
 import { goalsOf } from '../../bench/comparison/figures.ts';
 import { chartOf, markdownOf } from '../../bench/comparison/report.ts';
-import type { CountingSlot, SystemId, Workload } from '../../bench/comparison/workloads.ts';
+import {
+  workloadsOf,
+  type CountingSlot,
+  type PeakMemory,
+  type Setup,
+  type Workload,
+} from '../../bench/comparison/workloads.ts';
 import { svgOf } from '../../bench/report/chart.ts';
 import { holds } from '../../bench/report/verdict.ts';
 
 /** Returns one slot per round, with these throughputs. */
 function slotsOf(
-  system: SystemId,
+  setup: Setup,
   workload: Workload,
   rates: readonly number[],
   changes: Partial<CountingSlot> = {},
 ): CountingSlot[] {
-  const common = {
-    seconds: 1,
-    p50Us: 500,
-    p99Us: 2_000,
-    failures: 0,
-    discrepancy: 0,
-  };
-  return rates.map((operations) => ({
-    part: 'resp',
-    system,
-    workload,
-    operations,
-    ...common,
-    ...changes,
-  }));
+  const common = { seconds: 1, p50Us: 500, p99Us: 2_000, failures: 0, discrepancy: 0 };
+  return rates.map((operations) => ({ setup, workload, operations, ...common, ...changes }));
 }
 
+const allHold = (some: readonly CountingSlot[]): boolean =>
+  goalsOf({ slots: some, memory: [] }).every(holds);
+
 const slots = [
-  ...slotsOf('own', 'leader', [200, 400, 900]),
-  ...slotsOf('valkey', 'pipelined', [10, 20, 30]),
-  ...slotsOf('valkey', 'apart', [100, 400, 300]),
-  ...slotsOf('valkey', 'asynchronous', [800, 1_600, 3_600]),
-  ...slotsOf('valkey', 'unreplicated', [100, 200, 450], { p99Us: 1_000 }),
+  ...slotsOf('own', 'incr', [200, 400, 900]),
+  ...slotsOf('pipelined', 'incr', [10, 20, 30]),
+  ...slotsOf('apart', 'incr', [100, 400, 300]),
+  ...slotsOf('asynchronous', 'incr', [800, 1_600, 3_600]),
+  ...slotsOf('own', 'get', [200, 400, 900]),
+  ...slotsOf('valkey', 'get', [100, 200, 450], { p99Us: 1_000 }),
 ];
 
 it('compares with the faster form of synced Valkey, by the median ratio of the rounds', () => {
   expect(goalsOf({ slots, memory: [] })).toMatchObject([
-    { what: expect.stringContaining('synced Valkey'), measured: 2 },
+    { what: 'INCR / synced Valkey', measured: 2 },
+    { what: 'Linearizable GET / Valkey', measured: 2 },
     { what: 'Failed calls', measured: 0 },
     { measured: 0 },
   ]);
@@ -48,21 +46,71 @@ it('compares with the faster form of synced Valkey, by the median ratio of the r
 it.each([{ failures: 1 }, { discrepancy: 1 }, { discrepancy: -1 }])(
   'misses a goal if one slot has %j',
   (fault) => {
-    const faulty = [...slots, ...slotsOf('valkey', 'singleApart', [5], fault)];
-    expect(goalsOf({ slots, memory: [] }).every(holds)).toBe(true);
-    expect(goalsOf({ slots: faulty, memory: [] }).every(holds)).toBe(false);
+    expect(allHold(slots)).toBe(true);
+    expect(allHold([...slots, ...slotsOf('apart', 'single', [5], fault)])).toBe(false);
   },
 );
 
+it.each([
+  ['incr', 91, true],
+  ['incr', 89, false],
+  ['transaction', 100, false],
+] as const)('judges %s at %i percent of the baseline: %s', (workload, rate, expected) => {
+  const some = [
+    ...slotsOf('own', workload, [rate]),
+    ...slotsOf('baseline', workload, [100]),
+    ...slotsOf('apart', workload, [200]),
+  ];
+  expect(goalsOf({ slots: some, memory: [] })[0]).toMatchObject({ baseline: 0.5 });
+  expect(allHold(some)).toBe(expected);
+});
+
+it.each([
+  [{ logged: 0 }, true],
+  [{ logged: 1 }, false],
+  [{}, false],
+])('judges fast rejections with %j: %s', (changes, expected) => {
+  const ours = slotsOf('own', 'rejected', [400, 800, 1_800], changes);
+  const earlier = slotsOf('baseline', 'rejected', [1, 1, 1], { logged: 1 });
+  expect(allHold([...slots, ...ours, ...earlier])).toBe(expected);
+});
+
+it.each([
+  [[300, 400, 2_000], 100, true],
+  [[640], 500, true],
+  [[660], 500, false],
+])('judges pauses of %j ms beside a baseline of %i ms: %s', (pausesMs, baselineMs, expected) => {
+  const ours = pausesMs.flatMap((longestGapMs) => slotsOf('own', 'killed', [1], { longestGapMs }));
+  const earlier = slotsOf('baseline', 'killed', [1], { longestGapMs: baselineMs });
+  expect(allHold([...ours, ...earlier])).toBe(expected);
+});
+
+it("divides our peak memory without scripts by the baseline's", () => {
+  const memory: PeakMemory[] = [
+    { part: 'resp', system: 'own', resident: 120, anonymous: 1 },
+    { part: 'resp', system: 'baseline', resident: 150, anonymous: 1 },
+    { part: 'scripts', system: 'own', resident: 500, anonymous: 1 },
+    { part: 'grpc', system: 'own', resident: 110, anonymous: 1 },
+    { part: 'grpc', system: 'baseline', resident: 160, anonymous: 1 },
+  ];
+  expect(goalsOf({ slots: [], memory })[0]).toMatchObject({ measured: 0.75, atMost: 0.85 });
+});
+
+it('selects workloads by their names and by their parts', () => {
+  expect(workloadsOf(['grpc', 'get', 'stock'])).toEqual(['get', 'client', 'stock']);
+});
+
 it('lists a comparison as lost if the throughput is lower or the latency is higher', () => {
   const [, losses = ''] = markdownOf({ slots, memory: [] }).split('### ');
-  expect(losses).toMatch(/asynchronous +\| 0\.25 /);
-  expect(losses).toMatch(/no WAITAOF +\| 2\.00 .* 2\.0 \/ 1\.0 /);
+  expect(losses).toMatch(/INCR +\| Asynchronous Valkey +\| 0\.25 /);
+  expect(losses).toMatch(/GET +\| Valkey +\| 2\.00 .* 2\.0 \/ 1\.0 /);
   expect(losses).not.toContain('WAITAOF apart');
 });
 
-it('plots only the parts that were measured', () => {
+it('plots only what was measured, and only the faster form of synced Valkey', () => {
   const svg = svgOf(chartOf({ slots, memory: [] }));
   expect(svg).toContain('1,600 (p99 2.0 ms)');
+  expect(svg).toContain('>300 (p99');
+  expect(svg).not.toContain('>20 (p99');
   expect(svg).not.toContain('gRPC');
 });

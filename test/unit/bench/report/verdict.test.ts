@@ -8,6 +8,9 @@ it.each([
   [{ atMost: 30, aim: 15, measured: 30.001 }, 'MISSED'],
   [{ atMost: 30, aim: 15, measured: 30 }, 'holds'],
   [{ atMost: 30, aim: 15, measured: 14 }, 'aim reached'],
+  [{ atLeast: 5, baseline: 4, baselineBound: 3.6, measured: 3.6 }, 'holds by the baseline'],
+  [{ atLeast: 5, baseline: 4, baselineBound: 3.6, measured: 3.5 }, 'MISSED'],
+  [{ atLeast: 5, baseline: 4, measured: 4 }, 'MISSED'],
 ])('evaluates %j before rounding: %s', (bounds, verdict) => {
   const goal = { what: 'speed', ...bounds };
   expect(verdictTable([goal]).split('\n').at(-1)).toContain(verdict);
