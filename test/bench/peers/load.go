@@ -28,6 +28,10 @@ type plan struct {
 	DurationMs int64  `json:"durationMs"`
 	// Timeout of one attempt in milliseconds; 0 means callTimeout.
 	TryMs int64 `json:"tryMs"`
+	// If positive, the loop is open: the callers take turns to start this many calls a second.
+	PerSecond int `json:"perSecond"`
+	// The slot begins when the first call returns.
+	fromFirstReply bool
 }
 
 func (p plan) try() time.Duration {
@@ -73,11 +77,26 @@ func measure(p plan, try attempt) report {
 		defer recording.Unlock()
 		_ = all.RecordValue(min(latencyMaxUs, latency.Microseconds()))
 	}
+	replied := make(chan struct{})
+	noteReply := sync.OnceFunc(func() { close(replied) })
+	tryAndNote := func(caller, held int64) (int64, error) {
+		defer noteReply()
+		return try(caller, held)
+	}
 	cpu, start := cpuUs(), time.Now()
 	var running sync.WaitGroup
 	for key := range callers {
 		one := &callers[key]
-		running.Go(func() { one.loop(try, record, int64(key), &ended) })
+		if p.PerSecond > 0 {
+			interval := time.Second / time.Duration(p.PerSecond)
+			one.due = start.Add(time.Duration(key) * interval)
+			one.period = time.Duration(p.InFlight) * interval
+		}
+		running.Go(func() { one.loop(tryAndNote, record, int64(key), &ended) })
+	}
+	if p.fromFirstReply {
+		<-replied
+		cpu, start = cpuUs(), time.Now()
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
 	ended.Store(true)
@@ -105,6 +124,21 @@ func measure(p plan, try attempt) report {
 type caller struct {
 	failures   int64
 	longestGap time.Duration
+	// In an open loop, the time of the next call and the time between calls.
+	due    time.Time
+	period time.Duration
+}
+
+// awaitTurn returns the time from which the next call's latency counts. In an open loop that is
+// when the call is due, so a slow server cannot hide a delay by holding back the next call.
+func (one *caller) awaitTurn() time.Time {
+	if one.period == 0 {
+		return time.Now()
+	}
+	due := one.due
+	one.due = due.Add(one.period)
+	time.Sleep(time.Until(due))
+	return due
 }
 
 func (one *caller) loop(try attempt, record func(time.Duration), key int64, ended *atomic.Bool) {
@@ -112,7 +146,7 @@ func (one *caller) loop(try attempt, record func(time.Duration), key int64, ende
 	held := int64(0)
 	lastSuccess := time.Now()
 	for !ended.Load() {
-		start := time.Now()
+		start := one.awaitTurn()
 		next, err := try(key, held)
 		if ended.Load() {
 			break
