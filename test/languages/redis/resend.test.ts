@@ -41,6 +41,27 @@ async function loseReply({ name, open }: Library, settings: Settings, mode: Mode
   return { mode, result, total: await group.valueOf(key) };
 }
 
+/** Runs a transaction that commits slowly, and breaks the connection after the reply to MULTI. */
+async function loseReplyToExec({ name, open }: Library) {
+  const key = `${name}/exec`;
+  const leader = await group.cluster.leader();
+  const followers = group.cluster.servers.filter((server) => server !== leader);
+  await using proxy = await TcpProxy.listen(PROXY_PORT, () => group.respPortOf(leader));
+  using driver = await open(PROXY_PORT, 'default');
+  await driver.increment('transaction', 'connected', 1);
+  const { bytesToClient } = proxy;
+  for (const { child } of followers) child.kill('SIGSTOP');
+  const reply = driver.increment('transaction', key, 1).catch(() => 'error');
+  await group.cluster.until('MULTI has a reply', () =>
+    Promise.resolve(proxy.bytesToClient > bytesToClient),
+  );
+  proxy.block('toClient');
+  for (const { child } of followers) child.kill('SIGCONT');
+  await group.cluster.until(`${key} is written`, async () => (await group.valueOf(key)) > 0);
+  proxy.restore();
+  return { result: await reply, total: await group.valueOf(key) };
+}
+
 const TWICE = { result: [2], total: 2 };
 const ONCE = { result: 'error', total: 1 };
 
@@ -57,6 +78,15 @@ describe('after a lost reply', () => {
         expect(await loseReply(library, 'default', mode)).toEqual({ mode, ...expected[mode] });
       }
     });
+  }
+
+  for (const library of LIBRARIES) {
+    requires(...library.facilities)(
+      `to EXEC alone, ${library.name} behaves as documented`,
+      async () => {
+        expect(await loseReplyToExec(library)).toEqual(library === REDIS_PY ? TWICE : ONCE);
+      },
+    );
   }
 
   for (const library of [IOREDIS, REDIS_PY, GO_REDIS]) {
