@@ -34,7 +34,7 @@ export type RowResult = Row & {
 /** One of our workloads, and the alternative rows that it is compared with. */
 export type Pairing = {
   readonly workload: Workload;
-  /** `self` is the system that is being judged. */
+  /** `self` is the system that is being checked. */
   readonly others: readonly (Setup | 'self')[];
   /** The workload of the others. Default: the same. */
   readonly on?: Workload;

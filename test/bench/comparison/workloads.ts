@@ -59,7 +59,7 @@ export const WORKLOADS: Readonly<Record<Workload, { part: Part; title: string }>
   single: { part: 'resp', title: 'INCR over one connection' },
   paced: { part: 'resp', title: 'INCR at 200 requests a second' },
   script: { part: 'scripts', title: 'Fixed-window script on 100,000 keys' },
-  'hot-script': { part: 'scripts', title: 'The script on one key, over all members' },
+  'hot-script': { part: 'scripts', title: 'Script on one key, all members' },
   throttle: { part: 'scripts', title: 'CL.THROTTLE on 100,000 keys' },
   client: { part: 'grpc', title: "CAS by 64 callers of the system's own client" },
   stock: { part: 'grpc', title: 'Stock Go gRPC client (Add; CAS for etcd)' },

@@ -227,13 +227,13 @@ func (c respConnection) increment(w respWorkload, wait string) error {
 
 // readExactly reads as many lines as expected has, and fails unless they are equal.
 func (c respConnection) readExactly(expected string) error {
-	for wanted := range strings.Lines(expected) {
+	for part := range strings.Lines(expected) {
 		line, err := c.replies.ReadSlice('\n')
 		if err != nil {
 			return err
 		}
-		if string(line) != wanted {
-			return fmt.Errorf("expected the reply %q, got %q", wanted, line)
+		if string(line) != part {
+			return fmt.Errorf("expected the reply %q, got %q", part, line)
 		}
 	}
 	return nil

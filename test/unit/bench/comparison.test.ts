@@ -55,7 +55,7 @@ it.each([
   ['incr', 91, true],
   ['incr', 89, false],
   ['transaction', 100, false],
-] as const)('judges %s at %i percent of the baseline: %s', (workload, rate, expected) => {
+] as const)('checks %s at %i percent of the baseline: %s', (workload, rate, expected) => {
   const some = [
     ...slotsOf('own', workload, [rate]),
     ...slotsOf('baseline', workload, [100]),
@@ -69,7 +69,7 @@ it.each([
   [{ logged: 0 }, true],
   [{ logged: 1 }, false],
   [{}, false],
-])('judges fast rejections with %j: %s', (changes, expected) => {
+])('checks fast rejections with %j: %s', (changes, expected) => {
   const ours = slotsOf('own', 'rejected', [400, 800, 1_800], changes);
   const earlier = slotsOf('baseline', 'rejected', [1, 1, 1], { logged: 1 });
   expect(allHold([...slots, ...ours, ...earlier])).toBe(expected);
@@ -79,7 +79,7 @@ it.each([
   [[300, 400, 2_000], 100, true],
   [[640], 500, true],
   [[660], 500, false],
-])('judges pauses of %j ms beside a baseline of %i ms: %s', (pausesMs, baselineMs, expected) => {
+])('checks pauses of %j ms beside a baseline of %i ms: %s', (pausesMs, baselineMs, expected) => {
   const ours = pausesMs.flatMap((longestGapMs) => slotsOf('own', 'killed', [1], { longestGapMs }));
   const earlier = slotsOf('baseline', 'killed', [1], { longestGapMs: baselineMs });
   expect(allHold([...ours, ...earlier])).toBe(expected);
