@@ -1,0 +1,83 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ClusterProcess, type ServerProcess } from '../cluster-process.ts';
+import { TcpProxy } from '../tcp-proxy.ts';
+import { writeUsersFile } from '../users.ts';
+import { RawClient } from './raw-client.ts';
+
+const SERVICE_PORT_OFFSET = 5;
+
+export type Credentials = { readonly name: string; readonly password: string };
+
+/** Three servers with one user, behind a TCP proxy that stands for their Kubernetes Service. */
+export class ServiceGroup implements AsyncDisposable {
+  readonly cluster: ClusterProcess;
+  readonly servicePort: number;
+  /** The member to which the Service sends new connections. */
+  endpoint = 0;
+  readonly #user: Credentials;
+  #service: TcpProxy | undefined;
+
+  /** Uses the ports of a `ClusterProcess` with `resp`, and `firstPort + 5`. */
+  constructor(firstPort: number, user: Credentials) {
+    this.#user = user;
+    this.servicePort = firstPort + SERVICE_PORT_OFFSET;
+    this.cluster = new ClusterProcess({
+      size: 3,
+      firstPort,
+      resp: true,
+      flagsOf: () => [
+        `--auth_secret_file=${this.#file('secret')}`,
+        `--users_file=${this.#file('users.json')}`,
+      ],
+    });
+  }
+
+  get service(): TcpProxy {
+    if (this.#service === undefined) throw new Error('the group has not been started');
+    return this.#service;
+  }
+
+  /** The Redis port of the endpoint. */
+  get memberPort(): number {
+    return this.cluster.server(this.endpoint).respPort;
+  }
+
+  /** Waits until the group accepts the user's writes. */
+  async start(): Promise<void> {
+    writeFileSync(this.#file('secret'), 'the secret of this group');
+    await writeUsersFile(this.#file('users.json'), [this.#user]);
+    await this.cluster.start();
+    this.#service = await TcpProxy.listen(this.servicePort, () => this.memberPort);
+    await this.cluster.until('the group accepts writes', async () =>
+      (await this.#call('INCR', 'started')).startsWith(':'),
+    );
+  }
+
+  /** Sends new connections to a member other than `server`. */
+  avoid(server: ServerProcess): void {
+    this.endpoint = (server.number + 1) % this.cluster.servers.length;
+  }
+
+  /** Reads a counter at the endpoint, without any proxy. Returns undefined if it does not exist. */
+  async valueOf(key: string): Promise<number | undefined> {
+    const reply = await this.#call('GET', key);
+    if (!reply.startsWith('$')) throw new Error(`GET ${key} failed: ${reply}`);
+    return reply === '$-1\r\n' ? undefined : Number(reply.split('\r\n')[1]);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#service?.close();
+    await this.cluster.stop();
+  }
+
+  async #call(...request: readonly string[]): Promise<string> {
+    using client = await RawClient.connect(this.memberPort);
+    await client.call('AUTH', this.#user.name, this.#user.password);
+    return await client.call(...request);
+  }
+
+  #file(name: string): string {
+    return join(this.cluster.folder, name);
+  }
+}
