@@ -1,3 +1,4 @@
+import type { RowOperation } from '../../../proto/counters/operation.ts';
 import { compactKey } from './commands/arguments.ts';
 import {
   CommandError,
@@ -19,6 +20,8 @@ import { ARGUMENT_OVERHEAD_BYTES, type Request } from './protocol/request-parser
 /** A command counts as one operation for each of its keys, and as at least one. */
 const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
+/** A copy costs more than the rest of a command, and a limiter's transaction has two or three. */
+const UNCOPIED_COMMANDS_MAX = 3;
 
 type QueuedPlan = Reply | OperationsPlan | LeaderPlan;
 
@@ -66,7 +69,8 @@ export class Transaction {
       );
     }
     // An argument is a slice that keeps its whole chunk of input in memory, unless it is copied.
-    this.#queued.push({ command, request: structuredClone(compact) });
+    const isCopied = this.#queued.length >= UNCOPIED_COMMANDS_MAX;
+    this.#queued.push({ command, request: isCopied ? structuredClone(compact) : compact });
     return simple('QUEUED');
   }
 
@@ -167,8 +171,10 @@ function planOperations(
   plans: readonly (Reply | OperationsPlan)[],
   applySettings: () => void,
 ): OperationsPlan {
+  const operations: RowOperation[] = [];
+  for (const plan of plans) if (!isReply(plan)) operations.push(...plan.operations);
   return {
-    operations: linked(plans.flatMap((plan) => (isReply(plan) ? [] : plan.operations))),
+    operations: linked(operations),
     reply: (results) => {
       if (results.some(isMemoryFull)) return discarded(OOM_MESSAGE);
       applySettings();

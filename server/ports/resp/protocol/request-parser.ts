@@ -28,6 +28,7 @@ const INLINE_BYTES_MAX = 64 * 1024;
 const HEADER_BYTES_MAX = 23;
 const LENGTH = /^(?:0|-?[1-9]\d*)$/;
 const CRLF = '\r\n';
+const DIGIT_ZERO = 0x30;
 /** Never modified, because each request gets a new array. */
 const NO_ARGUMENTS: string[] = [];
 
@@ -119,6 +120,12 @@ export class RequestParser {
 
   /** Reads a line with a type byte and an integer. */
   #readHeader(problem: string): number | undefined {
+    // Most counts and lengths have one digit, which needs no substring.
+    const digit = this.#input.charCodeAt(this.#at + 1) - DIGIT_ZERO;
+    if (digit >= 0 && digit <= 9 && this.#input.startsWith(CRLF, this.#at + 2)) {
+      this.#at += 2 + CRLF.length;
+      return digit;
+    }
     const end = this.#input.indexOf(CRLF, this.#at);
     const length = (end === -1 ? this.#input.length : end) - this.#at;
     if (length >= HEADER_BYTES_MAX) throw new ProtocolError(problem);
