@@ -3,6 +3,8 @@
 import { createHash, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
 import * as z from 'zod';
+// Using `z.core` would put all of zod, with every locale, into the bundles.
+import { toDotPath } from 'zod/v4/core';
 import { RaftError } from '../model/error.ts';
 import { checkKeyspaceName } from '../model/keyspace.ts';
 import { printableLine } from '../model/printable.ts';
@@ -89,7 +91,7 @@ export function parseUsersFile(text: string): UsersFile {
   const parsed = usersFileSchema.safeParse(jsonOf(text));
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
-    const fault = `${z.core.toDotPath(issue?.path ?? []) || 'its content'}: ${issue?.message ?? ''}`;
+    const fault = `${toDotPath(issue?.path ?? []) || 'its content'}: ${issue?.message ?? ''}`;
     throw new RaftError('EINVAL', printableLine(fault, 300));
   }
   const { users } = parsed.data;
