@@ -144,7 +144,7 @@ function watchParent(parent: number, stop: (reason: string, exitCode: number) =>
 async function main(): Promise<void> {
   checkNodeVersion('atomic-server', EXIT.failed);
   tuneEngine();
-  const commandLine = parseServerFlags(process.argv.slice(2), packageVersion());
+  const commandLine = await parseServerFlags(process.argv.slice(2), packageVersion());
   if (commandLine.type === 'print') {
     process.stdout.write(`${commandLine.text.trimEnd()}\n`);
     return;

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { parseDocument } from 'yaml';
 import type * as z from 'zod';
 import { camelCase, flagMeta, UsageError, type GivenFlags } from './command-line.ts';
 import { messageOf } from '../../proto/model/error.ts';
@@ -11,7 +10,9 @@ const CONFIG_BYTES_MAX = 1 << 20;
  *
  * @throws UsageError if the file is unreadable, is not a mapping or names an unknown flag.
  */
-export function readConfigFile(schema: z.ZodObject, path: string): GivenFlags {
+export async function readConfigFile(schema: z.ZodObject, path: string): Promise<GivenFlags> {
+  // Most servers have no such file, and need not keep the parser in memory.
+  const { parseDocument } = await import('yaml');
   const document = parseDocument(contentOf(path));
   const [problem] = document.errors;
   if (problem !== undefined) {

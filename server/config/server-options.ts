@@ -53,7 +53,10 @@ corrupt (with --inspect_on_corruption only when it is full);
  *
  * @throws UsageError with one line for each problem.
  */
-export function parseServerFlags(argv: readonly string[], version: string): ServerCommandLine {
+export async function parseServerFlags(
+  argv: readonly string[],
+  version: string,
+): Promise<ServerCommandLine> {
   const program = {
     name: 'atomic-server',
     description: 'One server of a replicated map of counters: a member of one or more Raft groups.',
@@ -66,7 +69,7 @@ export function parseServerFlags(argv: readonly string[], version: string): Serv
   const { given } = commandLine;
   const path = given['config'];
   const fromFile: GivenFlags =
-    typeof path === 'string' && path !== '' ? readConfigFile(serverFlagsSchema, path) : {};
+    typeof path === 'string' && path !== '' ? await readConfigFile(serverFlagsSchema, path) : {};
   const where = (name: string) =>
     given[name] === undefined && fromFile[name] !== undefined
       ? `${String(path)}: ${snakeCase(name)}`

@@ -26,7 +26,7 @@ afterAll(() => {
 
 async function start(...flags: readonly string[]): Promise<ReplicaClient> {
   const all = [`--port=${String(PORT)}`, '--http_port=0', `--data_path=${folder}`, ...flags];
-  const parsed = parseServerFlags(all, '1.0.0');
+  const parsed = await parseServerFlags(all, '1.0.0');
   if (parsed.type !== 'run') throw new Error(parsed.text);
   server = await InspectServer.start(parsed.options, { logger: silentLogger, cause: CAUSE });
   return new ReplicaClient({

@@ -56,10 +56,10 @@ it('attributes a crash to a full disk only while the server is down', () => {
   expect(withCauses(pod(0, { diskFull: false }), object, spec()).diskFull).toBe(false);
 });
 
-it('names the flag that an older server rejects, only while the server is down', () => {
+it('names the flag that an older server rejects, only while the server is down', async () => {
   let message = '';
   try {
-    parseServerFlags(['--resp_future=1'], '1.0.0');
+    await parseServerFlags(['--resp_future=1'], '1.0.0');
   } catch (error) {
     message = messageOf(error);
   }

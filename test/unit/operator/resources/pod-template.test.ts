@@ -43,11 +43,11 @@ describe('the pod template', () => {
     expect(templateHash(podTemplate(source(spec)))).not.toBe(templateHash(podTemplate(source())));
   });
 
-  it('disables TLS explicitly, because servers without certificates would not start otherwise', () => {
+  it('disables TLS explicitly, because servers without certificates would not start otherwise', async () => {
     const spec: PodSpec = podTemplate(source()).spec;
     const [, ...flags] = spec.containers?.[0]?.args ?? [];
     const argv = flags.map((flag) => flag.replace('$(POD_NAME)', 'counters-0'));
-    const parsed = parseServerFlags(argv, '1.0.0');
+    const parsed = await parseServerFlags(argv, '1.0.0');
     expect(parsed).toMatchObject({
       options: { peer: 'counters-0.demo.svc:8100:0:0', tlsMode: 'off' },
     });

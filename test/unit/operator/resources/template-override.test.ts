@@ -69,10 +69,10 @@ describe('a pod template override', () => {
     });
   });
 
-  it("adds flags and variables to the server's own", () => {
+  it("adds flags and variables to the server's own", async () => {
     const { args = [], env = [] } = serverOf(ALLOWED_OVERRIDES) ?? {};
     const argv = args.slice(1).map((flag) => flag.replace('$(POD_NAME)', 'c-0'));
-    expect(parseServerFlags(argv, '1')).toMatchObject({
+    expect(await parseServerFlags(argv, '1')).toMatchObject({
       options: { logLevel: 'debug', groups: [{ dataPath: '/data/atomic' }], listenAddress: '::' },
     });
     expect(env.map(({ name }) => name)).toEqual(expect.arrayContaining(['POD_NAME', 'TZ']));

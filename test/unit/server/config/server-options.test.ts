@@ -12,21 +12,21 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true });
 });
 
-function options(...argv: string[]): ServerOptions {
-  const parsed = parseServerFlags(argv, '9.9.9');
+async function options(...argv: string[]): Promise<ServerOptions> {
+  const parsed = await parseServerFlags(argv, '9.9.9');
   if (parsed.type !== 'run') throw new Error(parsed.text);
   return parsed.options;
 }
 
-function printed(...argv: string[]): string {
-  const parsed = parseServerFlags(argv, '9.9.9');
+async function printed(...argv: string[]): Promise<string> {
+  const parsed = await parseServerFlags(argv, '9.9.9');
   if (parsed.type !== 'print') throw new Error('expected help or version');
   return parsed.text;
 }
 
-function usageError(...argv: string[]): string {
+async function usageError(...argv: string[]): Promise<string> {
   try {
-    parseServerFlags(argv, '9.9.9');
+    await parseServerFlags(argv, '9.9.9');
   } catch (error) {
     if (error instanceof UsageError) return error.message;
     throw error;
@@ -43,8 +43,8 @@ function configFile(content: string): string {
 }
 
 describe('parseServerFlags', () => {
-  it("has the defaults of braft's example, except for a shorter election timeout", () => {
-    expect(options()).toMatchObject({
+  it("has the defaults of braft's example, except for a shorter election timeout", async () => {
+    expect(await options()).toMatchObject({
       port: 8100,
       conf: new Set(),
       groups: [{ name: 'Atomic' }],
@@ -59,8 +59,8 @@ describe('parseServerFlags', () => {
     });
   });
 
-  it('derives the peer, the listen address and the HTTP port from the port', () => {
-    expect(options('--port=8300')).toMatchObject({
+  it('derives the peer, the listen address and the HTTP port from the port', async () => {
+    expect(await options('--port=8300')).toMatchObject({
       peer: '127.0.0.1:8300:0:0',
       listenAddress: '127.0.0.1',
       httpPort: 8400,
@@ -75,8 +75,8 @@ describe('parseServerFlags', () => {
     ['localhost:8100', '127.0.0.1'],
     ['127.0.0.2:8100', '127.0.0.2'],
     ['127.example.net:8100', '::'],
-  ])('listens for the peer %s on %s', (peer, address) => {
-    expect(options(`--peer=${peer}`, '--tls_mode=off').listenAddress).toBe(address);
+  ])('listens for the peer %s on %s', async (peer, address) => {
+    expect((await options(`--peer=${peer}`, '--tls_mode=off')).listenAddress).toBe(address);
   });
 
   it.each([
@@ -85,8 +85,8 @@ describe('parseServerFlags', () => {
     ['--election-timeout-ms=700'],
     ['--election_timeout_ms', '700'],
     ['-election-timeout-ms', '700'],
-  ])('accepts the form %s %s', (...argv) => {
-    expect(options(...argv).electionTimeoutMs).toBe(700);
+  ])('accepts the form %s %s', async (...argv) => {
+    expect((await options(...argv)).electionTimeoutMs).toBe(700);
   });
 
   it.each([
@@ -97,21 +97,23 @@ describe('parseServerFlags', () => {
     [['--check_term'], true],
     [['--check_term=1'], true],
     [['--nocheck_term', '--check_term'], true],
-  ])('reads %j as a boolean', (argv, value) => {
-    expect(options(...argv).checkTerm).toBe(value);
+  ])('reads %j as a boolean', async (argv, value) => {
+    expect((await options(...argv)).checkTerm).toBe(value);
   });
 
-  it('keeps the data of one group in the data path and that of several in folders', () => {
-    expect(options('--data_path=/d', '--group=A').groups).toEqual([{ name: 'A', dataPath: '/d' }]);
-    expect(options('--data_path=/d', '--group=A', '--group=B').groups).toEqual([
+  it('keeps the data of one group in the data path and that of several in folders', async () => {
+    expect((await options('--data_path=/d', '--group=A')).groups).toEqual([
+      { name: 'A', dataPath: '/d' },
+    ]);
+    expect((await options('--data_path=/d', '--group=A', '--group=B')).groups).toEqual([
       { name: 'A', dataPath: '/d/A' },
       { name: 'B', dataPath: '/d/B' },
     ]);
   });
 
-  it('reads a config file and gives the command line precedence', () => {
+  it('reads a config file and gives the command line precedence', async () => {
     const path = configFile('port: 8200\nelection-timeout-ms: 300\nconf: [a:1, b:2]\n');
-    const parsed = options(`--config=${path}`, '--port=8201');
+    const parsed = await options(`--config=${path}`, '--port=8201');
     expect(parsed.port).toBe(8201);
     expect(parsed.electionTimeoutMs).toBe(300);
     expect([...parsed.conf]).toEqual(['a:1:0:0', 'b:2:0:0']);
@@ -122,8 +124,8 @@ describe('parseServerFlags', () => {
     [['--tls_path=/t', '--tls_peer_names=a', '--tls_mode=prefer'], 'prefer'],
     [['--peer=b:1', '--tls_mode=off'], undefined],
     [['--tls_mode=off'], undefined],
-  ])('derives the TLS mode from %j', (argv, mode) => {
-    expect(options(...argv).tls?.mode).toBe(mode);
+  ])('derives the TLS mode from %j', async (argv, mode) => {
+    expect((await options(...argv)).tls?.mode).toBe(mode);
   });
 
   it.each([
@@ -132,8 +134,8 @@ describe('parseServerFlags', () => {
     [['--peer=[::1]:1']],
     [['--peer=localhost:1']],
     [['--listen_address=localhost']],
-  ])('needs no certificates on a loopback address: %j', (argv) => {
-    const { tls, listenAddress } = options(...argv);
+  ])('needs no certificates on a loopback address: %j', async (argv) => {
+    const { tls, listenAddress } = await options(...argv);
     expect(tls).toBeUndefined();
     expect(isLoopback(listenAddress)).toBe(true);
   });
@@ -145,31 +147,35 @@ describe('parseServerFlags', () => {
     [['--peer=10.0.0.1:1', '--listen_address=127.0.0.1'], '10.0.0.1'],
     [['--listen_address=0.0.0.0'], '0.0.0.0'],
     [['--listen_address=[::]', '--tls_mode=require'], '::'],
-  ])('requires certificates or --tls_mode=off with %j', (argv, host) => {
-    const message = usageError(...argv);
+  ])('requires certificates or --tls_mode=off with %j', async (argv, host) => {
+    const message = await usageError(...argv);
     expect(message).toContain(`${host} is not a loopback address`);
     expect(message).toContain('give the folder with the certificates, or --tls_mode=off');
-    expect(usageError(...argv, '--tls_mode=off')).toBe('');
+    expect(await usageError(...argv, '--tls_mode=off')).toBe('');
   });
 
-  it('reads tls_mode: off in a config file as a string', () => {
-    expect(options(`--config=${configFile('peer: a:1\ntls_mode: off\n')}`).tls).toBeUndefined();
+  it('reads tls_mode: off in a config file as a string', async () => {
+    expect(
+      (await options(`--config=${configFile('peer: a:1\ntls_mode: off\n')}`)).tls,
+    ).toBeUndefined();
   });
 
-  it('defaults the HTTP address to the listen address', () => {
-    expect(options('--peer=a:1', '--tls_mode=off').httpAddress).toBe('::');
-    expect(options('--listen_address=127.0.0.1', '--http_address=[::1]').httpAddress).toBe('::1');
+  it('defaults the HTTP address to the listen address', async () => {
+    expect((await options('--peer=a:1', '--tls_mode=off')).httpAddress).toBe('::');
+    expect((await options('--listen_address=127.0.0.1', '--http_address=[::1]')).httpAddress).toBe(
+      '::1',
+    );
   });
 
-  it('explains every flag with its default', () => {
-    const help = printed('--help');
+  it('explains every flag with its default', async () => {
+    const help = await printed('--help');
     expect(help).toMatch(/--election_timeout_ms <number> [^(]*\(default: +1000\)/s);
     expect(help).toMatch(/--allow_absent_key .*no effect/s);
     expect(help).toContain('Exit codes');
   });
 
-  it('prints the version', () => {
-    expect(printed('--version').trim()).toBe('9.9.9');
+  it('prints the version', async () => {
+    expect((await printed('--version')).trim()).toBe('9.9.9');
   });
 
   it.each([
@@ -201,12 +207,12 @@ describe('parseServerFlags', () => {
       '--tls_mode=off: conflicts with the other --tls_* flags',
     ],
     [['--tls_path=/tls', '--tls_peer_names=,'], '--tls_peer_names: list the certificate names'],
-  ])('rejects %j', (argv, expected) => {
-    expect(usageError(...argv)).toContain(expected);
+  ])('rejects %j', async (argv, expected) => {
+    expect(await usageError(...argv)).toContain(expected);
   });
 
-  it('reports each invalid flag on its own line', () => {
-    expect(usageError('--port=a', '--log_level=b').split('\n')).toHaveLength(2);
+  it('reports each invalid flag on its own line', async () => {
+    expect((await usageError('--port=a', '--log_level=b')).split('\n')).toHaveLength(2);
   });
 
   it.each([
@@ -216,9 +222,9 @@ describe('parseServerFlags', () => {
     ['config: other.yaml', 'unknown flag "config"'],
     ['port: {a: 1}', 'expected a string, a number, true or false'],
     ['port: abc', 'port: expected a whole number'],
-  ])('rejects a config file with %j', (content, expected) => {
+  ])('rejects a config file with %j', async (content, expected) => {
     const path = configFile(content);
-    const message = usageError(`--config=${path}`);
+    const message = await usageError(`--config=${path}`);
     expect(message).toContain(path);
     expect(message).toContain(expected);
   });

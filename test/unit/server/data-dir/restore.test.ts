@@ -54,7 +54,10 @@ async function stage(
 
 /** Executes the restore of the first group, and returns the resulting lineage. */
 async function restore(dataPath: string, ...flags: string[]): Promise<string | undefined> {
-  const parsed = parseServerFlags([`--data_path=${dataPath}`, '--port=8100', CONF, ...flags], '');
+  const parsed = await parseServerFlags(
+    [`--data_path=${dataPath}`, '--port=8100', CONF, ...flags],
+    '',
+  );
   if (parsed.type !== 'run') throw new Error(parsed.text);
   await restoreIfRequested(parsed.options.groups[0], parsed.options, silentLogger);
   return (await readIdentity(nodeFileSystem, dataPath))?.lineage;
