@@ -29,10 +29,10 @@ const PROGRAMS = {
 const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 
 /**
- * Only the image bundles these: the first two read files from their own folders, and the AWS SDK is
+ * Only the image bundles these: the first reads files from its own folder, and the AWS SDK is
  * large and rarely loaded.
  */
-const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection', '@aws-sdk/*'];
+const EXTERNAL_PACKAGES = ['@grpc/reflection', '@aws-sdk/*'];
 
 /** `debug` uses this if it is installed. It is not a production dependency, so not in the SBOM. */
 const OPTIONAL_PACKAGES = ['supports-color'];
@@ -75,11 +75,9 @@ export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'):
 export async function bundleStandalonePrograms(root: string): Promise<readonly string[]> {
   const inputs: string[] = [];
   for (const name of NAMES) inputs.push(...(await bundleWithAssets(name, root, OPTIONAL_PACKAGES)));
-  // These packages load `${__dirname}/../../proto`, and __dirname is now the folder of the bundle.
-  for (const folder of ['grpc-health-check/proto/health', '@grpc/reflection/build/proto/grpc']) {
-    const to = join(root, '../proto', basename(folder));
-    cpSync(join('node_modules', folder), to, { recursive: true });
-  }
+  // The package loads `${__dirname}/../../proto`, and __dirname is now the folder of the bundle.
+  const protoFiles = 'node_modules/@grpc/reflection/build/proto';
+  cpSync(protoFiles, join(root, '../proto'), { recursive: true });
   return inputs;
 }
 

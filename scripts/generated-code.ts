@@ -8,7 +8,7 @@ import { BinaryReader } from '@bufbuild/protobuf/wire';
 const run = promisify(execFile);
 
 const PROTO_DIRECTORY = 'proto';
-const TEMPLATES = ['buf.gen.yaml', 'buf.gen.counters.yaml'];
+const TEMPLATES = ['buf.gen.yaml', 'buf.gen.counters.yaml', 'buf.gen.health.yaml'];
 /** The files that gRPC reflection can describe. */
 const REFLECTED = ['atomic/v1/atomic.proto', 'example/atomic.proto', 'raft/v1/cli.proto'];
 

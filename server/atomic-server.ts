@@ -1,4 +1,3 @@
-import type { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
@@ -13,7 +12,7 @@ import { startGroup, type GroupServer } from './group-server.ts';
 import { addReflection } from './ports/grpc/reflection.ts';
 import { addCounterServices } from './counter-services.ts';
 import { HealthPort } from './observability/health-port.ts';
-import { addHealthService } from './observability/health-service.ts';
+import { addHealthService, type Health } from './observability/health-service.ts';
 import { openHttpPort } from './ports/http/http-port.ts';
 import type { MonitoringHttpServer } from './ports/http/http-server.ts';
 import { monitoringRoutes } from './ports/http/routes.ts';
@@ -90,7 +89,7 @@ export class AtomicServer {
   readonly #users: ServerUsers;
   readonly #memory = new MemoryBudget();
   readonly #respStats = newRespStats();
-  readonly #health: HealthImplementation;
+  readonly #health: Health<''>;
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #groups: GroupServer[] = [];

@@ -1,10 +1,9 @@
-import type { HealthImplementation } from 'grpc-health-check';
 import type { ServerOptions } from '../config/server-options.ts';
 import { RaftError, systemClock } from '../raft/index.ts';
 import { monitoringConnectionsMax } from '../ports/resources/descriptors.ts';
 import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
 import type { MemoryBudget } from '../ports/resources/memory-budget.ts';
-import { addHealthService } from './health-service.ts';
+import { addHealthService, type Health } from './health-service.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 /** A probe makes one call on each connection. */
@@ -19,7 +18,7 @@ const CALLS_PER_CONNECTION_MAX = 16;
  */
 export class HealthPort {
   readonly #port: GrpcPort;
-  readonly #health: HealthImplementation;
+  readonly #health: Health<'' | 'startup' | 'liveness' | 'readiness'>;
 
   private constructor(memory: MemoryBudget) {
     const limits = {

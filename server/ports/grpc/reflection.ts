@@ -1,10 +1,27 @@
-import type { Server, ServerDuplexStream, UntypedHandleCall } from '@grpc/grpc-js';
-import { ReflectionService } from '@grpc/reflection';
+import {
+  status,
+  type MethodDefinition,
+  type Server,
+  type ServerDuplexStream,
+  type UntypedHandleCall,
+} from '@grpc/grpc-js';
 import { FILE_DESCRIPTORS } from '../../../proto/gen/descriptors.ts';
+import { messageOf } from '../../../proto/model/error.ts';
+import { assert } from '../../raft/core/assert.ts';
 import type { GrpcPort } from './listener/grpc-port.ts';
 
 type ProtoFile = keyof typeof FILE_DESCRIPTORS;
 type ReflectionStream = ServerDuplexStream<unknown, unknown>;
+type ReflectionOptions = { readonly allServices: boolean };
+type Method = MethodDefinition<unknown, unknown>;
+type Implementation = { readonly method: Method; readonly handler: UntypedHandleCall };
+/** By path. */
+type Implementations = ReadonlyMap<string, Implementation>;
+
+const METHOD = 'ServerReflectionInfo';
+const PATHS = ['v1', 'v1alpha'].map(
+  (version) => `/grpc.reflection.${version}.ServerReflection/${METHOD}`,
+);
 
 const PUBLIC_SERVICE = 'atomic.v1.AtomicService';
 const PUBLIC_FILES: readonly ProtoFile[] = [
@@ -15,12 +32,46 @@ const PUBLIC_FILES: readonly ProtoFile[] = [
 /**
  * Registers gRPC server reflection, which lets tools such as grpcurl call the counter service
  * without its .proto file. With `allServices`, it also describes the administration services and
- * braft's service.
+ * braft's service. The first call loads the library, which takes several MiB.
  */
-export function addReflection(
-  port: GrpcPort,
-  { allServices }: { readonly allServices: boolean },
-): void {
+export function addReflection(port: GrpcPort, options: ReflectionOptions): void {
+  let loading: Promise<Implementations> | undefined;
+  const load = (): Promise<Implementations> => (loading ??= loadImplementations(options));
+  for (const path of PATHS) addLazyMethod(port, path, load);
+}
+
+function addLazyMethod(port: GrpcPort, path: string, load: () => Promise<Implementations>): void {
+  let implementation: Implementation | undefined;
+  // A stream decodes no request until its handler listens, so only loaded code needs the codecs.
+  const loaded = (): Implementation => {
+    assert(implementation !== undefined, `@grpc/reflection has not provided ${path}`);
+    return implementation;
+  };
+  const method: Method = {
+    path,
+    requestStream: true,
+    responseStream: true,
+    requestSerialize: (request) => loaded().method.requestSerialize(request),
+    requestDeserialize: (bytes) => loaded().method.requestDeserialize(bytes),
+    responseSerialize: (response) => loaded().method.responseSerialize(response),
+    responseDeserialize: (bytes) => loaded().method.responseDeserialize(bytes),
+  };
+  const serve = async (stream: ReflectionStream): Promise<void> => {
+    implementation = (await load()).get(path);
+    Reflect.apply(loaded().handler, undefined, [stream]);
+    applyBackpressure(stream);
+  };
+  const handle = (stream: ReflectionStream): void => {
+    serve(stream).catch((error: unknown) => {
+      const details = `cannot load reflection: ${messageOf(error)}`;
+      stream.emit('error', { code: status.INTERNAL, details });
+    });
+  };
+  port.addService({ [METHOD]: method }, { [METHOD]: handle });
+}
+
+async function loadImplementations({ allServices }: ReflectionOptions): Promise<Implementations> {
+  const { ReflectionService } = await import('@grpc/reflection');
   const encoded = allServices
     ? Object.values(FILE_DESCRIPTORS)
     : PUBLIC_FILES.map((file) => FILE_DESCRIPTORS[file]);
@@ -36,22 +87,19 @@ export function addReflection(
     { files },
     allServices ? {} : { services: [PUBLIC_SERVICE] },
   );
-  const addService: Server['addService'] = (definition, handlers) => {
-    const limited = Object.entries(handlers).map(
-      ([name, handler]) => [name, withBackpressure(handler)] as const,
-    );
-    port.addService(definition, Object.fromEntries(limited));
+  const implementations = new Map<string, Implementation>();
+  const addService: Server['addService'] = ({ [METHOD]: method }, { [METHOD]: handler }) => {
+    if (method === undefined || handler === undefined) return;
+    implementations.set(method.path, { method, handler });
   };
   reflection.addToServer({ addService });
+  return implementations;
 }
 
 /** Stops reading requests while the caller is not reading the responses, to bound memory. */
-function withBackpressure(handler: UntypedHandleCall): (stream: ReflectionStream) => void {
-  return (stream) => {
-    Reflect.apply(handler, undefined, [stream]);
-    stream.on('data', () => {
-      if (stream.writableNeedDrain) stream.pause();
-    });
-    stream.on('drain', () => stream.resume());
-  };
+function applyBackpressure(stream: ReflectionStream): void {
+  stream.on('data', () => {
+    if (stream.writableNeedDrain) stream.pause();
+  });
+  stream.on('drain', () => stream.resume());
 }
