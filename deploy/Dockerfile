@@ -19,6 +19,8 @@ LABEL org.opencontainers.image.title="atomicraft" \
   org.opencontainers.image.version="${VERSION}" \
   org.opencontainers.image.revision="${REVISION}"
 ENV NODE_ENV=production
+# These reduce memory use; see scripts/server-environment.ts.
+ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=16384 MALLOC_TRIM_THRESHOLD_=131072
 # If dist/image is not found, run `npm run build:image-files`.
 COPY dist/image/ /
 WORKDIR /app

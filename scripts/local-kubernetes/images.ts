@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { bundle } from '../bundle-programs.ts';
 import { writeImageFiles } from '../image-files.ts';
+import { SERVER_ASSIGNMENTS } from '../server-environment.ts';
 import { run, succeeds } from './command.ts';
 import { packImage, type ImageConfig } from './image.ts';
 import { IMAGES_FOLDER } from './paths.ts';
@@ -49,7 +50,7 @@ export async function packImages(): Promise<void> {
   await pack(PAUSE_IMAGE, pause, copyBusybox);
   const config = {
     Entrypoint: ['node', '/app/deploy/entrypoint.mjs'],
-    Env: [PATH, 'NODE_ENV=production'],
+    Env: [PATH, 'NODE_ENV=production', ...SERVER_ASSIGNMENTS],
     WorkingDir: '/app',
     User: '65532:65532',
   };

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { stringify } from 'yaml';
+import { SERVER_ASSIGNMENTS } from '../server-environment.ts';
 import type { StartFlags } from './start-flags.ts';
 
 const HTTP_PORT_OFFSET = 100;
@@ -78,7 +79,8 @@ export function lastLines(server: LocalServer, count: number): readonly string[]
 export function restartCommand(server: LocalServer): string {
   const config = relative(process.cwd(), server.configFile);
   const log = relative(process.cwd(), server.log);
-  return `npm run -s atomic-server -- --config=${config} >>${log} 2>&1 &`;
+  const environment = SERVER_ASSIGNMENTS.join(' ');
+  return `${environment} npm run -s atomic-server -- --config=${config} >>${log} 2>&1 &`;
 }
 
 function isEmpty(folder: string): boolean {

@@ -4,6 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { SERVER_ENVIRONMENT } from '../../scripts/server-environment.ts';
 import { programFile } from './programs.ts';
 
 const POLL_MS = 100;
@@ -45,6 +46,8 @@ export type ClusterProcessOptions = {
   /** Runs the servers on separate hosts. Default: all on loopback. */
   readonly hosts?: Hosts;
   readonly env?: Readonly<Record<string, string>>;
+  /** Starts the servers without `SERVER_ENVIRONMENT`, which they have by default, as in the image. */
+  readonly defaultAllocator?: boolean;
   /** Detaches the servers, so that Ctrl-C reaches only the process that started them. */
   readonly ownProcessGroup?: boolean;
 };
@@ -207,6 +210,11 @@ export class ClusterProcess {
     return programOf?.(number) ?? program ?? programFile('server/main.ts');
   }
 
+  #environment(): NodeJS.ProcessEnv {
+    const { defaultAllocator = false, env } = this.#options;
+    return { ...process.env, ...(!defaultAllocator && SERVER_ENVIRONMENT), ...env };
+  }
+
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {
     const port = this.#options.firstPort + number;
     const httpPort = port + 100;
@@ -232,7 +240,7 @@ export class ClusterProcess {
       ...last,
     ];
     const [program = '', ...args] = this.#hosts.commandOn(number, command);
-    const env = { ...process.env, ...this.#options.env };
+    const env = this.#environment();
     const detached = this.#options.ownProcessGroup ?? false;
     const child = spawn(program, args, { stdio: ['ignore', output, output], env, detached });
     closeSync(output);

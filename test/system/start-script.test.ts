@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { SERVER_ASSIGNMENTS } from '../../scripts/server-environment.ts';
 import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../proto/counters/operation.ts';
@@ -114,7 +115,7 @@ describe('npm start', () => {
     await startAndCount();
     process.kill(pidOf(1), 'SIGKILL');
     await until('the restart command is printed', () =>
-      printed.includes('npm run -s atomic-server -- --config='),
+      printed.includes(`${SERVER_ASSIGNMENTS.join(' ')} npm run -s atomic-server -- --config=`),
     );
     expect(printed).toContain('server 1 (127.0.0.1:24701:0) was killed');
     // The printed command uses a path relative to the project directory.

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { programFiles } from '../../../scripts/bundle-programs.ts';
 import { IMAGE_FILES_FOLDER } from '../../../scripts/image-files.ts';
+import { SERVER_ASSIGNMENTS } from '../../../scripts/server-environment.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const lines = (path: string): readonly string[] =>
@@ -31,6 +32,13 @@ describe('the Dockerfile', () => {
   it('runs as a non-root user and has the version of the package', () => {
     expect(dockerfile.filter((line) => line.startsWith('USER '))).toEqual(['USER 65532:65532']);
     expect(dockerfile).toContain(`ARG VERSION=${version}`);
+  });
+
+  it('sets the environment of a server, as the guide for other servers does', () => {
+    const assignments = SERVER_ASSIGNMENTS.join(' ');
+    const settings = dockerfile.filter((line) => line.startsWith('ENV '));
+    expect(settings).toEqual(['ENV NODE_ENV=production', `ENV ${assignments}`]);
+    expect(lines('docs/guides/servers.md')).toContain(`export ${assignments}`);
   });
 
   it('runs no command, so a build needs no network and no emulator for other platforms', () => {

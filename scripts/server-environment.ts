@@ -1,0 +1,17 @@
+/**
+ * Environment variables that make glibc's allocator return freed memory to the system. glibc reads
+ * them only when a process starts, so whatever starts a server must set them. Other allocators
+ * ignore them. deploy/Dockerfile and docs/guides/servers.md repeat them, and a test compares them.
+ */
+export const SERVER_ENVIRONMENT: Readonly<Record<string, string>> = {
+  // By default, each compiler thread has an arena that stays as large as its largest compilation.
+  MALLOC_ARENA_MAX: '1',
+  // V8's compilers allocate blocks of up to 32 KiB. Mapping them keeps them out of the arena.
+  MALLOC_MMAP_THRESHOLD_: '16384',
+  MALLOC_TRIM_THRESHOLD_: '131072',
+};
+
+/** `SERVER_ENVIRONMENT` as `NAME=value` strings, which need no quotes in a shell. */
+export const SERVER_ASSIGNMENTS: readonly string[] = Object.entries(SERVER_ENVIRONMENT).map(
+  ([name, value]) => `${name}=${value}`,
+);
