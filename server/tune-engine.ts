@@ -10,6 +10,9 @@ const FLAGS = [
   '--invocation-count-for-maglev=150',
   '--minimum-invocations-after-ic-update=100',
   '--invocation-count-for-turbofan=800',
+  // The compiler threads free finished jobs only when no other job waits. When a load begins, those
+  // jobs would hold up to 30 MiB.
+  '--no-maglev-destroy-on-background',
 ];
 
 /**
