@@ -6,9 +6,10 @@
 export const SERVER_ENVIRONMENT: Readonly<Record<string, string>> = {
   // By default, each compiler thread has an arena that stays as large as its largest compilation.
   MALLOC_ARENA_MAX: '1',
-  // V8's compilers allocate blocks of up to 32 KiB. Mapping them keeps them out of the arena.
-  MALLOC_MMAP_THRESHOLD_: '16384',
-  MALLOC_TRIM_THRESHOLD_: '131072',
+  // V8's compilers allocate blocks of 32 KiB. Mapping them keeps them out of the arena. With lower
+  // thresholds (16 and 128 KiB), each gRPC call caused ten times as many page faults.
+  MALLOC_MMAP_THRESHOLD_: '32768',
+  MALLOC_TRIM_THRESHOLD_: '1048576',
 };
 
 /** `SERVER_ENVIRONMENT` as `NAME=value` strings, which need no quotes in a shell. */
