@@ -24,7 +24,7 @@ const cluster = new ClusterProcess({
 beforeAll(() => cluster.start());
 afterAll(() => cluster.stop());
 
-it('counts and answers probes without loading reflection, the proto loader, YAML or Lua', async () => {
+it('counts and serves probes without loading reflection, the proto loader, YAML or Lua', async () => {
   const server = cluster.server(0);
   using health = new HealthClient(cluster.conf);
   await cluster.until('it is healthy', async () => (await health.check('')) === 'SERVING');
