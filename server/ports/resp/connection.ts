@@ -66,7 +66,7 @@ const CONTENDED_BATCH_SIZE = 16;
  * The longest delay of a reply such as that to MULTI. It is short, because some clients resend a
  * transaction after a broken connection unless they have received this reply.
  */
-const HELD_REPLY_MS = 10;
+const HELD_REPLY_MS = 20;
 const HELD_REPLY_BYTES_MAX = 2_048;
 /** The socket is not read while more input than this waits. */
 const QUEUED_BYTES_MAX = 1 << 20;

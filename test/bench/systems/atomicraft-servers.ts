@@ -1,6 +1,5 @@
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
-import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/cluster-process.ts';
 import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
@@ -28,14 +27,19 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
   readonly cluster: ClusterProcess;
 
   private constructor(options: AtomicraftOptions, program: string) {
-    this.cluster = new ClusterProcess({ ...options, program, ownProcessGroup: true });
+    const defaultAllocator = options.program !== undefined;
+    this.cluster = new ClusterProcess({
+      ...options,
+      program,
+      defaultAllocator,
+      ownProcessGroup: true,
+    });
   }
 
   /** Starts a new group and resolves when it is available. */
   static async start(options: AtomicraftOptions): Promise<AtomicraftServers> {
     const program = options.program ?? (await bundleProgram('atomic-server'));
-    const env = { ...(options.program === undefined && SERVER_ENVIRONMENT), ...options.env };
-    const servers = new AtomicraftServers({ ...options, env }, program);
+    const servers = new AtomicraftServers(options, program);
     try {
       await servers.cluster.start();
       return servers;

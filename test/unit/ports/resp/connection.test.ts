@@ -159,7 +159,7 @@ describe('order', () => {
     await client.send('PING', 'GET k');
     expect([server.inFlight(), client.lines()]).toEqual([['write add'], []]);
     await server.commit();
-    await server.clock.advance(10);
+    await server.clock.advance(20);
     expect([server.inFlight(), client.lines()]).toEqual([['read get'], [':1', '+PONG']]);
   });
 
@@ -175,7 +175,7 @@ describe('order', () => {
     await client.send('MULTI', 'INCR k', 'EXEC');
     expect(client.lines()).toEqual([]);
     await server.commit();
-    await server.clock.advance(10);
+    await server.clock.advance(20);
     expect(client.lines()).toEqual(['+OK', '+QUEUED', '*1', ':1']);
   });
 
@@ -188,7 +188,7 @@ describe('order', () => {
   it('replies to MULTI and the queued commands before a slow commit', async () => {
     const { server, client } = connected();
     await client.send('MULTI', 'INCR k', 'EXEC');
-    await server.clock.advance(10);
+    await server.clock.advance(20);
     expect(client.lines()).toEqual(['+OK', '+QUEUED']);
     await server.commit();
     expect(client.lines()).toEqual(['*1', ':1']);
