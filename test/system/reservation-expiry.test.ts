@@ -179,7 +179,6 @@ it.each([
     if (IS_OBSERVABLE) {
       const allDueMs = Math.round(dueAt - deadline);
       const returnedMs = Math.round(returnedAt - deadline);
-      // The source of the figures in docs/reference/performance.md.
       process.stdout.write(`${JSON.stringify({ form, bytes, allDueMs, returnedMs, others })}\n`);
       expect(others.succeeded).toBeGreaterThan(0);
     }
