@@ -282,10 +282,7 @@ const OBSERVING_FLAGS = section('Logs and monitoring', {
     'Port of grpc.health.v1 for probes (services startup, liveness and readiness), opened ' +
       'before any data is read. 0 disables it.',
   ),
-  reflection: boolean(
-    false,
-    'Extend gRPC reflection from the counter service to the administration services.',
-  ),
+  reflection: boolean(false, 'Extend gRPC reflection to the administration services.'),
   logLevel: choice(
     ['info', 'error', 'warn', 'debug'],
     'info',

@@ -110,8 +110,9 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
 });
 
 describe('reflection', () => {
-  requires('grpcurl')('lists only the counter service by default', async () => {
-    expect(await grpcurl(PUBLIC, 'list')).toBe('atomic.v1.AtomicService\n');
+  requires('grpcurl')('lists only the counter and health services by default', async () => {
+    expect(await grpcurl(PUBLIC, 'list')).toBe('atomic.v1.AtomicService\ngrpc.health.v1.Health\n');
+    expect(await grpcurl(PUBLIC, 'grpc.health.v1.Health/Check')).toContain('"status"');
     await expect(grpcurl(PUBLIC, 'describe', 'raft.v1.CliService')).rejects.toThrow('not found');
     expect(await grpcurl(REFLECTING, 'describe')).toContain('raft.v1.CliService is a service');
   });

@@ -23,16 +23,17 @@ const PATHS = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/${METHOD}`,
 );
 
-const PUBLIC_SERVICE = 'atomic.v1.AtomicService';
+const PUBLIC_SERVICES = ['atomic.v1.AtomicService', 'grpc.health.v1.Health'];
 const PUBLIC_FILES: readonly ProtoFile[] = [
   'atomic/v1/atomic.proto',
   'google/protobuf/duration.proto',
+  'health/v1/health.proto',
 ];
 
 /**
- * Registers gRPC server reflection, which lets tools such as grpcurl call the counter service
- * without its .proto file. With `allServices`, it also describes the administration services and
- * braft's service. The first call loads the library, which takes several MiB.
+ * Registers gRPC server reflection, which lets tools such as grpcurl call the counter and health
+ * services without their .proto files. With `allServices`, it also describes the administration
+ * services and braft's service. The first call loads the library, which takes several MiB.
  */
 export function addReflection(port: GrpcPort, options: ReflectionOptions): void {
   let loading: Promise<Implementations> | undefined;
@@ -85,7 +86,7 @@ async function loadImplementations({ allServices }: ReflectionOptions): Promise<
   } as const;
   const reflection = new ReflectionService(
     { files },
-    allServices ? {} : { services: [PUBLIC_SERVICE] },
+    allServices ? {} : { services: PUBLIC_SERVICES },
   );
   const implementations = new Map<string, Implementation>();
   const addService: Server['addService'] = ({ [METHOD]: method }, { [METHOD]: handler }) => {
