@@ -7,7 +7,7 @@ import {
 } from '@grpc/grpc-js';
 import { FILE_DESCRIPTORS } from '../../../proto/gen/descriptors.ts';
 import { messageOf } from '../../../proto/model/error.ts';
-import { assert } from '../../raft/core/assert.ts';
+import { fail } from '../../raft/index.ts';
 import type { GrpcPort } from './listener/grpc-port.ts';
 
 type ProtoFile = keyof typeof FILE_DESCRIPTORS;
@@ -44,10 +44,8 @@ export function addReflection(port: GrpcPort, options: ReflectionOptions): void 
 function addLazyMethod(port: GrpcPort, path: string, load: () => Promise<Implementations>): void {
   let implementation: Implementation | undefined;
   // A stream decodes no request until its handler listens, so only loaded code needs the codecs.
-  const loaded = (): Implementation => {
-    assert(implementation !== undefined, `@grpc/reflection has not provided ${path}`);
-    return implementation;
-  };
+  const loaded = (): Implementation =>
+    implementation ?? fail(`@grpc/reflection has not provided ${path}`);
   const method: Method = {
     path,
     requestStream: true,
