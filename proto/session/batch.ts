@@ -198,11 +198,14 @@ export class Batch {
     }
   }
 
-  /** A barrier is of use only in the log. A caller that numbers a write may resend it itself. */
   #isOnlyCopy(): boolean {
     const { request } = this;
-    if (this.#hadUnknownOutcome || this.isBarrier) return false;
-    const hasOwnNumbers = request.type === 'write' && request.writeId !== undefined;
-    return !hasOwnNumbers || this.calls[0]?.caller.isOnlyCopy === true;
+    // Only members send procedures, and they wait for the response headers.
+    if (request.type !== 'write') return !this.#hadUnknownOutcome;
+    // A proxy may have replayed a client's attempt, whose failure then describes only one copy.
+    // A barrier is of use only in the log.
+    if (this.failures > 0 || this.isBarrier) return false;
+    // A caller that numbers a write may resend it itself.
+    return request.writeId === undefined || this.calls[0]?.caller.isOnlyCopy === true;
   }
 }

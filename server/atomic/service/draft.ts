@@ -9,7 +9,7 @@ import {
 } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { Rows } from '../../../proto/counters/rows.ts';
+import { IF_EARLIER, type Rows } from '../../../proto/counters/rows.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { Counters } from '../state/counters.ts';
@@ -129,7 +129,7 @@ export class Draft implements DraftTime {
 
   /**
    * Returns the results of a batch if it needs no log entry: it changes nothing, and depends neither
-   * on an expiry that has no stamp yet nor on the quota. Otherwise the draft must be discarded.
+   * on time that has no stamp yet nor on the quota. Otherwise the draft must be discarded.
    */
   resultsIfUnchanged(batch: WriteBatch): ResultColumns | undefined {
     if (this.#hasReleasesPending || this.hasEndedReservations) return undefined;
@@ -141,7 +141,7 @@ export class Draft implements DraftTime {
     else counters.executeUntilChange(rows, results);
     const needsLog =
       counters.changes !== changes || this.needsStamp || results.statuses.includes(MEMORY_FULL);
-    return needsLog ? undefined : results.columns(0, rows.count);
+    return needsLog || shortensTtl(rows) ? undefined : results.columns(0, rows.count);
   }
 
   /** Returns a word that changes when the key is written or expires, and differs at other members. */
@@ -174,4 +174,13 @@ export class Draft implements DraftTime {
     const { table, reservationTable } = this.#counters;
     return { rows, mark, counterMark: table.mark, reservationMark: reservationTable.mark };
   }
+}
+
+/**
+ * Whether a row has the only condition that passing time makes false. At the last stamp, from which
+ * the next leader continues, it could still hold.
+ */
+function shortensTtl({ bytes }: Rows): boolean {
+  for (const row = new RowReader(bytes); row.next();) if (row.has(IF_EARLIER)) return true;
+  return false;
 }

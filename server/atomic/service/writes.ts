@@ -42,7 +42,7 @@ export class WriteBatcher {
   readonly #pacer: BatchPacer;
   readonly #evaluations: Evaluations;
   #entriesInFlight = 0;
-  #waiting: PendingBatch[] = [];
+  readonly #waiting: PendingBatch[] = [];
   #operationsWaiting = 0;
   /** How many of the waiting writes are known to change nothing without the entries in flight. */
   #unchanged = 0;
@@ -95,46 +95,55 @@ export class WriteBatcher {
   }
 
   #propose(): void {
-    if (this.#evaluations.ready.requests > 0) {
-      // The writes wait too. Otherwise a steady stream of them would starve the procedures.
-      if (this.#entriesInFlight > 0) return;
-      void this.#evaluate();
-    }
-    const isBusy = this.#entriesInFlight > 0;
-    const results = resultsIfUnchanged(
-      this.#waiting.slice(isBusy ? this.#unchanged : 0),
-      this.#deps,
-    );
-    if (results === undefined) {
-      this.#proposeWrites();
-    } else if (isBusy) {
-      // They are tried again after those entries. If they were proposed, a flood would always have
-      // an entry in flight.
-      this.#unchanged = this.#waiting.length;
+    if (this.#entriesInFlight > 0) {
+      this.#proposeBehindEntries();
       return;
-    } else if (results.length > 0) {
-      void this.#confirm(results);
     }
+    // This comes first, because the entry of the procedures would make these writes wait again.
+    const results = this.#resultsIfUnchanged(0);
+    if (results !== undefined && results.length > 0) void this.#confirm(results);
+    if (this.#evaluations.ready.requests > 0) void this.#evaluate();
+    if (results === undefined) this.#proposeWrites();
     this.#schedule();
   }
 
-  #takeWaiting(): readonly PendingBatch[] {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#operationsWaiting = this.#unchanged = 0;
-    return waiting;
+  #proposeBehindEntries(): void {
+    // The writes wait too. Otherwise a steady stream of them would starve the procedures.
+    if (this.#evaluations.ready.requests > 0) return;
+    const results = this.#resultsIfUnchanged(this.#unchanged);
+    // Writes that change nothing are tried again after the entries. If they were proposed, a flood
+    // would always have an entry in flight.
+    if (results === undefined) this.#proposeWrites();
+    else this.#unchanged += results.length;
+    if (this.#unchanged < this.#waiting.length) this.#schedule();
   }
 
-  /** Responds to the waiting writes, which change nothing, as to reads. */
+  /** Tries as many waiting writes as one entry holds, which bounds the work of an event loop turn. */
+  #resultsIfUnchanged(from: number): readonly ResultColumns[] | undefined {
+    let to = from;
+    let left = this.#deps.entryOperationsMax;
+    while (left > 0 && to < this.#waiting.length) left -= this.#waiting[to++]?.load.operations ?? 0;
+    return resultsIfUnchanged(this.#waiting.slice(from, to), this.#deps);
+  }
+
+  #takeWaiting(count = this.#waiting.length): readonly PendingBatch[] {
+    const taken = this.#waiting.splice(0, count);
+    for (const { load } of taken) this.#operationsWaiting -= load.operations;
+    this.#unchanged = 0;
+    return taken;
+  }
+
+  /** Responds to the first waiting writes, which change nothing, as to reads. */
   async #confirm(results: readonly ResultColumns[]): Promise<void> {
     const { node, counts, leader } = this.#deps;
-    const load = { requests: this.#waiting.length, operations: this.#operationsWaiting };
-    const writes = this.#takeWaiting();
     const term = this.#admittedTerm();
     if (term === undefined) {
-      failAll(writes, notLeader(leader()));
+      failAll(this.#takeWaiting(), notLeader(leader()));
       return;
     }
+    const writes = this.#takeWaiting(results.length);
+    const operations = writes.reduce((sum, write) => sum + write.load.operations, 0);
+    const load = { requests: writes.length, operations };
     this.#started(load, 0);
     const roundTrip = node.readIndex({ consistency: 'linearizable' });
     const failure = await confirmTerm(term, roundTrip, this.#deps);

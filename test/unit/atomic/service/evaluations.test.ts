@@ -96,6 +96,23 @@ describe('procedures at the leader', () => {
     expect(rig.value).toBe(111n);
   });
 
+  it('do not starve a write that changes nothing', async () => {
+    const rig = await Rig.create();
+    const { service } = rig;
+    service.node.held = true;
+    let results: unknown;
+    const rejected = { type: 'add', key: 'other', delta: 2n, max: 1n } as const;
+    void service.write([rejected], { isOnlyCopy: true }).then((value) => (results = value));
+    void rig.evaluate([999], { sequence: 1 });
+    for (let sequence = 2; sequence < 6; sequence++) {
+      await rig.settle(Promise.resolve());
+      void rig.evaluate([999], { sequence });
+      service.node.release();
+      service.node.held = true;
+    }
+    expect(results).toMatchObject([{ exists: false }]);
+  });
+
   it('add no entry if they write nothing, and confirm the leadership instead', async () => {
     const rig = await Rig.create();
     const before = rig.entries;

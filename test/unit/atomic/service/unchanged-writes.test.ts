@@ -1,7 +1,8 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import type { RowOperation } from '../../../../proto/counters/operation.ts';
 import { reserveOperations } from '../../../../proto/counters/reservations.ts';
 import { CANCELLED, DONE, NOT_APPLIED } from '../../../../proto/counters/results.ts';
+import { IF_EARLIER } from '../../../../proto/counters/rows.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
@@ -77,6 +78,24 @@ describe('a write that changes nothing', () => {
     const write = rig.write([{ ...ADD, delta: 2n }], ONLY_COPY);
     expect(await settle(rig, write)).toMatchObject([{ status: NOT_APPLIED, exists: false }]);
     expect(entriesOf(rig)).toBe(1);
+  });
+
+  it('has an entry if it keeps an earlier expiry, which the next leader could delay', async () => {
+    const rig = await exhausted(9_000);
+    const shorten: RowOperation = { type: 'expire', key: 'k', ttlMs: 8_990, modifiers: IF_EARLIER };
+    const results = await settle(rig, rig.write([shorten], ONLY_COPY));
+    expect(results).toMatchObject([{ status: NOT_APPLIED }]);
+    expect(entriesOf(rig)).toBe(1);
+  });
+
+  it('shares an event loop turn with no more operations than an entry has', async () => {
+    const rig = await ServiceRig.configured({ limits: { entryOperationsMax: 2 } });
+    await settle(rig, rig.write([ADD]));
+    const readIndex = jest.spyOn(rig.node, 'readIndex');
+    const writes = Array.from({ length: 5 }, () => rig.write([ADD], ONLY_COPY));
+    const results = await settle(rig, Promise.all(writes));
+    expect(results).toMatchObject(writes.map(() => [{ status: NOT_APPLIED }]));
+    expect([entriesOf(rig), readIndex.mock.calls.length]).toEqual([0, 3]);
   });
 
   it('fails as not proposed if a quorum does not confirm the leader', async () => {
