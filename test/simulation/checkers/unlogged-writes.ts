@@ -1,4 +1,4 @@
-import type { Result } from '../../../proto/counters/results.ts';
+import { NOT_APPLIED, type Result } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Write } from '../clients/write-identity.ts';
@@ -42,12 +42,19 @@ function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): 
   const atStamp = keys.copy().execute(write);
   const isSameOutcome = ({ status, exists }: Result, at: number): boolean =>
     status === results[at]?.status && exists === results[at].exists;
-  if (atStamp.hasChanged || !atStamp.results.every(isSameOutcome)) return false;
+  // Once a bucket has refilled, a transaction may fail at a later operation instead.
+  const mayFailLater =
+    write.transaction &&
+    write.operations.some(
+      ({ type }, at) => type === 'throttle' && atStamp.results[at]?.status === NOT_APPLIED,
+    );
+  if (atStamp.hasChanged || !(mayFailLater || atStamp.results.every(isSameOutcome))) return false;
   const aheadMs = atStamp.results.map(({ ttlMs = 0 }, at) => ttlMs - (results[at]?.ttlMs ?? 0));
   const later = keys.copy();
   later.stamp(keys.timeMs + Math.max(0, ...aheadMs));
-  const expected = later.execute(write).results;
+  const { results: expected, hasChanged } = later.execute(write);
   return (
+    !hasChanged &&
     expected.length === results.length &&
     expected.every((one, at) => isSameResult(one, results[at]))
   );
