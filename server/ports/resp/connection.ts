@@ -305,7 +305,7 @@ export class Connection implements MemoryHolder {
     }
     const ready = this.#takeReadyReplies();
     const plan = this.#plans.peek();
-    if (typeof plan === 'object' && ready.length <= HELD_REPLY_BYTES_MAX) this.#hold(ready);
+    if (typeof plan === 'object') this.#hold(ready);
     else this.#write(ready);
     if (plan === undefined) {
       this.#isStreaming &&= this.#plans.expectsMore;
@@ -345,9 +345,12 @@ export class Connection implements MemoryHolder {
 
   /** Keeps replies for the socket write of the next ones, which costs more than a command. */
   #hold(replies: Reply): void {
-    if (replies === '') return;
-    this.#held = replies;
-    this.#cancelHold = this.#context.clock.after(HELD_REPLY_MS, this.#sendHeld);
+    if (replies.length > HELD_REPLY_BYTES_MAX) {
+      this.#write(replies);
+    } else if (replies !== '') {
+      this.#held = replies;
+      this.#cancelHold = this.#context.clock.after(HELD_REPLY_MS, this.#sendHeld);
+    }
   }
 
   readonly #sendHeld = (): void => {
