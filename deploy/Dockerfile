@@ -20,7 +20,7 @@ LABEL org.opencontainers.image.title="atomicraft" \
   org.opencontainers.image.revision="${REVISION}"
 ENV NODE_ENV=production
 # These reduce memory use; see scripts/server-environment.ts.
-ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=32768 MALLOC_TRIM_THRESHOLD_=1048576
+ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
 # If dist/image is not found, run `npm run build:image-files`.
 COPY dist/image/ /
 WORKDIR /app

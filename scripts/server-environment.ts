@@ -6,9 +6,9 @@
 export const SERVER_ENVIRONMENT: Readonly<Record<string, string>> = {
   // By default, each compiler thread has an arena that stays as large as its largest compilation.
   MALLOC_ARENA_MAX: '1',
-  // V8's compilers allocate blocks of 32 KiB. Mapping them keeps them out of the arena. With lower
-  // thresholds (16 and 128 KiB), each gRPC call caused ten times as many page faults.
-  MALLOC_MMAP_THRESHOLD_: '32768',
+  // Fixed thresholds do not grow with the largest block. Lower ones save a few MiB more, but Node reads
+  // each socket into a block of 64 KiB, and they cost about a tenth of the throughput.
+  MALLOC_MMAP_THRESHOLD_: '131072',
   MALLOC_TRIM_THRESHOLD_: '1048576',
 };
 

@@ -115,7 +115,9 @@ describe('the classification', () => {
       paths.push(...services.flatMap((methods) => Object.values(methods).map(({ path }) => path)));
     }
     const classified = new Set([
-      ...PUBLIC_METHODS.filter((path) => !path.startsWith('/grpc.')),
+      ...PUBLIC_METHODS.filter((path) => !path.startsWith('/grpc.reflection.')),
+      // It is public too, but its stream never ends.
+      '/grpc.health.v1.Health/Watch',
       ...RESTRICTED_METHODS,
       ...UNARY_ATTEMPTS.map(({ path }) => path),
       COUNTERS.session.path,

@@ -1,12 +1,16 @@
 // Writes that would change nothing, such as rejected ones, are served like reads and stay out of the
 // log. See docs/design/reads.md.
 import type { Failure } from '../../../proto/counters/failure.ts';
+import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { WriteCall } from '../../../proto/counters/service.ts';
 import type { Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
 import { Draft } from './draft.ts';
 import { failureOfRead, notLeader } from './failures.ts';
+
+const ADD = OPERATIONS.add.layout.field;
 
 type Write = { readonly keyspace: string; readonly request: WriteCall };
 
@@ -15,9 +19,6 @@ export function resultsIfUnchanged(
   writes: readonly Write[],
   { stateMachine, groupClock }: Pick<BatcherDependencies, 'stateMachine' | 'groupClock'>,
 ): readonly ResultColumns[] | undefined {
-  // Only the log can keep another copy from being applied, and remember a request ID.
-  const needsLog = ({ request }: Write): boolean =>
-    request.isOnlyCopy !== true || request.batch.requestId !== undefined;
   if (writes.some(needsLog)) return undefined;
   const time = { wallTimeMs: Date.now(), timeMs: groupClock.now() };
   const drafts = new Map<string, Draft>();
@@ -30,6 +31,15 @@ export function resultsIfUnchanged(
     all.push(results);
   }
   return all;
+}
+
+function needsLog({ request: { isOnlyCopy = false, batch } }: Write): boolean {
+  // Only the log can keep another copy from being applied, and remember a request ID.
+  if (!isOnlyCopy || batch.requestId !== undefined) return true;
+  // Most writes are increments without a bound, which are not worth a draft.
+  const row = new RowReader(batch.rows.bytes);
+  if (batch.transaction === true || !row.next() || row.layout.type !== 'add') return false;
+  return !row.hasField(ADD.min) && !row.hasField(ADD.max);
 }
 
 /**

@@ -7,6 +7,16 @@ import type { Mutant } from './mutant.ts';
 /** Most calls are conditions on a few keys. */
 const CONDITIONS: Partial<Settings> = { servers: 3, namedShare: 0.5 };
 
+/** A leader with a long election timeout keeps its role and its clients after it was deposed. */
+const UNNOTICED_DEPOSITIONS: Partial<Settings> = {
+  ...CONDITIONS,
+  clients: 30,
+  thinkMs: 500,
+  otherTimeouts: true,
+  faultKinds: new Set(['partition', 'pause', 'kill']),
+  faultIntervalMs: 2_000,
+};
+
 /** Bugs in writes that change nothing and are served without a log entry. */
 export const REJECTIONS: readonly Mutant[] = [
   {
@@ -27,7 +37,7 @@ export const REJECTIONS: readonly Mutant[] = [
     bug: rejectingAtOnce(
       ({ batch, isOnlyCopy }) => isOnlyCopy === true && batch.requestId === undefined,
     ),
-    settings: CONDITIONS,
+    settings: UNNOTICED_DEPOSITIONS,
   },
 ];
 

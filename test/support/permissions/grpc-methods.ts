@@ -43,6 +43,7 @@ export const PUBLIC_METHODS = [
   '/raft.v1.CliService/GetLeader',
   '/raft.v1.CliService/ListPeers',
   '/grpc.health.v1.Health/Check',
+  '/grpc.health.v1.Health/List',
   '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
   '/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo',
 ];
