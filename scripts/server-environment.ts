@@ -7,7 +7,7 @@ export const SERVER_ENVIRONMENT: Readonly<Record<string, string>> = {
   // By default, each compiler thread has an arena that stays as large as its largest compilation.
   MALLOC_ARENA_MAX: '1',
   // Fixed thresholds do not grow with the largest block. Lower ones save a few MiB more, but Node reads
-  // each socket into a block of 64 KiB, and they cost about a tenth of the throughput.
+  // each socket into a block of 64 KiB, so they cost throughput.
   MALLOC_MMAP_THRESHOLD_: '131072',
   MALLOC_TRIM_THRESHOLD_: '1048576',
 };
