@@ -49,7 +49,13 @@ function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): 
       ({ type }, at) => type === 'throttle' && atStamp.results[at]?.status === NOT_APPLIED,
     );
   if (atStamp.hasChanged || !(mayFailLater || atStamp.results.every(isSameOutcome))) return false;
-  const aheadMs = atStamp.results.map(({ ttlMs = 0 }, at) => ttlMs - (results[at]?.ttlMs ?? 0));
+  const aheadMs = atStamp.results.map(({ ttlMs, value }, at) => {
+    const found = results[at];
+    if (ttlMs !== undefined) return ttlMs - (found?.ttlMs ?? 0);
+    // A throttle also reports a remaining time for a key that is not a bucket and has no TTL.
+    const isThrottle = write.operations[at]?.type === 'throttle';
+    return isThrottle ? Math.ceil(Number(value - (found?.value ?? 0n)) / 1e6) : 0;
+  });
   const later = keys.copy();
   later.stamp(keys.timeMs + Math.max(0, ...aheadMs));
   const { results: expected, hasChanged } = later.execute(write);
