@@ -160,6 +160,11 @@ export class CounterFront {
     return this.#calls.count() + this.#router.operationsInFlight + this.core.operationsInFlight;
   }
 
+  /** Returns the number of attempts that the router has sent to another member. */
+  forwardedCalls(): number {
+    return this.#router.stats().forwarded;
+  }
+
   /** Stops in the order of the real server, around `stopNode`. */
   async shutDown(stopNode: () => Promise<void>): Promise<void> {
     this.#cancelWatch?.();

@@ -124,8 +124,11 @@ export class CounterNode {
   /** Handles a request and calls `respond` when it completes or fails. */
   handle(envelope: RequestEnvelope, respond: (reply: Reply) => void): void {
     const { front, verifier, identity, tracker } = this.#parts;
+    const forwarded = front.forwardedCalls();
     front.handle(envelope, (body, committed) => {
-      if (body.type === 'results') {
+      // A prepared member still forwards calls. Their results come from the leader's disk.
+      const isRelayed = identity().prepared !== undefined && front.forwardedCalls() > forwarded;
+      if (body.type === 'results' && !isRelayed) {
         verifier.tryVerify(() => {
           checkOpen(identity(), 'responds to a client');
         });
