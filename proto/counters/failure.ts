@@ -50,6 +50,11 @@ export function exhausted(reason: 'EBUSY' | 'ENOSPC', message: string): Failure 
   return notProposed({ code: 'exhausted', reason, message });
 }
 
+export const TOO_MANY_OPERATIONS: Failure = exhausted(
+  'EBUSY',
+  'too many operations are in flight; try again later',
+);
+
 export const DEADLINE_PASSED: Failure = notProposed({
   code: 'timeout',
   reason: 'ETIMEDOUT',

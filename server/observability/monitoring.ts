@@ -134,14 +134,15 @@ function activityOf(
   { stateMachine, activity }: GroupServer,
   samplesMax: number,
 ): GetActivityResponse {
+  const { keys, keyBytes } = stateMachine.state.usage();
   return {
     version,
     uptimeMs: Math.round(process.uptime() * 1_000),
     memoryBytes: process.memoryUsage.rss(),
     httpAddress: statusPageAddress(options),
     appliedOperations: stateMachine.appliedOperations,
-    counters: stateMachine.state.usage().keys,
-    keyBytes: stateMachine.state.usage().keyBytes,
+    counters: keys,
+    keyBytes,
     memoryBudgetBytes: stateMachine.state.settings?.memoryBudgetBytes ?? 0,
     samples: activity.samples(samplesMax),
   };

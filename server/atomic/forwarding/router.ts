@@ -1,7 +1,7 @@
 import {
   DEADLINE_PASSED,
   STOPPING,
-  exhausted,
+  TOO_MANY_OPERATIONS,
   notProposed,
   type Failure,
 } from '../../../proto/counters/failure.ts';
@@ -99,7 +99,6 @@ const FORMING_OPERATION_BYTES = 256;
 /** A Redis connection has one call at a time, so the limit on connections bounds the small ones. */
 const SMALL_CALL_OPERATIONS = 32;
 
-const BUSY = exhausted('EBUSY', 'too many operations are in flight; try again later');
 const LINEAGE_LOST: Failure = notProposed({
   code: 'unavailable',
   reason: 'ESTALE',
@@ -253,7 +252,7 @@ export class ForwardingRouter {
       caller.operations === undefined
         ? this.#fitsCall(route.sender, operations, bytes)
         : this.#fitsMerged(route.sender, operations);
-    if (!fits) return BUSY;
+    if (!fits) return TOO_MANY_OPERATIONS;
     if (route.sender.isIdle) {
       this.#active.add(route);
       this.#observeLineage(route);

@@ -4,7 +4,12 @@ import {
 } from '../../../proto/counters/operation.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { WriteId } from '../../../proto/counters/write-id.ts';
-import { exhausted, invalid, type Failure } from '../../../proto/counters/failure.ts';
+import {
+  TOO_MANY_OPERATIONS,
+  exhausted,
+  invalid,
+  type Failure,
+} from '../../../proto/counters/failure.ts';
 import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../proto/model/fair-share.ts';
 
 /** The most that an entry's header and a batch's header, without its names, take together. */
@@ -114,7 +119,7 @@ export class Admission {
       return invalid(`${text}: send smaller batches or raise pending_bytes_max at the servers`);
     }
     if (!this.#operations.fits(keyspace, operations, inFlightOperationsMax)) {
-      return exhausted('EBUSY', 'too many operations are in flight; try again later');
+      return TOO_MANY_OPERATIONS;
     }
     if (bytes === 0 || this.#bytes.total === 0) return undefined;
     // The node would reject a whole entry beyond the limit, so the overdraft must lie within it.

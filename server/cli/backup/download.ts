@@ -28,7 +28,6 @@ export type Download = BackupSource & AsyncDisposable & { readonly peer: PeerId 
 
 /** Failures after which a new attempt may find a leader or reach the member. */
 const TRANSIENT = ['EAGAIN', 'EHOSTDOWN', 'EHOSTUNREACH', 'EPERM', 'UNAVAILABLE'];
-/** Failures that mean that the member does not accept this caller. */
 
 /**
  * Starts to download a new snapshot of a running member. Unless `allowStale` is set, it includes

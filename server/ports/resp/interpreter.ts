@@ -33,6 +33,32 @@ const UNAUTHENTICATED_LIMITS: RequestLimits = { argumentsMax: 10, bytesMax: 16_3
 
 const ALLOWED_WITHOUT_PASSWORD: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
+/** A class, because V8 stores an object literal with a getter as a dictionary, which is slower. */
+class ConnectionClient implements Client {
+  readonly id: number;
+  readonly login: LoginState;
+  readonly sentUnsupported: Client['sentUnsupported'];
+  protocol: Client['protocol'] = 2;
+  name: string | undefined;
+  readonly #server: () => ServerFacts;
+
+  constructor(
+    id: number,
+    server: () => ServerFacts,
+    login: LoginState,
+    sentUnsupported: Client['sentUnsupported'],
+  ) {
+    this.id = id;
+    this.#server = server;
+    this.login = login;
+    this.sentUnsupported = sentUnsupported;
+  }
+
+  get server(): ServerFacts {
+    return this.#server();
+  }
+}
+
 /**
  * Converts the requests of one connection to plans, in order, and keeps the connection's state. A
  * request can be planned before earlier ones have completed, unless one of them has `changesClient`.
@@ -52,16 +78,7 @@ export class Interpreter {
     events: InterpreterEvents = {},
   ) {
     const sentUnsupported = (label: string): void => events.unsupported?.(label, this.#client.name);
-    this.#newClient = () => ({
-      id,
-      login,
-      sentUnsupported,
-      protocol: 2,
-      name: undefined,
-      get server() {
-        return server();
-      },
-    });
+    this.#newClient = () => new ConnectionClient(id, server, login, sentUnsupported);
     this.#client = this.#newClient();
   }
 

@@ -51,9 +51,13 @@ export class PermittedService implements CounterService {
   /** Fails the call unless it may proceed. */
   #admits(permission: Permission, call: Pick<Call<never>, 'failed'>): boolean {
     const identity = this.#identity;
-    if (!identity.isRevoked && permits(identity, permission)) return true;
-    if (!identity.isRevoked) identity.denials.read_only++;
-    call.failed(identity.isRevoked ? IDENTITY_REVOKED : readOnly(identity));
+    if (identity.isRevoked) {
+      call.failed(IDENTITY_REVOKED);
+      return false;
+    }
+    if (permits(identity, permission)) return true;
+    identity.denials.read_only++;
+    call.failed(readOnly(identity));
     return false;
   }
 }

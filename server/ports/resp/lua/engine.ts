@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import { NO_KEYSPACE } from '../../resources/memory-budget.ts';
 import { AbortError, CommandError, type Script, type ScriptCall } from '../commands/command.ts';
 import { COMPILE_ERROR, digestOf } from '../commands/script-cache.ts';
 import { SizedCache } from '../commands/sized-cache.ts';
@@ -24,8 +25,6 @@ const FULL_COLLECTION = 2;
 /** The first byte of precompiled code, which Lua loads without verifying it. */
 const BYTECODE_MARK = '\x1b';
 
-/** Not a valid name, so no keyspace shares the warm-up's image. */
-const NO_KEYSPACE = '';
 const WARM_UP: ScriptCall = {
   script: { digest: '', source: "return { redis.call('INCR', KEYS[1]) }" },
   keys: ['key'],
