@@ -11,7 +11,6 @@ import { ServerLink, type LinkOptions } from './server-link.ts';
 import { TurnClock } from './turn-clock.ts';
 
 export type DispatcherOptions = Omit<LinkOptions, 'clock' | 'sender'> & {
-  readonly exactlyOnce: boolean;
   readonly operationsInFlightMax: number;
   /** Maximum operations waiting for capacity or a server. Further calls fail with `busy`. */
   readonly operationsWaitingMax: number;

@@ -15,6 +15,8 @@ export type LinkOptions = GroupAccess & {
   readonly positions: SeenPositions;
   /** Milliseconds without a response after which the other members are probed for a new leader. */
   readonly stallMs: number;
+  /** Whether the sender can repeat a write whose outcome is unknown. */
+  readonly exactlyOnce: boolean;
   readonly clock: TurnClock;
   readonly sender: Pick<Sender, 'wake' | 'isIdle'>;
 };
@@ -142,7 +144,8 @@ export class ServerLink implements Disposable {
     let mismatch: string | undefined;
     const stream: SenderStream = new SenderStream(call, {
       clock,
-      awaitsHeaders: false,
+      // A server that begins to stop refuses a new stream, which must not put a write in doubt.
+      awaitsHeaders: !this.#options.exactlyOnce,
       bytesMax: STREAM_BYTES,
       positionOf: () => positions.textFor(guard.seen.lineage),
       onResponse: (position) => {

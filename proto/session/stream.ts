@@ -148,9 +148,9 @@ export class SenderStream implements LinkService {
     return this.#openCalls().some(isAwaited);
   }
 
-  /** Whether all calls that a caller waits for may be sent again. */
+  /** Whether all calls that a caller waits for may be sent again, or have not been sent. */
   get isResendable(): boolean {
-    return this.#openCalls().every((open) => {
+    return [...this.#sent.values()].every((open) => {
       const { call, batch } = open;
       const isWrite = 'batch' in call;
       return (

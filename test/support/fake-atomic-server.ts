@@ -78,6 +78,8 @@ export class FakeAtomicServer implements AsyncDisposable {
   readonly authorizations: { readonly method: string; readonly value: string | undefined }[] = [];
   /** If set, the server ends new Session streams with this status. */
   denial: status | undefined;
+  /** How many new Session streams the server ends before its headers, as one that stops does. */
+  streamsToRefuse = 0;
   sessionsOpened = 0;
   leaderQueries = 0;
   script: (batch: OperationBatch) => Reply;
@@ -257,6 +259,11 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.#record('session', stream);
     if (this.denial !== undefined) {
       stream.emit('error', { code: this.denial, details: DENIAL_TEXT });
+      return;
+    }
+    if (this.streamsToRefuse > 0) {
+      this.streamsToRefuse -= 1;
+      stream.emit('error', { code: status.UNAVAILABLE, details: 'the stream was refused' });
       return;
     }
     const isChecked = this.rejectsOtherLineages && this.origin.lineage !== undefined;

@@ -93,6 +93,14 @@ describe('failures', () => {
     expect(writes).toHaveLength(1);
   });
 
+  it('retries a write if the server refuses the new stream', async () => {
+    const server = await serve();
+    server.streamsToRefuse = 2;
+    expect(await clientOf([server]).exchange(1n, 5n)).toBe(0n);
+    expect(server.streamsToRefuse).toBe(0);
+    expect(server.batches).toHaveLength(1);
+  });
+
   it.each([
     ['unknown', { type: 'applyThenUnknown' }],
     ['a broken stream', { type: 'break' }],
