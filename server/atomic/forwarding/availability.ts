@@ -19,6 +19,7 @@ const NOT_READY_PROBLEMS: readonly ProblemKind[] = [
 
 const NO_QUORUM = 'no leader is known: this member cannot reach a quorum';
 const REMOVED = 'this server is not a member of the group';
+const PREPARED = 'a reset of the peers is prepared on this member';
 const CLOSED_STATES: Partial<Record<NodeStatus['state'], string>> = {
   superseded: 'superseded: the group was reset to a new lineage without this member',
   closed: 'closed: a reset of the peers is being rolled back',
@@ -114,7 +115,8 @@ export class Availability {
     const departure = departureOf(status);
     const cutOff = this.#cutOffCause(status);
     const cause = departure ?? cutOff;
-    const isSearching = departure === REMOVED || this.#mayBeRemoved(status);
+    const isSearching =
+      departure === undefined ? this.#mayBeRemoved(status) : departure === REMOVED;
     this.#candidates = isSearching && cutOff === undefined ? otherVoters(status) : [];
     this.#rejection = cause === undefined ? undefined : unavailable(cause);
     this.#isBehind = isImpaired(status) || status.knownAppliedIndex < this.#probe.dueIndex;
@@ -153,9 +155,8 @@ export class Availability {
     return `this member cannot forward calls (${failure})`;
   }
 
-  #mayBeRemoved({ state, electionTimeoutMs }: NodeStatus): boolean {
-    const isElectionSlow = this.#hasSeenLeader && this.#leaderlessMs >= electionTimeoutMs;
-    return isElectionSlow && CLOSED_STATES[state] === undefined;
+  #mayBeRemoved({ electionTimeoutMs }: NodeStatus): boolean {
+    return this.#hasSeenLeader && this.#leaderlessMs >= electionTimeoutMs;
   }
 
   #report(cutOffCause: string | undefined): void {
@@ -187,6 +188,7 @@ function unavailable(cause: string): Failure {
 /** Returns why the node has left the group, which no election or network repair changes. */
 function departureOf(status: NodeStatus): string | undefined {
   const isRemoved = status.state === 'follower' && status.identity.joined && !isMember(status);
+  if (status.identity.reset?.phase === 'prepared') return PREPARED;
   return isRemoved ? REMOVED : CLOSED_STATES[status.state];
 }
 

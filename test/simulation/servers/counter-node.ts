@@ -125,9 +125,11 @@ export class CounterNode {
   handle(envelope: RequestEnvelope, respond: (reply: Reply) => void): void {
     const { front, verifier, identity, tracker } = this.#parts;
     const forwarded = front.forwardedCalls();
+    const wasPrepared = identity().prepared !== undefined;
     front.handle(envelope, (body, committed) => {
-      // A prepared member still forwards calls. Their results come from the leader's disk.
-      const isRelayed = identity().prepared !== undefined && front.forwardedCalls() > forwarded;
+      // A call that was accepted before a reset was prepared may still get the leader's result.
+      const isPreparedSince = !wasPrepared && identity().prepared !== undefined;
+      const isRelayed = isPreparedSince && front.forwardedCalls() > forwarded;
       if (body.type === 'results' && !isRelayed) {
         verifier.tryVerify(() => {
           checkOpen(identity(), 'responds to a client');

@@ -19,6 +19,10 @@ const SELF = LEADER_STATUS.peer;
 const OTHER = toPeerId('other:1');
 const THIRD = toPeerId('third:1');
 const UNJOINED = { ...LEADER_STATUS.identity, joined: false };
+const PREPARED: NodeStatus['identity'] = {
+  ...LEADER_STATUS.identity,
+  reset: { planHash: 'plan', phase: 'prepared' },
+};
 
 function configured(voters: PeerId[], learners: PeerId[] = []): Partial<NodeStatus> {
   const { configuration: indexed } = LEADER_STATUS;
@@ -179,6 +183,7 @@ describe('a member that is ready', () => {
     [{ state: 'closed' }, 'closed'],
     [{ state: 'conflict' }, 'conflict'],
     [{ state: 'error' }, 'failure'],
+    [{ identity: PREPARED }, 'reset of the peers is prepared'],
   ])('rejects calls and is not ready after it has left (%#)', (facts, reason) => {
     const member = running().set({ ...facts, leader: undefined });
     expect(member.run().notReadyReason()).toContain(reason);
