@@ -144,7 +144,7 @@ export class ServerLink implements Disposable {
     let mismatch: string | undefined;
     const stream: SenderStream = new SenderStream(call, {
       clock,
-      // A server that begins to stop refuses a new stream, which must not put a write in doubt.
+      // A server that begins to stop rejects a new stream, which must not put a write in doubt.
       awaitsHeaders: !this.#options.exactlyOnce,
       bytesMax: STREAM_BYTES,
       positionOf: () => positions.textFor(guard.seen.lineage),

@@ -79,7 +79,7 @@ export class FakeAtomicServer implements AsyncDisposable {
   /** If set, the server ends new Session streams with this status. */
   denial: status | undefined;
   /** How many new Session streams the server ends before its headers, as one that stops does. */
-  streamsToRefuse = 0;
+  streamsToReject = 0;
   sessionsOpened = 0;
   leaderQueries = 0;
   script: (batch: OperationBatch) => Reply;
@@ -261,9 +261,9 @@ export class FakeAtomicServer implements AsyncDisposable {
       stream.emit('error', { code: this.denial, details: DENIAL_TEXT });
       return;
     }
-    if (this.streamsToRefuse > 0) {
-      this.streamsToRefuse -= 1;
-      stream.emit('error', { code: status.UNAVAILABLE, details: 'the stream was refused' });
+    if (this.streamsToReject > 0) {
+      this.streamsToReject -= 1;
+      stream.emit('error', { code: status.UNAVAILABLE, details: 'the stream was rejected' });
       return;
     }
     const isChecked = this.rejectsOtherLineages && this.origin.lineage !== undefined;

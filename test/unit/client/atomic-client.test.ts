@@ -93,11 +93,11 @@ describe('failures', () => {
     expect(writes).toHaveLength(1);
   });
 
-  it('retries a write if the server refuses the new stream', async () => {
+  it('retries a write if the server rejects the new stream', async () => {
     const server = await serve();
-    server.streamsToRefuse = 2;
+    server.streamsToReject = 2;
     expect(await clientOf([server]).exchange(1n, 5n)).toBe(0n);
-    expect(server.streamsToRefuse).toBe(0);
+    expect(server.streamsToReject).toBe(0);
     expect(server.batches).toHaveLength(1);
   });
 
