@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 ---
 # Source: atomic-operator/templates/image.yaml
 # The chart atomic-cluster reads this to run its test with the installed image.
@@ -24,13 +24,13 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 data:
-  image: registry.example/atomicraft:0.1.0
+  image: registry.example/atomicraft:0.2.0
 
 ---
 # Source: atomic-operator/templates/rbac.yaml
@@ -42,11 +42,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -61,11 +61,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters]
@@ -148,11 +148,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -171,11 +171,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -195,11 +195,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: atomic-operator
@@ -220,11 +220,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   replicas: 1
   selector:
@@ -236,11 +236,11 @@ spec:
       labels:
         app.kubernetes.io/name: atomic-operator
         app.kubernetes.io/instance: release
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: atomicraft
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: atomic-operator-0.1.0
+        helm.sh/chart: atomic-operator-0.2.0
       annotations:
         prometheus.io/scrape: 'true'
         prometheus.io/port: '8081'
@@ -262,11 +262,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: registry.example/atomicraft:0.1.0
+          image: registry.example/atomicraft:0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=registry.example/atomicraft:0.1.0
+            - --image=registry.example/atomicraft:0.2.0
             - --namespace=counters
             - --lease-name=release
             - --workers=16
@@ -334,7 +334,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: registry.example/atomicraft:0.1.0
+      image: registry.example/atomicraft:0.2.0
       imagePullPolicy: IfNotPresent
       command:
         - node

@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   minAvailable: 1
   selector:
@@ -30,11 +30,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 ---
 # Source: atomic-operator/templates/image.yaml
 # The chart atomic-cluster reads this to run its test with the installed image.
@@ -46,11 +46,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 data:
   image: registry.example/atomicraft:2.0.0
 ---
@@ -64,11 +64,11 @@ metadata:
     grafana_dashboard: '1'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 data:
   atomicraft-cluster.json: |
     {
@@ -1523,11 +1523,11 @@ metadata:
     grafana_dashboard: '1'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 data:
   atomicraft-operator.json: |
     {
@@ -2567,11 +2567,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters]
@@ -2663,11 +2663,11 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusterrecoveries, atomicbackups]
@@ -2683,11 +2683,11 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries, atomicbackups]
@@ -2702,11 +2702,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2726,11 +2726,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: ['']
     resources: [configmaps]
@@ -2746,11 +2746,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -2765,11 +2765,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2789,11 +2789,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2812,11 +2812,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: atomic-operator
@@ -2836,11 +2836,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   replicas: 2
   selector:
@@ -2852,11 +2852,11 @@ spec:
       labels:
         app.kubernetes.io/name: atomic-operator
         app.kubernetes.io/instance: release
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: atomicraft
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: atomic-operator-0.1.0
+        helm.sh/chart: atomic-operator-0.2.0
       annotations:
         prometheus.io/scrape: 'true'
         prometheus.io/port: '8081'
@@ -2945,11 +2945,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   # Alerts for clusters and the operator; docs/runbooks/alerts.md explains each one. The chart wraps this
   # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
@@ -3402,11 +3402,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.1.0
+    helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
     matchLabels:
