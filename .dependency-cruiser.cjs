@@ -135,7 +135,7 @@ module.exports = {
       name: 'backup',
       comment: 'The format of a backup is shared by the command line and the server.',
       from: BACKUP,
-      allowed: [],
+      allowed: [MODEL],
       packages: ['zod'],
     }),
     layer({

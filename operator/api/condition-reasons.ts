@@ -273,6 +273,7 @@ export const CONDITIONS = {
       StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
       Corrupt: 'The backup is incomplete, truncated or altered.',
       TargetNotEmpty: "The cluster's volumes hold other data, which is never overwritten.",
+      Ambiguous: 'The destination holds unrelated or diverged backups, so none is the newest.',
       StaleVolumes: 'The readable copied volumes may lack acknowledged writes.',
       MixedVolumes: 'The copied volumes belong to different clusters or lineages.',
       CannotStart: 'The pod of a Job cannot start; the message quotes Kubernetes.',

@@ -78,10 +78,12 @@ function transitionOf(
       );
     case 'killed':
       return failed('JobKilled', `${outcome.message}; ${UNKNOWN_EFFECT}`);
-    case 'finished':
-      return outcome.result.ok
-        ? completed(backup, { job, result: outcome.result }, nowMs)
-        : failed(outcome.result.reason, outcome.result.message);
+    case 'finished': {
+      const { result } = outcome;
+      if (result.ok) return completed(backup, { job, result }, nowMs);
+      // Only a restore selects among backups.
+      return failed(result.reason === 'Ambiguous' ? 'Failed' : result.reason, result.message);
+    }
   }
 }
 

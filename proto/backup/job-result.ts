@@ -1,4 +1,4 @@
-// What `atomic admin backup` and `restore` write to `--termination-log`, for the operator.
+// What `atomic admin backup`, `restore` and `check_destination` write to `--termination-log`.
 import * as z from 'zod';
 
 /** Why a backup or a restore failed. The operator uses these as the reasons of conditions. */
@@ -15,6 +15,8 @@ export const FAILURE_REASONS = [
   'Corrupt',
   /** The target already holds other data. */
   'TargetNotEmpty',
+  /** The destination holds unrelated or diverged backups, so none of them is the newest. */
+  'Ambiguous',
   'Failed',
 ] as const;
 
@@ -27,12 +29,16 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     /** The `s3://` URL or the path of the backup that was written or restored. */
     location: z.string(),
     sizeBytes: z.int().nonnegative(),
-    index: z.int().positive(),
+    index: z.int().nonnegative(),
     counters: z.int().nonnegative(),
     /** RFC 3339. Absent if the source of a restore does not record it. */
     startedAt: z.string().optional(),
     /** With `--keep`: the name of the oldest backup that was kept. Older ones were deleted. */
     oldestKept: z.string().optional(),
+    /** The destination at `location` holds no backups. Nothing was written, and the numbers are 0. */
+    empty: z.literal(true).optional(),
+    /** With `--raise`: how many counters were raised, and the backup of the raised state. */
+    raised: z.object({ counters: z.int().nonnegative(), location: z.string() }).optional(),
     /** For example, that the backup is stale, or that old backups could not be deleted. */
     warnings: z.array(z.string()),
   }),

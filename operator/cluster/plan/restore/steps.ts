@@ -20,6 +20,7 @@ const JOB_FAILURES: readonly RestoreFailure[] = [
   'StorageUnavailable',
   'Corrupt',
   'TargetNotEmpty',
+  'Ambiguous',
   'Failed',
 ];
 
