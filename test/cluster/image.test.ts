@@ -1,4 +1,5 @@
 import { afterAll, describe, expect } from '@jest/globals';
+import { buildImageFiles } from '../../scripts/image-files.ts';
 import { requires } from '../support/requires.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { buildAndLoadImage } from './support/dockerfile-image.ts';
@@ -72,6 +73,7 @@ afterAll(async () => {
 
 describe('the image built from deploy/Dockerfile', () => {
   it('adds at most 25 MB to its base', async () => {
+    await buildImageFiles();
     const { addedBytes } = await buildAndLoadImage(IMAGE);
     process.stderr.write(`the image adds ${(addedBytes / 1e6).toFixed(1)} MB to its base\n`);
     expect(addedBytes).toBeGreaterThan(0);

@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildImageFiles } from '../../../scripts/image-files.ts';
 import { nodeAddress } from '../../../scripts/local-kubernetes/addresses.ts';
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
@@ -11,8 +10,9 @@ import { kubectl } from './kubectl.ts';
 type Buildah = (...args: readonly string[]) => Promise<string>;
 
 /**
- * Builds deploy/Dockerfile with buildah on a base made from this machine's Node, and loads the image
- * into all nodes as `reference`. Resolves with the uncompressed size of the layers that it adds.
+ * Builds deploy/Dockerfile with buildah, from the files in dist/image and on a base made from this
+ * machine's Node, and loads the image into all nodes as `reference`. Resolves with the uncompressed
+ * size of the layers that it adds.
  */
 export async function buildAndLoadImage(reference: string): Promise<{ addedBytes: number }> {
   await run('scripts/install-packages.sh', ['buildah']);
@@ -21,7 +21,6 @@ export async function buildAndLoadImage(reference: string): Promise<{ addedBytes
   const store = [`--root=${folder}/root`, `--runroot=${folder}/run`, '--storage-driver=vfs'];
   const buildah: Buildah = async (...args) => (await run('buildah', [...store, ...args])).trim();
   try {
-    await buildImageFiles();
     await packBaseImage(join(folder, 'base.tar'));
     const base = await buildah('pull', '--quiet', `oci-archive:${folder}/base.tar`);
     const flags = ['--isolation=chroot', `--build-arg=NODE_IMAGE=${base}`, `--tag=${reference}`];
