@@ -47,6 +47,8 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     reason: z.enum(FAILURE_REASONS),
     /** The cause and the remedy. */
     message: z.string(),
+    /** From `check_destination`: the location of the newest backup, if that is known. */
+    newest: z.string().optional(),
   }),
 ]);
 

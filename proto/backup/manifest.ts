@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { raisesSchema } from './raise.ts';
 
 /** The file that describes a backup. It is written last, so a backup without it is incomplete. */
 export const MANIFEST_FILE = 'manifest.json';
@@ -28,12 +29,40 @@ const fileSchema = z.object({
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
 });
 
+/** The most ancestors that a manifest lists. With the longest lineages, they still fit in 1 MiB. */
+export const ANCESTORS_MAX = 500;
+
+/** A state from which a group was restored: a log index in one lineage of another group. */
+const ancestorSchema = z.object({
+  clusterId: z.string(),
+  group: z.string(),
+  /** Empty if it is unknown. */
+  lineage: z.string(),
+  index: z.int().positive(),
+});
+
 /** The content of `MANIFEST_FILE`, which is stored with `sealedJson`. */
 export const manifestSchema = z.object({
   format: z.literal(1),
   group: z.string(),
   /** ID of the cluster that was backed up, if it has one. */
   clusterId: z.string().optional(),
+  /** The lineage of the group. Absent for a data directory of braft. */
+  lineage: z.string().optional(),
+  /** In a destination: the state from which the group was restored, then that one's, and so on. */
+  ancestors: z.array(ancestorSchema).max(ANCESTORS_MAX).optional(),
+  /** Present if a restore has made this backup, by raising counters of its first ancestor. */
+  raised: z
+    .object({
+      restoreId: z.string(),
+      rules: raisesSchema,
+      /** Number of counters that were raised. */
+      counters: z.int().nonnegative(),
+      /** The location or the data directory that was read. */
+      source: z.string(),
+      warnings: z.array(z.string()),
+    })
+    .optional(),
   /** When the backup began, by the clock of the command (RFC 3339). */
   startedAt: z.iso.datetime().optional(),
   /** Number of counters in the files. */
@@ -60,6 +89,8 @@ export const restoreRequestSchema = manifestSchema.extend({
   restoreId: z.string().regex(RESTORE_ID_PATTERN),
   /** The location or the data directory from which the files were copied. */
   source: z.string(),
+  /** The state in the files, if its cluster has an ID. The new lineage refers to it. */
+  parent: ancestorSchema.optional(),
   /** What the command found while it selected that backup. */
   warnings: z.array(z.string()).optional(),
   /** The peer IDs of the new voters, separated by commas. Default: the server's `--conf`. */
@@ -68,6 +99,7 @@ export const restoreRequestSchema = manifestSchema.extend({
   newClusterId: z.string().optional(),
 });
 
+export type Ancestor = Readonly<z.output<typeof ancestorSchema>>;
 export type BackupFile = Readonly<z.output<typeof fileSchema>>;
 export type BackupManifest = Readonly<z.output<typeof manifestSchema>>;
 export type RestoreRequest = Readonly<z.output<typeof restoreRequestSchema>>;

@@ -3,6 +3,7 @@ import type { BackupSource } from '../../proto/backup/manifest.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import { NEWEST_FORMAT } from '../atomic/service/format-check.ts';
 import { stateFileOf } from '../atomic/snapshot/files.ts';
+import type { AtomicState } from '../atomic/state/atomic-state.ts';
 import { AtomicStateMachine } from '../atomic/state-machine.ts';
 import type { Proposal } from '../atomic/proposal.ts';
 import { ANY_PEER, LogIndex, RaftError, Term, type LogId, type NodeStatus } from '../raft/index.ts';
@@ -29,6 +30,15 @@ export type ReplayOptions = {
   readonly allowStale: boolean;
 };
 
+/** As `replayState`, but returns the state as the files of a backup. */
+export async function replayDataPath(
+  dataPath: string,
+  options: ReplayOptions,
+): Promise<BackupSource> {
+  const { description, state } = await replayState(dataPath, options);
+  return { description, files: [stateFileOf(state)] };
+}
+
 /**
  * Loads the snapshot of a stopped member and applies its whole log, without modifying the directory.
  * Entries that are not known to be committed are included, because the leader may have acknowledged
@@ -36,10 +46,10 @@ export type ReplayOptions = {
  *
  * @throws RaftError if the directory is in use, empty, corrupt or known to be outdated.
  */
-export async function replayDataPath(
+export async function replayState(
   dataPath: string,
   options: ReplayOptions,
-): Promise<BackupSource> {
+): Promise<Pick<BackupSource, 'description'> & { readonly state: AtomicState }> {
   const directory = await directoryOf(resolve(dataPath), options.group);
   await checkNotChanging(directory);
   const content = await readDisk(nodeFileSystem, directory);
@@ -58,19 +68,20 @@ export async function replayDataPath(
   // Check again: a server that started in the meantime may have changed the files.
   await checkNotChanging(directory);
   const { committedIndex } = content;
-  const { clusterId } = status.identity;
+  const { clusterId, lineage } = status.identity;
   const logEndUnverified = await hasLostDurableMark(nodeFileSystem, directory);
   return {
     description: {
       group,
       ...(clusterId !== '' && { clusterId }),
+      ...(lineage !== undefined && { lineage }),
       lastIncludedIndex: last.index,
       lastIncludedTerm: last.term,
       consistency: doubt === undefined ? 'offline' : 'stale',
       ...(committedIndex < last.index && { firstUnconfirmedIndex: committedIndex + 1 }),
       ...(logEndUnverified && { logEndUnverified }),
     },
-    files: [stateFileOf(stateMachine.state)],
+    state: stateMachine.state,
   };
 }
 

@@ -1,4 +1,4 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -15,7 +15,7 @@ import { messageOf, systemErrorCode } from '../../proto/model/error.ts';
 import { parsePeers } from '../../proto/model/peer-id.ts';
 import { validateSnapshotStreams } from '../atomic/snapshot/files.ts';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
-import { Lineage, LogIndex, peersText, RaftError, Term, type Logger } from '../raft/index.ts';
+import { LogIndex, peersText, RaftError, Term, type Lineage, type Logger } from '../raft/index.ts';
 import { initialRecord } from '../raft/core/configuration.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
@@ -23,6 +23,7 @@ import { openStorage } from '../raft/storage/open-storage.ts';
 import { checkFiles } from '../raft/storage/snapshot/content.ts';
 import { storageError } from '../raft/storage/storage-error.ts';
 import { unsealedJson } from '../../proto/model/sealed-json.ts';
+import { restoredLineage } from './restored-lineage.ts';
 
 /** What an interrupted restore may have written to the data directory. */
 const LEFTOVERS = ['identity.json', 'raft_meta', 'log', 'snapshot'];
@@ -51,7 +52,7 @@ export async function restoreIfRequested(
   }
   const options = withRequestedIdentity(request, group, flags);
   checkMatchesFlags(request, group, options);
-  const lineage = lineageOf(request, options);
+  const lineage = restoredLineage(request, peersText(options.conf));
   const unlock = await lockDirectory(dataPath);
   try {
     await checkStagedFiles(dataPath, request);
@@ -217,13 +218,4 @@ async function writeInitialState(
   } finally {
     await storage.close();
   }
-}
-
-/** Returns `ID-HASH`. The restore ID is readable, so that the log shows why two members do not match. */
-function lineageOf(request: RestoreRequest, options: ServerOptions): Lineage {
-  const { restoreId } = request;
-  const content = request.files.map((file) => `${file.name} ${file.crc32c}`).join('\n');
-  const position = `${request.lastIncludedIndex} ${request.lastIncludedTerm}`;
-  const text = `${request.group}\n${position}\n${content}\n${peersText(options.conf)}`;
-  return Lineage(`${restoreId}-${createHash('sha256').update(text).digest('hex').slice(0, 16)}`);
 }

@@ -1,7 +1,7 @@
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, describe, expect } from '@jest/globals';
 import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import {
   createServer,
   request,
@@ -13,9 +13,10 @@ import { createServer as createTlsServer } from 'node:https';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { saveBackup, verifyBackup } from '../../server/cli/backup/backup.ts';
-import { findBackup, listEntries } from '../../server/cli/backup/catalog.ts';
+import { listEntries } from '../../server/cli/backup/catalog.ts';
 import { openLocation } from '../../server/cli/backup/location.ts';
 import { applyRetention } from '../../server/cli/backup/retention.ts';
+import { findBackup } from '../../server/cli/backup/selection.ts';
 import type { S3Options } from '../../server/cli/backup/s3-connection.ts';
 import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts';
 import { connect } from '../../client/index.ts';
@@ -325,15 +326,13 @@ describe('the commands', () => {
     const cluster = newCluster(CLUSTER_PORT, 'first');
     await cluster.start();
     const into = ['backup', `--conf=${cluster.conf}`, '--into=s3://backups/jobs', '--keep=1'];
-    const older = await saveSample(await open('jobs/first'), '2020-01-01', {
-      clusterId: 'first',
-      group: 'Atomic',
-    });
+    expect(await startJob(cluster, ...into).result).toMatchObject({ ok: true });
+    const older = await keysIn('jobs');
     expect(await startJob(cluster, ...into, '--cluster-id=other').result).toMatchObject({
       ok: false,
       message: expect.stringContaining('belongs to cluster first, but other was expected'),
     });
-    expect(await keysIn('jobs')).toEqual([`first/${older}/data`, `first/${older}/manifest.json`]);
+    expect(await keysIn('jobs')).toEqual(older);
 
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     await client.exchange('seats', 21n);
@@ -377,6 +376,67 @@ describe('the commands', () => {
     await restored.start();
     await using reader = connect({ servers: restored.conf, timeoutMs: 60_000 });
     expect(await reader.get('seats')).toBe(21n);
+  });
+
+  it('rebuild a cluster again and again, and raise its sequence once each time', async () => {
+    const destination = 's3://backups/rebuilt';
+    const check = ['check_destination', `--from=${destination}`];
+    const rebuild = (cluster: ClusterProcess, id: string, ...source: string[]) =>
+      startJob(
+        cluster,
+        'restore',
+        ...(source.length > 0 ? source : [`--from=${destination}`, '--if-present']),
+        '--raise=[{"keyspace":"default","prefix":"orders","amount":1000}]',
+        `--into=${destination}`,
+        `--data-path=${join(cluster.folder, '0')}`,
+        `--restore-id=${id}`,
+        `--cluster-id=${id}`,
+      ).result;
+    /** Returns the next number, after it has been backed up. */
+    const serve = async (cluster: ClusterProcess): Promise<bigint> => {
+      await cluster.start();
+      await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
+      const { value } = await client.add('orders');
+      const backup = ['backup', `--conf=${cluster.conf}`, `--into=${destination}`, '--keep=1'];
+      expect(await startJob(cluster, ...backup).result).toMatchObject({ ok: true, warnings: [] });
+      await client.close();
+      await cluster.kill(cluster.server(0));
+      return value;
+    };
+
+    const first = newCluster(CLUSTER_PORT, 'a');
+    expect(await startJob(first, ...check).result).toMatchObject({ ok: true, empty: true });
+    // An attempt was killed before the destination was emptied.
+    mkdirSync(join(first.folder, '0/restore'), { recursive: true });
+    expect(await rebuild(first, 'a')).toMatchObject({ ok: true, empty: true });
+    expect(await serve(first)).toBe(1n);
+
+    const lost = await rebuild(newCluster(CLUSTER_PORT, 'b'), 'b');
+    expect(lost).toMatchObject({
+      location: expect.stringContaining(`${destination}/a/`),
+      raised: { counters: 1, location: expect.stringContaining(`${destination}/b/`) },
+      warnings: [],
+    });
+    const second = newCluster(CLUSTER_PORT, 'b');
+    expect(await rebuild(second, 'b')).toEqual(lost);
+    expect(await serve(second)).toBe(1_002n);
+
+    // This cluster never starts, but its raise counts.
+    const volume = `--from-data-path=${second.server(0).dataPath}`;
+    expect(await rebuild(newCluster(CLUSTER_PORT, 'c'), 'c', volume)).toMatchObject({ ok: true });
+    const third = newCluster(CLUSTER_PORT, 'd');
+    expect(await rebuild(third, 'd')).toMatchObject({ ok: true });
+    expect(await serve(third)).toBe(3_003n);
+
+    for (const key of await keysIn('rebuilt')) {
+      if (/^[bc]\//.test(key)) await s3.deleteObject({ Bucket, Key: `rebuilt/${key}` });
+    }
+    expect(await startJob(third, ...check).result).toMatchObject({
+      reason: 'TargetNotEmpty',
+      newest: expect.stringContaining(`${destination}/d/`),
+    });
+    const mistyped = await rebuild(first, 'e', '--from=s3://typo/rebuilt', '--if-present');
+    expect(mistyped).toMatchObject({ reason: 'NotFound' });
   });
 
   it('explain a line break in the credentials, as `echo | base64` leaves in a Secret', async () => {

@@ -472,6 +472,7 @@ describe('backup and restore', () => {
   function chunk(part: Partial<BackupResponse>): BackupResponse {
     return {
       clusterId: '',
+      lineage: '',
       file: 'data',
       offset: 0,
       data: Buffer.alloc(0),

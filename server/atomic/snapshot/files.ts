@@ -76,9 +76,19 @@ export async function readSnapshotFiles(
   snapshot: SnapshotFiles,
   budget: TurnBudget,
 ): Promise<AtomicState> {
-  const name = stateFileAmong(snapshot.files.map((file) => file.name));
+  const names = snapshot.files.map((file) => file.name);
+  return loadSnapshotStreams(names, (name) => readChunks(snapshot, name), budget);
+}
+
+/** As `readSnapshotFiles`, for files that can only be read in order, such as a backup's. */
+export async function loadSnapshotStreams(
+  names: readonly string[],
+  read: (name: string) => FileChunks,
+  budget = new TurnBudget(systemClock),
+): Promise<AtomicState> {
+  const name = stateFileAmong(names);
   const load = name === COUNTERS_FILE ? loadSnapshot : loadBraftText;
-  return load(readChunks(snapshot, name), budget);
+  return load(read(name), budget);
 }
 
 /**

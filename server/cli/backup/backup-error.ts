@@ -13,6 +13,17 @@ export class BackupError extends Error {
   }
 }
 
+/** A destination holds backups, although it should be empty. */
+export class DestinationInUseError extends BackupError {
+  /** The location of the newest backup, if that is known. */
+  readonly newest: string | undefined;
+
+  constructor(message: string, newest: string | undefined) {
+    super('TargetNotEmpty', message);
+    this.newest = newest;
+  }
+}
+
 /** Returns the reason of the outermost `BackupError` among an error and its causes, if any. */
 export function reasonOf(error: unknown): FailureReason | undefined {
   if (error instanceof BackupError) return error.reason;

@@ -31,11 +31,14 @@ export const validateContent: ValidateContent = async (names, read) =>
 /**
  * Writes a backup, reads it back and validates it, and only then stores its manifest. On failure,
  * removes what it has written.
+ *
+ * @param laterFields - completes the description after the transfer, which it must not delay.
  */
 export function saveBackup(
   source: BackupSource,
   writer: BackupWriter,
   validate = validateContent,
+  laterFields?: () => Promise<Pick<BackupManifest, 'ancestors'>>,
 ): Promise<BackupManifest> {
   return committing(writer, async (): Promise<BackupManifest> => {
     const files: BackupFile[] = [];
@@ -47,7 +50,7 @@ export function saveBackup(
     const counters = await verifyFiles(writer, files, validate).catch((error: unknown) => {
       throw asCorruption(error, 'the backup was discarded; check the storage and the member');
     });
-    return { format: 1, ...source.description, counters, files };
+    return { format: 1, ...source.description, ...(await laterFields?.()), counters, files };
   });
 }
 
@@ -68,6 +71,18 @@ export async function verifyBackup(reader: BackupReader): Promise<BackupManifest
 /** Returns the total size of the files of a backup, in bytes. */
 export function sizeOf({ files }: BackupManifest): number {
   return files.reduce((sum, file) => sum + file.size, 0);
+}
+
+/** Returns a function that reads one of `files`. The stream throws at its end if the file differs. */
+export function checkedReader(
+  reader: BackupReader,
+  files: readonly BackupFile[],
+): BackupReader['read'] {
+  return (name) => {
+    const file = files.find((one) => one.name === name);
+    if (file === undefined) throw new Error(`the manifest does not list ${name}`);
+    return checkedBytes(reader, file);
+  };
 }
 
 /** Copies the files of a verified backup and then stores `request` as their manifest. */
@@ -152,10 +167,9 @@ async function verifyFiles(
 ): Promise<number> {
   const unchecked = new Set(files);
   async function* read(name: string): AsyncGenerator<Uint8Array> {
+    yield* checkedReader(reader, files)(name);
     const file = files.find((one) => one.name === name);
-    if (file === undefined) throw new Error(`the manifest does not list ${name}`);
-    yield* checkedBytes(reader, file);
-    unchecked.delete(file);
+    if (file !== undefined) unchecked.delete(file);
   }
   const checkRemaining = async (): Promise<void> => {
     for (const file of unchecked) {

@@ -112,6 +112,16 @@ export async function stagingWriter(dataPath: string): Promise<BackupWriter & As
   return Object.assign(new DirectoryWriter(folder, request), { [Symbol.asyncDispose]: unlock });
 }
 
+/** Removes what an unfinished attempt has staged, which would keep a server from starting empty. */
+export async function discardUnfinishedStaging(dataPath: string): Promise<void> {
+  if (!existsSync(join(dataPath, RESTORE_FOLDER))) return;
+  await using emptied = await stagingWriter(dataPath);
+  await writing(dataPath, async () => {
+    await rmdir(emptied.location);
+    await nodeFileSystem.syncDirectory(dataPath);
+  });
+}
+
 /** As `prepareDirectory`, but throws if it holds more than an unfinished attempt leaves. */
 async function prepareStaging(dataPath: string): Promise<string[]> {
   const names = await prepareDirectory(dataPath);

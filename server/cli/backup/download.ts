@@ -74,12 +74,13 @@ async function download(
   const first = await nextOf(responses).catch((error: unknown) => {
     throw withFullVolumeRemedy(error, peer);
   });
-  const { clusterId, lastIncludedIndex, lastIncludedTerm, linearizable } = first;
+  const { clusterId, lineage, lastIncludedIndex, lastIncludedTerm, linearizable } = first;
   return {
     peer,
     description: {
       group: options.group,
       ...(clusterId !== '' && { clusterId }),
+      ...(lineage !== '' && { lineage }),
       lastIncludedIndex,
       lastIncludedTerm,
       consistency: linearizable ? 'linearizable' : 'stale',

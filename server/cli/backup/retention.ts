@@ -1,13 +1,14 @@
 import { MANIFEST_FILE, type BackupManifest } from '../../../proto/backup/manifest.ts';
 import { messageOf } from '../../../proto/model/error.ts';
-import { clusterEntries, timeInName, type CatalogEntry } from './catalog.ts';
+import { clusterEntries, isComplete, timeInName, type CompleteEntry } from './catalog.ts';
+import { precedes } from './order.ts';
 import type { BackupFolder } from './store.ts';
 
 /** An attempt without a manifest counts as killed if it began this long before the new backup. */
 const ABANDONED_AFTER_MS = 24 * 60 * 60 * 1_000;
 
 export type RetentionResult = {
-  /** The name of the oldest complete backup that remains. Absent if the folder cannot be listed. */
+  /** The earliest name among the complete backups that remain. Absent if the folder cannot be listed. */
   readonly oldestKept?: string;
   readonly warnings: readonly string[];
 };
@@ -24,17 +25,18 @@ export async function applyRetention(
   const warnings: string[] = [];
   const isAbandoned = (other: string): boolean =>
     timeInName(other) < timeInName(name) - ABANDONED_AFTER_MS;
-  let kept: CatalogEntry[] = [];
+  let kept: CompleteEntry[] = [];
+  let others: CompleteEntry[] = [];
   try {
     const entries = await clusterEntries(clusterFolder);
-    kept = backupsUpTo(name, entries);
+    ({ kept, others } = partition(name, entries.filter(isComplete)));
     for (const entry of entries) {
       if (entry.state === 'unreadable') warnings.push(`retention skips a backup: ${entry.problem}`);
     }
-    const last = entries.findLast(({ state }) => state === 'complete');
-    if (last !== undefined && last.name !== name) {
-      const found = `${last.folder.location} has a later time, so a restore would select it`;
-      warnings.push(`${found}; if a clock was wrong, delete it`);
+    const other = others.at(-1);
+    if (other !== undefined) {
+      const found = `retention keeps ${other.folder.location}, which does not precede this backup`;
+      warnings.push(`${found}; unless it is newer, move it away, so that no restore selects it`);
     }
     for (const { folder } of kept.slice(0, -keep)) {
       // The manifest goes first, so that a partly deleted backup never looks complete.
@@ -49,20 +51,27 @@ export async function applyRetention(
   } catch (error) {
     warnings.unshift(`the backup is complete, but the cleanup failed: ${messageOf(error)}`);
   }
-  const [oldest] = kept;
-  return { warnings, ...(oldest !== undefined && { oldestKept: oldest.name }) };
+  const [oldestKept] = [...kept, ...others].map((backup) => backup.name).sort();
+  return { warnings, ...(oldestKept !== undefined && { oldestKept }) };
 }
 
-/** Returns the backup `name` and the older complete ones of the same source, oldest first. */
-function backupsUpTo(name: string, entries: readonly CatalogEntry[]): CatalogEntry[] {
-  const position = entries.findIndex((entry) => entry.name === name);
-  const newest = entries[position];
-  if (newest?.state !== 'complete') {
+/** Splits the backups of one source into `name` with its predecessors, oldest first, and the rest. */
+function partition(
+  name: string,
+  backups: readonly CompleteEntry[],
+): { readonly kept: CompleteEntry[]; readonly others: CompleteEntry[] } {
+  const newest = backups.find((backup) => backup.name === name);
+  if (newest === undefined) {
     throw new Error(`the storage does not list ${name} yet, so nothing was deleted`);
   }
-  return entries
-    .slice(0, position + 1)
-    .filter((entry) => entry.state === 'complete' && isSameSource(entry.manifest, newest.manifest));
+  const siblings = backups.filter(
+    (backup) => backup !== newest && isSameSource(backup.manifest, newest.manifest),
+  );
+  const older = siblings.filter((backup) => precedes(backup, newest));
+  return {
+    kept: [...older.sort((a, b) => (precedes(a, b) ? -1 : 1)), newest],
+    others: siblings.filter((backup) => !precedes(backup, newest)),
+  };
 }
 
 function isSameSource(a: BackupManifest, b: BackupManifest): boolean {

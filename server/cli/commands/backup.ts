@@ -1,7 +1,9 @@
 import { Command, Option } from 'commander';
 import { isPlainName, type BackupSource } from '../../../proto/backup/manifest.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 import { peerAddress, toPeerId } from '../../../proto/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
+import { findAncestors } from '../backup/ancestry.ts';
 import { saveBackup, sizeOf, warningsOf, validateContent } from '../backup/backup.ts';
 import { newBackupName } from '../backup/catalog.ts';
 import { startDownload } from '../backup/download.ts';
@@ -110,7 +112,7 @@ async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup
   // so that a mistake there creates no target.
   const earlyWriter = run.flags.dataPath === undefined ? await folder.openWriter() : undefined;
   await using source = await openSource(run);
-  return await save(source, earlyWriter ?? (await folder.openWriter()), started, run.flags);
+  return await save(source, earlyWriter ?? (await folder.openWriter()), run.flags, { started });
 }
 
 async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
@@ -119,33 +121,41 @@ async function saveInto(destination: BackupFolder, run: BackupRun): Promise<Save
   await using source = await openSource(run);
   const clusterFolder = destination.child(checkedClusterId(source, expectedId));
   const name = newBackupName(started);
-  const saved = await save(
-    source,
-    await clusterFolder.child(name).openWriter(),
-    started,
-    run.flags,
-  );
+  const writer = await clusterFolder.child(name).openWriter();
+  const saved = await save(source, writer, run.flags, { started, destination });
   if (keep === undefined) return saved;
   const retention = await applyRetention(clusterFolder, { name, keep });
   return { ...saved, ...retention, warnings: [...saved.warnings, ...retention.warnings] };
 }
 
-/** `mibPerSecond` limits the download and the reading back. */
+/** `mibPerSecond` limits the download and the reading back. `destination` has the ancestors. */
 async function save(
   source: OpenSource,
   writer: BackupWriter,
-  started: Date,
   { mibPerSecond }: BackupFlags,
+  { started, destination }: { readonly started: Date; readonly destination?: BackupFolder },
 ): Promise<SavedBackup> {
   const pace: Pace = mibPerSecond === undefined ? (bytes) => bytes : paceAt(mibPerSecond);
   const description = { ...source.description, startedAt: started.toISOString() };
   const paced = { description, files: pacedFiles(source.files, pace) };
-  const manifest = await saveBackup(paced, writer, pacedValidation(validateContent, pace));
+  const warnings: string[] = [];
+  const ancestry = async () => {
+    try {
+      return { ancestors: destination && (await findAncestors(destination, description)) };
+    } catch (error) {
+      // A backup without ancestors is better than none, and the next one searches again.
+      const effect = 'a restore may need its location';
+      warnings.push(`the backup does not list its ancestors, so ${effect}: ${messageOf(error)}`);
+      return {};
+    }
+  };
+  const validate = pacedValidation(validateContent, pace);
+  const manifest = await saveBackup(paced, writer, validate, ancestry);
   return {
     location: writer.location,
     source: source.name,
     manifest,
-    warnings: warningsOf(manifest),
+    warnings: [...warningsOf(manifest), ...warnings],
   };
 }
 

@@ -12,7 +12,7 @@ type ListFlags = StorageFlags & { readonly from: string; readonly json?: boolean
 export function listBackupsCommand(terminal: Terminal): Command {
   const command = withStorageFlags(new Command('list_backups'))
     .description(
-      'List the complete backups that were made with --into, oldest first. Reads only their ' +
+      'List the complete backups that were made with --into, by start time. Reads only their ' +
         'manifests.',
     )
     .requiredOption('--from <location>', 'a destination, or the folder of one cluster in it')

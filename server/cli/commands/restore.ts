@@ -3,29 +3,47 @@ import { Command, Option } from 'commander';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import {
+  isPlainName,
   RESTORE_ID_PATTERN,
   RESTORE_RECORD_FILE,
   RESTORE_REQUEST_FILE,
   restoreRequestSchema,
   type RestoreRequest,
 } from '../../../proto/backup/manifest.ts';
+import { raisesSchema, type Raise } from '../../../proto/backup/raise.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 import { groupNameRejection } from '../../../proto/model/group-name.ts';
 import { parsePeers, peersText } from '../../../proto/model/peer-id.ts';
 import { unsealedJson } from '../../../proto/model/sealed-json.ts';
 import { BackupError } from '../backup/backup-error.ts';
-import { saveBackup, stageBackup, warningsOf } from '../backup/backup.ts';
-import { findBackup } from '../backup/catalog.ts';
-import { stagingWriter } from '../backup/directory-store.ts';
+import { warningsOf } from '../backup/backup.ts';
+import { discardUnfinishedStaging } from '../backup/directory-store.ts';
+import { describeContent } from '../backup/selection.ts';
+import {
+  stageDataPath,
+  stageLocation,
+  type NewGroup,
+  type StagingTarget,
+} from '../backup/staging.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
-import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
+import {
+  terminationLogOption,
+  withTerminationLog,
+  type BackupOutcome,
+  type EmptyOutcome,
+} from './termination-log.ts';
 
 type RestoreFlags = StorageFlags & {
   readonly from?: string;
   readonly fromDataPath?: string;
   readonly allowStale?: boolean;
+  readonly ifPresent?: boolean;
+  readonly raise?: string;
+  readonly into?: string;
   readonly dataPath: string;
   readonly restoreId?: string;
   readonly conf?: string;
@@ -35,12 +53,17 @@ type RestoreFlags = StorageFlags & {
   readonly terminationLog?: string;
 };
 
-/** The fields of a request that describe the new group. */
-type NewGroup = Pick<RestoreRequest, 'restoreId' | 'voters' | 'newClusterId'>;
+/** `into` is the destination for the backup of the raised state. */
+type Raising = {
+  readonly rules: readonly Raise[];
+  readonly into: string;
+  readonly clusterId: string;
+};
 
 type RestoreRun = {
   readonly flags: RestoreFlags;
   readonly newGroup: NewGroup;
+  readonly raising: Raising | undefined;
   readonly signal: AbortSignal;
 };
 
@@ -53,6 +76,8 @@ type StagedBackup = BackupOutcome & {
 /** The limit of the server's --cluster_id. */
 const CLUSTER_ID_LENGTH_MAX = 200;
 
+const RAISE_EXAMPLE = '[{"keyspace":"default","prefix":"orders","amount":1000}]';
+
 /**
  * Creates `atomic admin restore`, which stages a backup. The server completes the restore at
  * startup.
@@ -60,6 +85,10 @@ const CLUSTER_ID_LENGTH_MAX = 200;
 export function restoreCommand(terminal: Terminal): Command {
   const offline = new Option('--from-data-path <folder>', 'the directory of a stopped server');
   const stale = new Option('--allow-stale', 'accept a data directory that is known to be outdated');
+  const ifPresent = new Option(
+    '--if-present',
+    'succeed without restoring if --from holds no backups',
+  );
   const command = withStorageFlags(new Command('restore'))
     .description(
       'Verify a backup and copy it into an empty data directory, offline. A server started ' +
@@ -68,10 +97,13 @@ export function restoreCommand(terminal: Terminal): Command {
     )
     .option(
       '--from <location>',
-      "a backup, or a folder of one cluster's backups for the newest; a directory or s3://BUCKET/PREFIX",
+      "a backup, or a destination or a cluster's folder for the newest; a directory or s3://BUCKET/PREFIX",
     )
     .addOption(offline.conflicts('from'))
     .addOption(stale.conflicts('from'))
+    .addOption(ifPresent.conflicts('fromDataPath'))
+    .option('--raise <json>', `counters to raise, once: ${RAISE_EXAMPLE}`)
+    .option('--into <location>', 'with --raise: the destination that first gets the raised state')
     .requiredOption('--data-path <folder>', 'data directory of the new server')
     .option('--restore-id <id>', 'required: the same on all members, and new for every restore')
     .option('--conf <peers>', "the new voters; default: the server's --conf")
@@ -83,28 +115,52 @@ export function restoreCommand(terminal: Terminal): Command {
     const flags = command.opts<RestoreFlags>();
     const staged = await withCommandError('restore', () =>
       withTerminationLog(flags.terminationLog, () =>
-        restore({ flags, newGroup: newGroupOf(flags), signal: terminal.stopSignal() }),
+        restore({
+          flags,
+          newGroup: newGroupOf(flags),
+          raising: raisingOf(flags),
+          signal: terminal.stopSignal(),
+        }),
       ),
     );
-    const { location, manifest: request, warnings, isRepeated } = staged;
-    for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
-    const state = isRepeated ? 'unchanged; this restore ID already restored' : 'ready to start';
-    terminal.print(
-      flags.json === true
-        ? jsonOf({ dataPath: flags.dataPath, location, ...request })
-        : `${flags.dataPath}: ${state} group ${request.group} from log index ${request.lastIncludedIndex} of ${location}`,
-    );
+    report(staged, flags, terminal);
   });
 }
 
-async function restore(run: RestoreRun): Promise<StagedBackup> {
+function report(
+  staged: StagedBackup | EmptyOutcome,
+  { dataPath, json = false }: RestoreFlags,
+  terminal: Terminal,
+): void {
+  if ('empty' in staged) {
+    const text = `${dataPath}: nothing was restored, because ${staged.location} holds no backups`;
+    terminal.print(json ? jsonOf({ dataPath, ...staged }) : text);
+    return;
+  }
+  const { location, manifest: request, warnings, isRepeated, raised } = staged;
+  for (const warning of warnings) terminal.warn(`atomic: warning: ${warning}`);
+  const state = isRepeated ? 'unchanged; this restore ID already restored' : 'ready to start';
+  const raises = raised && `, with ${raised.counters} counters raised in ${raised.location}`;
+  terminal.print(
+    json
+      ? jsonOf({ dataPath, location, ...request })
+      : `${dataPath}: ${state} group ${request.group} from log index ${request.lastIncludedIndex} of ${location}${raises ?? ''}`,
+  );
+}
+
+async function restore(run: RestoreRun): Promise<StagedBackup | EmptyOutcome> {
   const previous = await repeatedRestore(run);
   const request = previous ?? (await stage(run));
-  const { source: location, warnings = [] } = request;
+  if ('empty' in request) return request;
+  const { source, raised, warnings = [] } = request;
+  const ignored = isDeepStrictEqual(raised?.rules, run.raising?.rules)
+    ? []
+    : ['the raises were changed after the data was staged, and the change has no effect'];
   return {
-    location,
+    location: raised?.source ?? source,
     manifest: request,
-    warnings: [...warnings, ...warningsOf(request)],
+    raised: raised && { counters: raised.counters, location: source },
+    warnings: [...ignored, ...warnings, ...warningsOf(request)],
     isRepeated: previous !== undefined,
   };
 }
@@ -128,47 +184,57 @@ async function repeatedRestore({
   );
 }
 
-function stage(run: RestoreRun): Promise<RestoreRequest> {
-  const { from, fromDataPath } = run.flags;
-  if (from !== undefined) return stageLocation(from, run);
-  if (fromDataPath !== undefined) return stageDataPath(fromDataPath, run);
-  throw new Error('give the source with --from or --from-data-path');
+async function stage(run: RestoreRun): Promise<RestoreRequest | EmptyOutcome> {
+  const { flags, newGroup, raising, signal } = run;
+  const { dataPath, group } = flags;
+  if (raising === undefined)
+    return stageSource(run, { dataPath, newGroup, group, raise: undefined });
+  const { rules, into, clusterId } = raising;
+  using location = await locationOf(into, flags, signal);
+  const { restoreId } = newGroup;
+  const raise = { destination: location.folder, restoreId, clusterId, group, rules };
+  return await stageSource(run, { dataPath, newGroup, group, raise });
 }
 
-async function stageLocation(from: string, run: RestoreRun): Promise<RestoreRequest> {
-  const { flags, signal } = run;
+async function stageSource(
+  { flags, signal }: RestoreRun,
+  target: StagingTarget,
+): Promise<RestoreRequest | EmptyOutcome> {
+  const { from, fromDataPath, allowStale = false, ifPresent = false } = flags;
+  if (fromDataPath !== undefined) return stageDataPath(fromDataPath, allowStale, target);
+  if (from === undefined) throw new Error('give the source with --from or --from-data-path');
   using source = await locationOf(from, flags, signal);
-  const { folder, manifest, warnings } = await findBackup(source.folder);
-  const request = { ...requestOf(manifest, folder.location, run), warnings: [...warnings] };
-  await using writer = await stagingWriter(flags.dataPath);
-  await stageBackup(folder, writer, request);
-  return request;
+  if (ifPresent && (await describeContent(source.folder)) === undefined) {
+    await discardUnfinishedStaging(flags.dataPath);
+    return { location: source.folder.location, empty: true };
+  }
+  return await stageLocation(source.folder, target);
 }
 
-async function stageDataPath(from: string, run: RestoreRun): Promise<RestoreRequest> {
-  const { flags } = run;
-  const { group, allowStale = false } = flags;
-  const { replayDataPath } = await import('../../data-dir/offline-backup.ts');
-  const { description, files } = await replayDataPath(from, { group, allowStale });
-  const request = requestOf(description, from, run);
-  await using writer = await stagingWriter(flags.dataPath);
-  const manifest = await saveBackup({ description: request, files }, writer);
-  return { ...request, ...manifest };
+function raisingOf({ raise, into, clusterId = '' }: RestoreFlags): Raising | undefined {
+  if (raise === undefined && into === undefined) return undefined;
+  if (raise === undefined || into === undefined || !isPlainName(clusterId)) {
+    throw new Error(
+      'give --raise together with --into and a --cluster-id that can name a folder, because the ' +
+        'raised state is first saved as a backup of the new cluster',
+    );
+  }
+  return { rules: rulesOf(raise), into, clusterId };
 }
 
-function requestOf<T extends { readonly group: string }>(
-  backup: T,
-  source: string,
-  { flags, newGroup }: RestoreRun,
-) {
-  // The new group must not inherit the cluster ID: retention would delete the original's backups.
-  return {
-    ...backup,
-    clusterId: undefined,
-    group: flags.group ?? backup.group,
-    source,
-    ...newGroup,
-  };
+function rulesOf(text: string): Raise[] {
+  const invalid = (problem: string): Error =>
+    new Error(`--raise is invalid (${problem}); give a list such as ${RAISE_EXAMPLE}`);
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    throw invalid(messageOf(error));
+  }
+  const parsed = raisesSchema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const [issue] = parsed.error.issues;
+  throw invalid([issue?.path.join('.'), issue?.message].filter(Boolean).join(': '));
 }
 
 function newGroupOf({ restoreId, conf, clusterId, group }: RestoreFlags): NewGroup {

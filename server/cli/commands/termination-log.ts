@@ -4,7 +4,7 @@ import type { JobResult } from '../../../proto/backup/job-result.ts';
 import type { BackupManifest } from '../../../proto/backup/manifest.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { shortened } from '../../../proto/model/shortened.ts';
-import { reasonOf } from '../backup/backup-error.ts';
+import { DestinationInUseError, reasonOf } from '../backup/backup-error.ts';
 import { sizeOf } from '../backup/backup.ts';
 
 /** Kubernetes truncates a longer termination message, which would no longer be JSON. */
@@ -17,15 +17,19 @@ export type BackupOutcome = {
   readonly manifest: BackupManifest;
   readonly warnings: readonly string[];
   readonly oldestKept?: string;
+  readonly raised?: { readonly counters: number; readonly location: string } | undefined;
 };
+
+/** A destination that holds no backups. */
+export type EmptyOutcome = { readonly location: string; readonly empty: true };
 
 /** Creates `--termination-log`. */
 export function terminationLogOption(): Option {
   return new Option('--termination-log <file>', 'write the result or the failure there, as JSON');
 }
 
-/** Runs a backup or a restore and writes its `JobResult` to `path`, if there is one. */
-export async function withTerminationLog<T extends BackupOutcome>(
+/** Runs a command and writes its `JobResult` to `path`, if there is one. */
+export async function withTerminationLog<T extends BackupOutcome | EmptyOutcome>(
   path: string | undefined,
   run: () => Promise<T>,
 ): Promise<T> {
@@ -37,7 +41,8 @@ export async function withTerminationLog<T extends BackupOutcome>(
     outcome = await run();
   } catch (error) {
     const reason = reasonOf(error) ?? 'Failed';
-    const text = resultText({ ok: false, reason, message: messageOf(error) });
+    const newest = error instanceof DestinationInUseError ? error.newest : undefined;
+    const text = resultText({ ok: false, reason, message: messageOf(error), newest });
     await writeFile(path, text).catch(() => undefined);
     throw error;
   }
@@ -45,7 +50,11 @@ export async function withTerminationLog<T extends BackupOutcome>(
   return outcome;
 }
 
-function successOf({ location, manifest, warnings, oldestKept }: BackupOutcome): JobResult {
+function successOf(outcome: BackupOutcome | EmptyOutcome): JobResult {
+  if ('empty' in outcome) {
+    return { ok: true, ...outcome, sizeBytes: 0, index: 0, counters: 0, warnings: [] };
+  }
+  const { location, manifest, warnings, oldestKept, raised } = outcome;
   const { lastIncludedIndex: index, counters, startedAt } = manifest;
   return {
     ok: true,
@@ -55,6 +64,7 @@ function successOf({ location, manifest, warnings, oldestKept }: BackupOutcome):
     counters,
     startedAt,
     oldestKept,
+    raised,
     warnings: warnings.slice(0, WARNINGS_MAX),
   };
 }

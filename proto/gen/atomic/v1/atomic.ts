@@ -712,6 +712,8 @@ export interface BackupResponse {
   linearizable: boolean;
   /** Set only in the first chunk. Empty if the cluster has no ID. */
   clusterId: string;
+  /** The member's lineage. Set only in the first chunk. */
+  lineage: string;
 }
 
 function createBaseWriteId(): WriteId {
@@ -5431,6 +5433,7 @@ function createBaseBackupResponse(): BackupResponse {
     last: false,
     linearizable: false,
     clusterId: "",
+    lineage: "",
   };
 }
 
@@ -5479,6 +5482,9 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     }
     if (message.clusterId !== "") {
       writer.uint32(82).string(message.clusterId);
+    }
+    if (message.lineage !== "") {
+      writer.uint32(90).string(message.lineage);
     }
     return writer;
   },
@@ -5576,6 +5582,14 @@ export const BackupResponse: MessageFns<BackupResponse> = {
             message.clusterId = reader.string();
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.lineage = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5603,6 +5617,7 @@ export const BackupResponse: MessageFns<BackupResponse> = {
     message.last = object.last ?? false;
     message.linearizable = object.linearizable ?? false;
     message.clusterId = object.clusterId ?? "";
+    message.lineage = object.lineage ?? "";
     return message;
   },
 };

@@ -140,8 +140,8 @@ async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
     if (reader.meta.lastIncluded.index < (readIndex ?? 0)) {
       throw new RaftError('EAGAIN', 'the newest snapshot is older than the read index');
     }
-    const { clusterId } = group.node.status().identity;
-    await streamFiles(reader, call, { linearizable: readIndex !== undefined, clusterId });
+    const { clusterId, lineage = '' } = group.node.status().identity;
+    await streamFiles(reader, call, { linearizable: readIndex !== undefined, clusterId, lineage });
   } finally {
     await reader.close();
   }
@@ -180,7 +180,7 @@ async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
 async function streamFiles(
   reader: SnapshotReader,
   call: BackupCall,
-  origin: Pick<BackupResponse, 'linearizable' | 'clusterId'>,
+  origin: Pick<BackupResponse, 'linearizable' | 'clusterId' | 'lineage'>,
 ): Promise<void> {
   const { index, term } = reader.meta.lastIncluded;
   const lastFile = reader.files.at(-1);
@@ -205,7 +205,7 @@ async function streamFiles(
         fileChecksum: start === 0 ? file.checksum : '',
         lastIncludedIndex: first ? index : 0,
         lastIncludedTerm: first ? term : 0,
-        ...(first ? origin : { linearizable: false, clusterId: '' }),
+        ...(first ? origin : { linearizable: false, clusterId: '', lineage: '' }),
         last: file === lastFile && ended,
       });
       first = false;

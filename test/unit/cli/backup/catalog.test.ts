@@ -3,10 +3,11 @@ import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BackupError } from '../../../../server/cli/backup/backup-error.ts';
-import { findBackup, listEntries } from '../../../../server/cli/backup/catalog.ts';
+import { listEntries } from '../../../../server/cli/backup/catalog.ts';
 import { directoryFolder } from '../../../../server/cli/backup/directory-store.ts';
 import { openLocation } from '../../../../server/cli/backup/location.ts';
 import { applyRetention } from '../../../../server/cli/backup/retention.ts';
+import { findBackup } from '../../../../server/cli/backup/selection.ts';
 import type { BackupFolder } from '../../../../server/cli/backup/store.ts';
 import { saveLeftover, saveSample } from '../../../support/backup-samples.ts';
 
@@ -59,12 +60,14 @@ describe('finding a backup', () => {
     });
   });
 
-  it('warns if a backup with an earlier time has a later log index', async () => {
-    await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
-    await saveSample(cluster, day(1), { lastIncludedIndex: 20 });
+  it('selects by log index, and warns if the clocks disagree', async () => {
+    const misdated = await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
+    await saveSample(cluster, day(3), { lastIncludedIndex: 20 });
     const furthest = await saveSample(cluster, day(2), { lastIncludedIndex: 30 });
-    const { warnings } = await findBackup(cluster);
-    expect(warnings).toEqual([expect.stringContaining(furthest)]);
+    expect(await findBackup(cluster)).toMatchObject({
+      folder: { location: pathOf(furthest) },
+      warnings: [expect.stringContaining(misdated)],
+    });
   });
 
   it.each(['data', 'manifest.json'])(
@@ -95,17 +98,10 @@ describe('finding a backup', () => {
     },
   );
 
-  it('lists the clusters if a destination has several', async () => {
-    await saveSample(cluster, day(1));
-    await saveSample(destination.child('b'), day(2), { clusterId: 'b' });
-    const folders = `${cluster.location}, ${destination.location}/b`;
-    await expect(findBackup(destination)).rejects.toThrow(folders);
-  });
-
   it("rejects a cluster's folder into which another cluster's backup was copied", async () => {
     await saveSample(cluster, day(1));
     await saveSample(cluster, day(2), { clusterId: 'b' });
-    await expect(findBackup(cluster)).rejects.toThrow(/cluster a and .* cluster b/);
+    await expect(findBackup(cluster)).rejects.toMatchObject({ reason: 'Ambiguous' });
   });
 
   it('reports a location without a complete backup as not found', async () => {
@@ -156,13 +152,27 @@ describe('retention', () => {
     expect(await remaining()).toEqual([names[1]]);
   });
 
-  it('does not let a backup from a clock that was ahead displace others', async () => {
-    const older = await saveSample(cluster, day(1));
-    const future = await saveSample(cluster, day(9));
-    const name = await saveSample(cluster, day(2));
-    const { warnings } = await applyRetention(cluster, { name, keep: 2 });
-    expect(warnings).toEqual([expect.stringContaining(future)]);
-    expect(await remaining()).toEqual([older, name, future]);
+  it('deletes by log index, whatever the clocks were', async () => {
+    await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
+    const second = await saveSample(cluster, day(3), { lastIncludedIndex: 20 });
+    const name = await saveSample(cluster, day(1), { lastIncludedIndex: 30 });
+    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+      oldestKept: name,
+      warnings: [],
+    });
+    expect(await remaining()).toEqual([name, second]);
+  });
+
+  it('deletes the backups from before a recovery first, and keeps those of another lineage', async () => {
+    await saveSample(cluster, day(1), { lineage: 'x', lastIncludedIndex: 90 });
+    const foreign = await saveSample(cluster, day(2), { lineage: 'y' });
+    const recovered = await saveSample(cluster, day(3), { lineage: 'x.1' });
+    const name = await saveSample(cluster, day(4), { lineage: 'x.1' });
+    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+      oldestKept: foreign,
+      warnings: [expect.stringContaining(foreign)],
+    });
+    expect(await remaining()).toEqual([foreign, recovered, name]);
   });
 
   it('deletes the leftovers of a killed attempt only after a day', async () => {
