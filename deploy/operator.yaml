@@ -1584,6 +1584,43 @@ spec:
                 bootstrap:
                   type: object
                   properties:
+                    policy:
+                      description: "What a new cluster without restoreFrom does if spec.backup.destination holds backups: wait for a decision, or restore the newest, which requires S3. Default: StallIfPresent."
+                      type: string
+                      enum:
+                        - StallIfPresent
+                        - RestoreIfPresent
+                    raises:
+                      description: Counters that a restore raises, so that sequences repeat no number. The raised state is backed up before any server starts. Keys that the backup lacks are not raised.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          keyspace:
+                            type: string
+                            maxLength: 40
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            description: Keyspace of the counters. A user's keyspace has its name by default.
+                          prefix:
+                            type: string
+                            maxLength: 256
+                            description: Start of their keys. An empty string selects every key.
+                          amount:
+                            description: Added to each counter. Choose more than it can grow between two backups. Above 10^15, write a string of up to 18 digits.
+                            minimum: 1
+                            maximum: 1000000000000000
+                            pattern: ^[1-9][0-9]{0,17}$
+                            x-kubernetes-int-or-string: true
+                        required:
+                          - keyspace
+                          - prefix
+                          - amount
+                    ignoreBackupsFor:
+                      description: The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.
+                      type: string
+                      maxLength: 64
                     restoreFrom:
                       type: object
                       properties:
@@ -1653,13 +1690,11 @@ spec:
                             allowStale:
                               description: Restore even if too few volumes are readable to hold every acknowledged write.
                               type: boolean
-                      description: The data that the cluster starts with, as a new lineage.
+                      description: The data that the cluster starts with, as a new lineage. Immutable.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1"
                           message: set exactly one of backupName, location and volumes
-                  required:
-                    - restoreFrom
-                  description: "How the cluster is created. Default: empty. Immutable."
+                  description: How the cluster gets its first data. It has no effect once the group has existed.
                 hibernate:
                   default: false
                   description: Stop all pods; disks and membership are kept.
@@ -1674,8 +1709,12 @@ spec:
                   message: "members that require TLS cannot communicate with plaintext members: set tls.mode: Prefer, wait for the condition MembersUpToDate, then remove tls"
                 - rule: "!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version"
                   message: "image.digest selects the image, so a new version alone would run the same image: change or remove image.digest too"
-                - rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
-                  message: "bootstrap applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore"
+                - rule: (has(self.bootstrap) && has(self.bootstrap.restoreFrom)) == (has(oldSelf.bootstrap) && has(oldSelf.bootstrap.restoreFrom)) && (!(has(self.bootstrap) && has(self.bootstrap.restoreFrom)) || self.bootstrap.restoreFrom == oldSelf.bootstrap.restoreFrom)
+                  message: "bootstrap.restoreFrom applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore"
+                - rule: "!(has(self.bootstrap) && has(self.bootstrap.policy)) || self.bootstrap.policy != 'RestoreIfPresent' || (has(self.backup) && has(self.backup.destination.s3))"
+                  message: "bootstrap.policy: RestoreIfPresent needs backups that outlast the namespace: set backup.destination.s3, or remove the policy"
+                - rule: "!(has(self.bootstrap) && has(self.bootstrap.raises)) || size(self.bootstrap.raises) == 0 || has(self.backup)"
+                  message: "the raised counters must be backed up before they are served: set backup.destination, or remove bootstrap.raises"
                 - rule: "!has(self.raft.memoryBudgetMiB) || self.users.map(a, (has(a.limits) && has(a.limits.memory)) && !self.users.exists(b, b.name < a.name && (has(b.limits) && has(b.limits.memory)) && (has(a.keyspace) ? a.keyspace : a.name) == (has(b.keyspace) ? b.keyspace : b.name)) ? quantity(a.limits.memory).asInteger() : 0).sum() <= self.raft.memoryBudgetMiB * 1048576"
                   message: "the memory limits of the keyspaces exceed raft.memoryBudgetMiB: lower them, or raise the budget"
               default:
@@ -1991,6 +2030,24 @@ spec:
                 restore:
                   type: object
                   properties:
+                    check:
+                      type: object
+                      properties:
+                        destination:
+                          type: string
+                          maxLength: 1024
+                          description: The destination that was checked.
+                        result:
+                          type: string
+                          enum:
+                            - Empty
+                            - Ignored
+                            - Source
+                          description: It held no backups, ignoreBackupsFor skipped the check, or restoreFrom selects its newest backup.
+                      required:
+                        - destination
+                        - result
+                      description: Why spec.backup.destination did not keep the new cluster from starting.
                     sourceClaim:
                       description: The most up-to-date of the copied volumes, which is the one that is restored.
                       type: string
@@ -2009,6 +2066,9 @@ spec:
                     counters:
                       description: Number of restored counters.
                       type: integer
+                    raisedCounters:
+                      description: Number of counters that spec.bootstrap.raises has raised.
+                      type: integer
                     backupStartedAt:
                       description: Time at which the backup began. Later writes may be missing.
                       type: string
@@ -2021,7 +2081,7 @@ spec:
                       items:
                         type: string
                         maxLength: 1024
-                  description: The result of spec.bootstrap.restoreFrom.
+                  description: The result of spec.bootstrap.
                 lastGoodRevision:
                   description: Last revision at which all members were healthy.
                   type: string

@@ -41,3 +41,9 @@ spec:
         url: s3://backups/counters
         region: eu-central-1
         secretName: s3-credentials
+  # After the loss of the namespace, this manifest restores the newest backup.
+  bootstrap:
+    policy: RestoreIfPresent
+    # Name your sequences here, with more than they can grow between two backups.
+    raises:
+      - { keyspace: shop, prefix: orders, amount: 1000000 }

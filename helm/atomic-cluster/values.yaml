@@ -20,7 +20,15 @@
 #   destination:
 #     s3: { url: 's3://backups/counters', secretName: s3-credentials }
 #
-# Start from a backup instead of empty. This applies only to `helm install`. Keep the value in later
+# A new cluster stalls if its destination holds backups. To restore the newest instead, and raise sequences
+# beyond the numbers that the backup lacks:
+#
+# bootstrap:
+#   policy: RestoreIfPresent
+#   raises:
+#     - { keyspace: shop, prefix: orders, amount: 1000000 }
+#
+# Start from a particular backup. This applies only to `helm install`. Keep the value in later
 # upgrades: it cannot be changed or removed, and the restore does not run again.
 #
 # bootstrap:

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import {
   backupPolicySchema,
   backupSummarySchema,
-  BOOTSTRAP_RULE,
+  BOOTSTRAP_RULES,
   bootstrapSchema,
   restoreStatusSchema,
 } from './backup-spec.ts';
@@ -463,7 +463,7 @@ export const atomicClusterSpecSchema = z
         'image.digest selects the image, so a new version alone would run the same image: ' +
           'change or remove image.digest too',
       ),
-      BOOTSTRAP_RULE,
+      ...BOOTSTRAP_RULES,
       LIMIT_SUM_RULE,
     ],
   });

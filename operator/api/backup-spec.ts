@@ -1,5 +1,7 @@
 // The parts of an AtomicCluster and an AtomicBackup that describe backups and restores.
 import { z } from 'zod';
+import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../proto/backup/raise.ts';
+import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../proto/model/keyspace.ts';
 import { rule } from './validation-rule.ts';
 
 const objectName = (description: string) =>
@@ -138,7 +140,7 @@ const restoreFromSchema = z
       }),
   })
   .meta({
-    description: 'The data that the cluster starts with, as a new lineage.',
+    description: 'The data that the cluster starts with, as a new lineage. Immutable.',
     'x-kubernetes-validations': [
       rule(
         '[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1',
@@ -147,14 +149,76 @@ const restoreFromSchema = z
     ],
   });
 
+const raiseSchema = z.object({
+  keyspace: z
+    .string()
+    .max(KEYSPACE_NAME_BYTES_MAX)
+    .regex(new RegExp(KEYSPACE_NAME_PATTERN))
+    .meta({ description: "Keyspace of the counters. A user's keyspace has its name by default." }),
+  prefix: z
+    .string()
+    .max(RAISE_PREFIX_LENGTH_MAX)
+    .meta({ description: 'Start of their keys. An empty string selects every key.' }),
+  // JSON numbers lose precision above 2^53, and 18 digits always fit in an int64.
+  amount: z.union([z.int().min(1).max(1e15), z.string().regex(/^[1-9][0-9]{0,17}$/)]).meta({
+    description:
+      'Added to each counter. Choose more than it can grow between two backups. Above 10^15, ' +
+      'write a string of up to 18 digits.',
+  }),
+});
+
 /** Schema of `spec.bootstrap` of an AtomicCluster. */
 export const bootstrapSchema = z
-  .object({ restoreFrom: restoreFromSchema })
-  .meta({ description: 'How the cluster is created. Default: empty. Immutable.' });
+  .object({
+    policy: z
+      .enum(['StallIfPresent', 'RestoreIfPresent'])
+      .optional()
+      .meta({
+        description:
+          'What a new cluster without restoreFrom does if spec.backup.destination holds backups: ' +
+          'wait for a decision, or restore the newest, which requires S3. Default: StallIfPresent.',
+      }),
+    raises: z
+      .array(raiseSchema)
+      .max(RAISES_MAX)
+      .optional()
+      .meta({
+        description:
+          'Counters that a restore raises, so that sequences repeat no number. The raised state ' +
+          'is backed up before any server starts. Keys that the backup lacks are not raised.',
+        'x-kubernetes-list-type': 'atomic',
+      }),
+    ignoreBackupsFor: z
+      .string()
+      .max(64)
+      .optional()
+      .meta({
+        description:
+          'The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever ' +
+          'spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.',
+      }),
+    restoreFrom: restoreFromSchema.optional(),
+  })
+  .meta({
+    description:
+      'How the cluster gets its first data. It has no effect once the group has existed.',
+  });
+
+const destinationCheckSchema = z
+  .object({
+    destination: z.string().max(1024).meta({ description: 'The destination that was checked.' }),
+    result: z.enum(['Empty', 'Ignored', 'Source']).meta({
+      description:
+        'It held no backups, ignoreBackupsFor skipped the check, or restoreFrom selects its ' +
+        'newest backup.',
+    }),
+  })
+  .meta({ description: 'Why spec.backup.destination did not keep the new cluster from starting.' });
 
 /** Schema of `status.restore` of an AtomicCluster. */
 export const restoreStatusSchema = z
   .object({
+    check: destinationCheckSchema.optional(),
     sourceClaim: z.string().max(253).optional().meta({
       description: 'The most up-to-date of the copied volumes, which is the one that is restored.',
     }),
@@ -168,6 +232,10 @@ export const restoreStatusSchema = z
       .meta({ description: 'The backup or the volume that was restored.' }),
     index: z.int().optional().meta({ description: 'Index of the last restored log entry.' }),
     counters: z.int().optional().meta({ description: 'Number of restored counters.' }),
+    raisedCounters: z
+      .int()
+      .optional()
+      .meta({ description: 'Number of counters that spec.bootstrap.raises has raised.' }),
     backupStartedAt: z.string().max(64).optional().meta({
       description: 'Time at which the backup began. Later writes may be missing.',
     }),
@@ -176,16 +244,31 @@ export const restoreStatusSchema = z
       'x-kubernetes-list-type': 'atomic',
     }),
   })
-  .meta({ description: 'The result of spec.bootstrap.restoreFrom.' });
+  .meta({ description: 'The result of spec.bootstrap.' });
 
-/** Keeps `spec.bootstrap` from being added, changed or removed. */
-export const BOOTSTRAP_RULE = rule(
-  'has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)',
-  'bootstrap applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore',
-);
+const hasField = (spec: string, field: string) =>
+  `(has(${spec}.bootstrap) && has(${spec}.bootstrap.${field}))`;
+
+/** The rules of `spec` about `spec.bootstrap`. */
+export const BOOTSTRAP_RULES = [
+  rule(
+    `${hasField('self', 'restoreFrom')} == ${hasField('oldSelf', 'restoreFrom')} && (!${hasField('self', 'restoreFrom')} || self.bootstrap.restoreFrom == oldSelf.bootstrap.restoreFrom)`,
+    'bootstrap.restoreFrom applies only when a cluster is created: keep it as it was, or create a new AtomicCluster to restore',
+  ),
+  rule(
+    `!${hasField('self', 'policy')} || self.bootstrap.policy != 'RestoreIfPresent' || (has(self.backup) && has(self.backup.destination.s3))`,
+    'bootstrap.policy: RestoreIfPresent needs backups that outlast the namespace: set backup.destination.s3, or remove the policy',
+  ),
+  rule(
+    `!${hasField('self', 'raises')} || size(self.bootstrap.raises) == 0 || has(self.backup)`,
+    'the raised counters must be backed up before they are served: set backup.destination, or remove bootstrap.raises',
+  ),
+];
 
 export type BackupLocation = z.output<ReturnType<typeof backupLocationSchema>>;
 export type BackupPolicy = z.output<typeof backupPolicySchema>;
 export type BackupSummary = z.output<typeof backupSummarySchema>;
+export type DestinationCheck = z.output<typeof destinationCheckSchema>;
+export type RaiseSpec = z.output<typeof raiseSchema>;
 export type RestoreSource = z.output<typeof restoreFromSchema>;
 export type RestoreStatus = z.output<typeof restoreStatusSchema>;

@@ -81,6 +81,9 @@ export const CONDITIONS = {
       CopiedVolumes:
         'The volumes were copied from another namespace or filled by hand, so no server can ' +
         'start from them: use spec.bootstrap.restoreFrom.',
+      DestinationCheckFailed:
+        'The cluster is new, and spec.backup.destination holds backups or cannot be read; the ' +
+        'message names the choices.',
       RestoreFailed: 'The restore cannot continue; see the Restored condition.',
       LineageInconsistent: 'Members belong to different clusters or lineages.',
       HistoryConflict:
@@ -262,11 +265,15 @@ export const CONDITIONS = {
     },
   },
   Restored: {
-    meaning: 'The group has started with the data of spec.bootstrap.restoreFrom.',
+    meaning: 'The group has started with the data of a backup or of copied volumes.',
     reasons: {
       Restored: 'The message gives the source, its log index and any warnings.',
-      NotRequested: 'spec.bootstrap.restoreFrom is not set.',
-      Restoring: 'The restore is in progress; the message gives the current step.',
+      NotRequested: 'No restore was requested when the group was created.',
+      DestinationEmpty: 'spec.backup.destination held no backups, so the cluster starts empty.',
+      BackupsExist:
+        'spec.backup.destination holds backups that the new cluster would not continue.',
+      Restoring:
+        'The check of the destination or the restore is in progress; the message gives the step.',
       Adopted: 'The cluster continues with existing volumes, so nothing was restored.',
       AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
       NotFound: 'The bucket, the backup or the copied volumes do not exist.',

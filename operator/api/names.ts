@@ -66,6 +66,8 @@ export const ANNOTATIONS = {
   original: 'atomicraft.dev/original',
   /** On claims: the path to which a restore moved their data. Such a claim outlasts its quarantine. */
   previousData: 'atomicraft.dev/previous-data',
+  /** On a claim that was created for a restore, until a server may use it: hash of that restore. */
+  staging: 'atomicraft.dev/staging',
   /** On claims: the time at which they were quarantined after a scale-down. */
   quarantinedAt: 'atomicraft.dev/quarantined-at',
   /**

@@ -105,6 +105,7 @@ export function claimView(
     clusterId: clusterIdSchema.parse(metadata.annotations?.[ANNOTATIONS.clusterId]),
     quarantinedAt: metadata.annotations?.[ANNOTATIONS.quarantinedAt],
     previousData: metadata.annotations?.[ANNOTATIONS.previousData],
+    staging: metadata.annotations?.[ANNOTATIONS.staging],
     lost: isLost(objects, claim),
     ...sizesOf(claim),
     ...originOf(claim),

@@ -221,6 +221,8 @@ export type ClaimView = {
   readonly copiedFrom?: string;
   /** The path on the volume to which a restore moved the data of a copy. */
   readonly previousData?: string | undefined;
+  /** Identifies the restore for which the claim was created. No server has used such a claim. */
+  readonly staging?: string | undefined;
   /** ISO 8601; set after a scale-down has removed the member. */
   readonly quarantinedAt: string | undefined;
   /** True if the volume is gone or is restricted to a node that is gone. */

@@ -1,5 +1,4 @@
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../api/atomic-backup.ts';
-import type { RestoreSource } from '../api/backup-spec.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { CLAIMS } from '../resources/resource-types.ts';
 import type { ClaimObject, ClusterObjects } from './kubernetes-objects.ts';
@@ -7,13 +6,26 @@ import { claimView } from './kubernetes-view.ts';
 import type { Observed, RestoreView } from './observed.ts';
 import { observeRestoreJobs } from './restore-jobs.ts';
 
-type Cluster = Pick<Observed, 'namespace' | 'name' | 'spec' | 'status' | 'statefulSet' | 'group'>;
+type Cluster = Pick<
+  Observed,
+  'namespace' | 'name' | 'uid' | 'spec' | 'status' | 'statefulSet' | 'claims' | 'group'
+>;
 
-/** Returns the source of the restore, unless there is a sign that servers have started. */
-export function pendingRestore(cluster: Cluster): RestoreSource | undefined {
-  const { spec, status, statefulSet, group } = cluster;
-  const hasStarted = (statefulSet ?? group ?? status.lineage) !== undefined;
-  return hasStarted ? undefined : spec.bootstrap?.restoreFrom;
+/**
+ * Returns whether Jobs decide with which data a new cluster starts. That remains true after an edit
+ * of the spec has abandoned a restore, whose Job and claim must be removed first.
+ */
+export function isRestorePending(cluster: Cluster): boolean {
+  const { uid, spec, status, statefulSet, claims, group } = cluster;
+  if ((statefulSet ?? group ?? status.lineage) !== undefined) return false;
+  if ((spec.bootstrap?.restoreFrom ?? spec.backup) !== undefined) return true;
+  const hasBegun = uid !== undefined && status.clusterID === uid;
+  return hasBegun || claims.some(({ staging }) => staging !== undefined);
+}
+
+/** Pods can also exist before the check, for example if `spec.backup` is added while they start. */
+function mayCheckDestination({ spec, status, group }: Cluster): boolean {
+  return spec.backup !== undefined && (group ?? status.lineage) === undefined;
 }
 
 /**
@@ -26,15 +38,14 @@ export async function observeRestore(
   objects: ClusterObjects,
   api: KubernetesApi,
 ): Promise<RestoreView | undefined> {
-  const source = pendingRestore(cluster);
-  if (source === undefined) return undefined;
+  if (!isRestorePending(cluster) && !mayCheckDestination(cluster)) return undefined;
   const { namespace, name } = cluster;
   const { items } = await api.list<ClaimObject>(CLAIMS, { namespace });
   const claimsOf = (owner: string) =>
     items
       .flatMap((claim) => claimView(objects, claim, owner) ?? [])
       .sort((a, b) => a.ordinal - b.ordinal);
-  const { volumes, backupName } = source;
+  const { volumes, backupName } = cluster.spec.bootstrap?.restoreFrom ?? {};
   const backup =
     backupName === undefined
       ? undefined

@@ -49,8 +49,9 @@ function restoreEvents(before: Status, after: Status): readonly StatusEvent[] {
     return old?.status === 'False' ? [{ type: 'Normal', reason: 'Restored', action, note }] : [];
   }
   const stalled = after.conditions?.find(({ type }) => type === 'Stalled');
-  if (stalled?.reason !== 'RestoreFailed') return [];
-  return [{ type: 'Warning', reason: 'RestoreFailed', action, note }];
+  const reason = stalled?.reason;
+  if (reason !== 'RestoreFailed' && reason !== 'DestinationCheckFailed') return [];
+  return [{ type: 'Warning', reason, action, note }];
 }
 
 function terminationEvents(

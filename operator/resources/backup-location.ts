@@ -40,6 +40,13 @@ export function locationAccess(
   throw new RangeError('the location has neither s3 nor volume');
 }
 
+/** Returns whether a pod that can use one location can also use the other. */
+export function hasSameAccess(a: BackupLocation, b: BackupLocation): boolean {
+  const settingsOf = ({ s3, volume }: BackupLocation): string =>
+    JSON.stringify([s3?.endpoint, s3?.region, s3?.secretName, volume?.claimName]);
+  return settingsOf(a) === settingsOf(b);
+}
+
 /**
  * Returns the location that a Job reported, in the form of the API. Returns undefined unless it is
  * valid and lies within `parent`, the location that the Job was given.

@@ -1,7 +1,7 @@
-// The Jobs that prepare the volumes of a cluster with spec.bootstrap.restoreFrom.
-import type { BackupLocation } from '../api/backup-spec.ts';
+// The Jobs that check the backup destination of a new cluster and prepare its volumes.
+import type { BackupLocation, RaiseSpec } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { locationAccess } from './backup-location.ts';
+import { hasSameAccess, locationAccess } from './backup-location.ts';
 import {
   jobPodSpec,
   memberPlacement,
@@ -19,15 +19,27 @@ const SOURCE_PATH = '/source/atomic';
 
 /** What a Job does. Every task can be repeated. */
 export type RestoreTask =
+  /** Succeeds only if the destination is readable and holds no backups. */
+  | { readonly type: 'check'; readonly destination: BackupLocation }
   /** Reports the contents of a copied volume without changing it. */
   | { readonly type: 'inspect'; readonly claim: string }
   /** Renames the data directory on a copied volume that a member is going to use. */
   | { readonly type: 'move'; readonly claim: string }
   /** Stages the data on the volume of the member that becomes the first voter. */
-  | { readonly type: 'restore'; readonly ordinal: number; readonly from: StagingSource };
+  | StagingTask;
+
+export type StagingTask = {
+  readonly type: 'restore';
+  readonly ordinal: number;
+  readonly from: StagingSource;
+  /** The Job backs up the raised state to `into`, and stages it only after that. */
+  readonly raise?: { readonly rules: readonly RaiseSpec[]; readonly into: BackupLocation };
+};
 
 export type StagingSource =
-  { readonly location: BackupLocation } | { readonly claim: string; readonly allowStale: boolean };
+  /** With `ifPresent`, a location without backups is reported as empty instead of as an error. */
+  | { readonly location: BackupLocation; readonly ifPresent?: true }
+  | { readonly claim: string; readonly allowStale: boolean };
 
 type RestoreJobOptions = {
   readonly job: string;
@@ -62,6 +74,11 @@ type Command = Pick<JobTask, 'command' | 'access'>;
 
 function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
   switch (task.type) {
+    case 'check': {
+      // Kubernetes cannot format a new volume that is mounted read-only.
+      const access = locationAccess(task.destination, { readOnly: false });
+      return { command: ['check_destination', `--from=${access.argument}`], access: [access] };
+    }
     case 'inspect':
       return { command: ['inspect', SOURCE_PATH, '--json'], access: [sourceVolume(task.claim)] };
     case 'move':
@@ -71,7 +88,7 @@ function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
       };
     case 'restore': {
       const claim = claimName(cluster.name, task.ordinal);
-      const { command, access } = sourceOf(task.from, claim, id);
+      const { command, access } = withRaise(sourceOf(task.from, claim, id), task);
       const target = [
         `--data-path=${DATA_PATH}`,
         `--group=${GROUP}`,
@@ -90,13 +107,28 @@ function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
 function sourceOf(from: StagingSource, targetClaim: string, id: string): Command {
   if ('location' in from) {
     const access = locationAccess(from.location, { readOnly: true });
-    return { command: [`--from=${access.argument}`], access: [access] };
+    const flags = from.ifPresent === true ? ['--if-present'] : [];
+    return { command: [`--from=${access.argument}`, ...flags], access: [access] };
   }
   const isInPlace = from.claim === targetClaim;
   const path = isInPlace ? previousDataPath(id) : SOURCE_PATH;
   return {
     command: [`--from-data-path=${path}`, ...(from.allowStale ? ['--allow-stale'] : [])],
     access: isInPlace ? [] : [sourceVolume(from.claim)],
+  };
+}
+
+function withRaise(source: Command, { from, raise }: StagingTask): Command {
+  if (raise === undefined) return source;
+  const into = locationAccess(raise.into, { readOnly: false });
+  const isShared = 'location' in from && hasSameAccess(from.location, raise.into);
+  return {
+    command: [
+      ...source.command,
+      `--raise=${JSON.stringify(raise.rules)}`,
+      `--into=${into.argument}`,
+    ],
+    access: isShared ? [into] : [...source.access, into],
   };
 }
 

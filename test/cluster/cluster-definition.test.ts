@@ -144,6 +144,52 @@ describe('users', () => {
   });
 });
 
+describe('bootstrap', () => {
+  const backup = { destination: { s3: { url: 's3://backups/counters' } } };
+  const toVolume = { destination: { volume: { claimName: 'backups' } } };
+  const policy = 'RestoreIfPresent';
+  const raisesBy = (amount: unknown) => [{ keyspace: 'shop', prefix: '', amount }];
+
+  it.each([
+    [{ bootstrap: { policy } }, 'set backup.destination.s3'],
+    [{ bootstrap: { policy }, backup: toVolume }, 'set backup.destination.s3'],
+    [{ bootstrap: { raises: raisesBy(1) } }, 'must be backed up'],
+  ])('is rejected in %j', async (spec, message) => {
+    await expect(admit(spec)).rejects.toThrow(message);
+  });
+
+  it.each([
+    [1e15, true],
+    ['9'.repeat(18), true],
+    [0, false],
+    [1.5, false],
+    [2 ** 53, false],
+    ['-1', false],
+    ['9'.repeat(19), false],
+  ])('takes the amount %j: %s', async (amount, verdict) => {
+    const spec = { backup, bootstrap: { raises: raisesBy(amount) } };
+    expect(await verdictsOn(spec)).toEqual(unanimous(verdict));
+  });
+
+  it.each([undefined, { backupName: 'nightly' }])(
+    'can be edited, except for a restoreFrom of %j',
+    async (restoreFrom) => {
+      const spec = { backup, bootstrap: restoreFrom && { restoreFrom } };
+      const { metadata } = await create(ATOMIC_CLUSTER, { spec });
+      const edit = (bootstrap: object | null) =>
+        api.patch(ATOMIC_CLUSTER, metadata, { body: { spec: { bootstrap } } });
+      try {
+        await edit({ policy, raises: raisesBy(5), ignoreBackupsFor: metadata.uid });
+        await edit({ policy: null, raises: null, ignoreBackupsFor: null });
+        await expect(edit({ restoreFrom: { backupName: 'other' } })).rejects.toThrow('keep it');
+        expect(await isAccepted(edit(null))).toBe(restoreFrom === undefined);
+      } finally {
+        await api.delete(ATOMIC_CLUSTER, metadata);
+      }
+    },
+  );
+});
+
 it('accepts deploy/examples/production.yaml, which long/production.test.ts runs', async () => {
   const path = resolve(import.meta.dirname, '../../deploy/examples/production.yaml');
   const { spec } = parse(readFileSync(path, 'utf8')) as { readonly spec: object };

@@ -38,6 +38,7 @@ async function run(scenario: Scenario, fatal: number) {
   rig.start();
   await rig.create({ schedule: '* * * * *', retention: { count: 1 } });
   await rig.stop();
+  const writesBefore = rig.api.writes.length;
   let wasKilled = false;
   rig.start(
     killedAfter(rig.api, fatal, () => {
@@ -50,7 +51,9 @@ async function run(scenario: Scenario, fatal: number) {
   const backups = rig.api.peekAll<AtomicBackupObject>(ATOMIC_BACKUP);
   const complete = backups.filter(({ status }) => status?.phase === 'Complete');
   expect(complete.map(({ status }) => status?.location?.s3?.url)).toEqual(rig.jobs.stored);
-  const creations = rig.api.writes.filter(({ verb, type }) => verb === 'create' && type === JOBS);
+  const creations = rig.api.writes
+    .slice(writesBefore)
+    .filter(({ verb, type }) => verb === 'create' && type === JOBS);
   const state = {
     backups: backups.map(({ metadata }) => rig.state(metadata.name).replace(/: .*/, '')),
     jobsCreated: creations.length,

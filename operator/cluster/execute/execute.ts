@@ -196,9 +196,11 @@ const EXECUTORS: Executors = {
   deleteClaim: ({ ordinal, uid }, { api, observation }) =>
     api.delete(CLAIMS, claimKey(observation, ordinal), { preconditions: { uid } }),
 
-  createClaim: ({ ordinal }, { api, observation }) => {
+  createClaim: ({ ordinal, staging }, { api, observation }) => {
     const { name, spec } = observation;
-    const metadata = { ...claimKey(observation, ordinal), ...claimMetadata(name, spec.storage) };
+    const custom = claimMetadata(name, spec.storage);
+    const annotations = { ...custom.annotations, [ANNOTATIONS.staging]: staging };
+    const metadata = { ...claimKey(observation, ordinal), ...custom, annotations };
     return api.create(CLAIMS, { metadata, spec: claimSpec(spec.storage, spec.storage.size) });
   },
   startRestoreJob: ({ job, task }, { api, observation, owner }) => {
@@ -210,7 +212,8 @@ const EXECUTORS: Executors = {
     return api.delete(JOBS, { namespace, name }, options);
   },
   recordRestore: ({ restore }, { api, observation, owner }) => {
-    const body = { metadata: { uid: owner.uid }, status: { restore: withinLimits(restore) } };
+    const status = { restore: restore === undefined ? null : withinLimits(restore) };
+    const body = { metadata: { uid: owner.uid }, status };
     return api.patch(ATOMIC_CLUSTER, keyOf(observation), { body, subresource: 'status' });
   },
   takeClaim: ({ ordinal, uid, isSeed, previousData }, { api, observation, owner }) => {
@@ -219,6 +222,7 @@ const EXECUTORS: Executors = {
       [ANNOTATIONS.clusterId]: null,
       [ANNOTATIONS.original]: null,
       [ANNOTATIONS.quarantinedAt]: null,
+      [ANNOTATIONS.staging]: null,
       ...(previousData !== undefined && { [ANNOTATIONS.previousData]: previousData }),
       ...(isSeed && ownClaimAnnotations({ namespace, uid }, owner.uid)),
     };

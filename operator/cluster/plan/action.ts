@@ -45,12 +45,13 @@ export type Action =
   /** Deletes the StatefulSet but not its pods, which the recreated StatefulSet adopts. */
   | { readonly type: 'orphanPods'; readonly uid: string };
 
-/** A step of a restore, before the StatefulSet exists. */
+/** A step of a restore or of the check of the destination, before the group exists. */
 export type RestoreAction =
-  | { readonly type: 'createClaim'; readonly ordinal: number }
+  | { readonly type: 'createClaim'; readonly ordinal: number; readonly staging: string }
   | { readonly type: 'startRestoreJob'; readonly job: string; readonly task: RestoreTask }
   | { readonly type: 'deleteRestoreJob'; readonly job: string; readonly uid: string }
-  | { readonly type: 'recordRestore'; readonly restore: RestoreStatus }
+  /** Merges fields into `status.restore`, or removes it. */
+  | { readonly type: 'recordRestore'; readonly restore: RestoreStatus | undefined }
   /** Makes a claim this cluster's. With `isSeed`, also records that it holds the restored data. */
   | {
       readonly type: 'takeClaim';
@@ -76,7 +77,7 @@ export function isRestoreAction(action: Action): action is RestoreAction {
 /** The reasons of the condition Restored that stall the cluster. */
 export type RestoreFailure = Exclude<
   ReasonOf<'Restored'>,
-  'Restored' | 'NotRequested' | 'Restoring' | 'Adopted' | 'Unknown'
+  'Restored' | 'NotRequested' | 'DestinationEmpty' | 'Restoring' | 'Adopted' | 'Unknown'
 >;
 
 /** A change of the voters, named after the call that makes it. */
@@ -114,6 +115,7 @@ export type Plan = {
       | 'SpecInvalid'
       | 'ForeignDisks'
       | 'CopiedVolumes'
+      | 'DestinationCheckFailed'
       | 'RestoreFailed'
       | 'LineageInconsistent'
       | 'HistoryConflict'
@@ -127,7 +129,7 @@ export type Plan = {
       | 'Rejected';
     readonly message: string;
   };
-  /** The cause, if the cluster is stalled with RestoreFailed. */
+  /** The cause, if the cluster is stalled with DestinationCheckFailed or RestoreFailed. */
   readonly restoreFailure?: RestoreFailure;
   /** True if a template from an operator upgrade waits for other clusters to finish rolling. */
   readonly awaitsRollSlot?: boolean;

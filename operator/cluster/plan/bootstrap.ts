@@ -2,6 +2,7 @@ import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims } from '../../observation/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
+import { planCheckBeforeBootstrap } from './restore/destination.ts';
 import { failure, RECREATE } from './restore/steps.ts';
 import { waiting, act } from './waiting.ts';
 
@@ -42,12 +43,17 @@ export function planFirstPods(observed: Observed): Plan {
   return act('Bootstrap', message, { type: 'createStatefulSet', replicas });
 }
 
-function planFirstMember({ spec, status: { clusterID } }: Observed): Plan {
-  if (spec.bootstrap !== undefined) {
+function planFirstMember(observed: Observed): Plan {
+  const { uid, spec } = observed;
+  const { clusterID } = observed.status;
+  if (spec.bootstrap?.restoreFrom !== undefined) {
     const cause = 'the pods have started without the restored data, and no empty group is created';
     return failure('Failed', `${cause}: ${RECREATE}`);
   }
-  if (clusterID === undefined) return recordClusterId(undefined);
+  const check = planCheckBeforeBootstrap(observed);
+  if (check !== undefined) return check;
+  // The UID as the cluster ID would mark the group as restored.
+  if (clusterID === undefined || clusterID === uid) return recordClusterId(undefined);
   const message = 'bootstrapping the first member';
   return act('Bootstrap', message, { type: 'bootstrap', clusterId: clusterID });
 }
@@ -75,7 +81,8 @@ function foreignDisks({ claims, name, status, spec }: Observed, reported = ''): 
   ids.delete(status.clusterID ?? '');
   const [first] = ids;
   const found = first === undefined ? 'of an unknown cluster' : `of cluster ${[...ids].join(', ')}`;
-  const isRestore = spec.bootstrap !== undefined;
+  const { policy, restoreFrom } = spec.bootstrap ?? {};
+  const isRestore = restoreFrom !== undefined || policy === 'RestoreIfPresent';
   const keep = `to ${isRestore ? 'restore' : 'start empty'} and keep their data, give the AtomicCluster another name`;
   const command = `kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first ?? ''}`;
   const adopt = isRestore ? 'to use their data and restore nothing' : 'to adopt them';

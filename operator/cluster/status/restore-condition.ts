@@ -8,16 +8,30 @@ import { type ConditionState, condition } from './condition-state.ts';
 export function restored(observed: Observed, plan: Plan): ConditionState {
   const { yes, no } = condition('Restored');
   const { spec, status, uid } = observed;
-  if (spec.bootstrap === undefined) {
-    return no('NotRequested', 'spec.bootstrap.restoreFrom is not set');
+  const hasSource = spec.bootstrap?.restoreFrom !== undefined;
+  if (lineageOf(observed) === undefined) {
+    const isAtWork = plan.operation?.type === 'Restore' || plan.restoreFailure !== undefined;
+    const isStaged = status.restore?.source !== undefined;
+    const isUnfinished = hasSource || isAtWork || isStaged;
+    return isUnfinished ? unfinished(observed, plan) : notRestored(observed);
   }
-  if (lineageOf(observed) === undefined) return unfinished(observed, plan);
   const clusterId = clusterIdOf(observed);
-  if (clusterId !== uid) {
-    return no('Adopted', `the volumes already held the data of cluster ${clusterId ?? ''}`);
-  }
-  const message = resultText(status.restore ?? {});
-  return yes('Restored', message);
+  if (uid !== undefined && clusterId === uid)
+    return yes('Restored', resultText(status.restore ?? {}));
+  if (!hasSource) return notRestored(observed);
+  return no('Adopted', `the volumes already held the data of cluster ${clusterId ?? ''}`);
+}
+
+function notRestored({ status }: Observed): ConditionState {
+  const { no } = condition('Restored');
+  const check = status.restore?.check;
+  if (check === undefined) return no('NotRequested', 'nothing was restored into this cluster');
+  return check.result === 'Empty'
+    ? no('DestinationEmpty', `${check.destination} held no backups when the cluster was created`)
+    : no(
+        'NotRequested',
+        `spec.bootstrap.ignoreBackupsFor skipped the check of ${check.destination}`,
+      );
 }
 
 function unfinished(
@@ -34,9 +48,10 @@ function unfinished(
 }
 
 function resultText(result: RestoreStatus): string {
-  const { source, index, counters, backupStartedAt, warnings = [] } = result;
+  const { source, index, counters, raisedCounters, backupStartedAt, warnings = [] } = result;
   if (source === undefined) return 'the group started with the restored data';
   const time = backupStartedAt === undefined ? '' : `, taken at ${backupStartedAt}`;
   const text = `restored ${counters ?? 0} counters up to log index ${index ?? 0} from ${source}${time}`;
-  return [text, ...warnings.map((warning) => `warning: ${warning}`)].join('; ');
+  const raised = raisedCounters === undefined ? [] : [`raised ${raisedCounters} of them`];
+  return [text, ...raised, ...warnings.map((warning) => `warning: ${warning}`)].join('; ');
 }

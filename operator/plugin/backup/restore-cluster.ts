@@ -86,7 +86,10 @@ async function createOrResume(
  * changed since, so reporting success for it would claim that it holds the data of the backup.
  */
 function requireSameRestore(existing: AtomicClusterObject, desired: AtomicClusterObject): void {
-  const isSameSource = isDeepStrictEqual(existing.spec?.bootstrap, desired.spec?.bootstrap);
+  const isSameSource = isDeepStrictEqual(
+    existing.spec?.bootstrap?.restoreFrom,
+    desired.spec?.bootstrap?.restoreFrom,
+  );
   const wasRestored = conditionOf(existing.status, 'Restored')?.status === 'True';
   if (isSameSource && !wasRestored) return;
   const state = isSameSource ? 'has already been restored from this source' : 'already exists';

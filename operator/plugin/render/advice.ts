@@ -15,6 +15,9 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     'adopt the volumes with the annotation, or give the AtomicCluster another name to start empty',
   CopiedVolumes: () =>
     'keep the claims, and create the AtomicCluster again with spec.bootstrap.restoreFrom',
+  DestinationCheckFailed: () =>
+    'make the destination readable, or take one of the choices shown above; a cluster that starts ' +
+    'empty repeats the numbers of an earlier one',
   RestoreFailed: () =>
     'fix the cause shown above; for another source, delete the AtomicCluster and create it again',
   LineageInconsistent: () =>

@@ -18,6 +18,37 @@ const scaleTo =
   (run) =>
     run.changeSpec({ replicas });
 
+const backup = { destination: { s3: { url: 's3://bucket/daily' } } };
+const NEWEST = 's3://bucket/daily/earlier/newest';
+const RESTORE_IF_PRESENT = {
+  policy: 'RestoreIfPresent',
+  raises: [{ keyspace: 'default', prefix: 'orders', amount: 1_000 }],
+};
+
+const startEmpty =
+  (bootstrap: object): Steps[number] =>
+  async (run) => {
+    await run.create(1, { backup, bootstrap });
+    await run.untilRestoredIs('DestinationEmpty');
+  };
+
+async function stallThenRestore(run: KillRun): Promise<void> {
+  run.world.jobs.newest = NEWEST;
+  await run.create(1, { backup });
+  await run.untilRestoredIs('BackupsExist');
+  await run.changeSpec({ bootstrap: RESTORE_IF_PRESENT });
+  await run.untilRestoredIs('Restored');
+}
+
+async function abandonRestore(run: KillRun): Promise<void> {
+  run.world.jobs.newest = NEWEST;
+  run.world.jobs.isCorrupt = true;
+  await run.create(1, { backup, bootstrap: RESTORE_IF_PRESENT });
+  const uid = await run.untilRestoredIs('Corrupt');
+  await run.changeSpec({ bootstrap: { ignoreBackupsFor: uid } });
+  await run.untilRestoredIs('NotRequested');
+}
+
 /** Stages that only prepare the next stage. The operator is not killed during them. */
 const FIRST_LEADS = 'the first member leads';
 const LAST_LEADS = 'the last member leads';
@@ -30,6 +61,10 @@ const SCENARIOS: Readonly<Record<string, Readonly<Record<string, Steps>>>> = {
     [FIRST_LEADS]: [(run) => run.transferLeadership(0)],
     replace: [(run) => run.loseDiskOf(1)],
   },
+  'new, with backups to an empty destination': { check: [startEmpty({})] },
+  'new, with nothing to restore': { check: [startEmpty(RESTORE_IF_PRESENT)] },
+  'new, stalled by backups, then restored': { restore: [stallThenRestore] },
+  'new, stalled by a corrupt backup, then started empty': { abandon: [abandonRestore] },
   scaled: {
     'create one': [(run) => run.create(1)],
     'scale 1, 3, 5': [scaleTo(3), scaleTo(5)],
@@ -48,7 +83,7 @@ let view: ClusterView;
 let runs = 0;
 
 beforeAll(async () => {
-  server = await BareApiServer.start();
+  server = await BareApiServer.start({ moreControllers: ['job-controller'] });
   const clock = time.clock(lifetime.signal);
   view = new ClusterView(server.connect(), clock);
   await view.follow(lifetime.signal);

@@ -15,6 +15,7 @@ import {
 } from '../../model/raft-group.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import type { ClusterView } from './cluster-view.ts';
+import { FakeJobPods } from './fake-job-pods.ts';
 import { FakeNodes, type FakeProcesses } from './fake-nodes.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 
@@ -39,6 +40,7 @@ export class FakeGroup implements CheckedWorld, FakeProcesses {
   readonly group: RaftGroup;
   readonly checker: SafetyChecker;
   readonly nodes: FakeNodes;
+  readonly jobs: FakeJobPods;
   readonly disks: Disk[] = [];
   readonly respondedAtMs = new Map<string, number>();
   nowMs = 0;
@@ -60,6 +62,7 @@ export class FakeGroup implements CheckedWorld, FakeProcesses {
     const { pods, claims } = view;
     const { namespace } = cluster;
     this.nodes = new FakeNodes({ api, namespace, pods, claims, processes: this });
+    this.jobs = new FakeJobPods(api, view, cluster);
   }
 
   get objects(): CheckedWorld['objects'] {
@@ -85,6 +88,7 @@ export class FakeGroup implements CheckedWorld, FakeProcesses {
     if (nowMs - this.nowMs < STEP_MS) return;
     this.nowMs = nowMs;
     void this.nodes.sync();
+    void this.jobs.sync();
     this.#endDisks();
     const reachable = this.participating();
     if (this.#random.chance(WRITE_PROBABILITY)) this.group.write(reachable);
@@ -122,7 +126,16 @@ export class FakeGroup implements CheckedWorld, FakeProcesses {
     if (ordinal === undefined) return false;
     const disk = this.#disksOfClaims.get(claimUid) ?? this.#newDisk(claimUid);
     this.group.start(pod.metadata.uid ?? '', ordinal, disk, this.nowMs);
+    const server = this.group.get(pod.metadata.uid ?? '');
+    if (server !== undefined && this.jobs.staged.has(claimUid)) this.#restore(server, claimUid);
     return true;
+  }
+
+  #restore(server: Server, claimUid: string): void {
+    const clusterId = this.jobs.staged.get(claimUid);
+    this.jobs.staged.delete(claimUid);
+    if (clusterId === undefined) this.checker.violations.push('a server has a partial restore');
+    else this.group.bootstrap(server, clusterId, this.nowMs);
   }
 
   stop(podUid: string): void {

@@ -1,4 +1,5 @@
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
+import { conditionOf } from '../../../operator/api/condition.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
@@ -64,14 +65,14 @@ export class KillRun {
   }
 
   /** Creates the cluster and starts an operator. */
-  async create(replicas: number): Promise<void> {
+  async create(replicas: number, settings: object = {}): Promise<void> {
     const { namespace } = this.#cluster;
     const namespaces = { group: '', version: 'v1', plural: 'namespaces', kind: 'Namespace' };
     await this.#options.api.create(namespaces, { metadata: { name: namespace } });
     // Long deadlines keep a slow machine from triggering a rollback or a recovery.
     const updateStrategy = { canaryDeadline: '1h' };
     const disasterRecovery = { quorumLossGracePeriod: '1h' };
-    const spec = { replicas, version: 'v1', updateStrategy, disasterRecovery };
+    const spec = { replicas, version: 'v1', updateStrategy, disasterRecovery, ...settings };
     const object = { metadata: { ...this.#cluster }, spec };
     await this.#options.api.create(ATOMIC_CLUSTER, object);
     this.#startOperator();
@@ -95,6 +96,17 @@ export class KillRun {
 
   async changeSpec(spec: Readonly<Record<string, unknown>>): Promise<void> {
     await this.#options.api.patch(ATOMIC_CLUSTER, this.#cluster, { body: { spec } });
+  }
+
+  /** Waits until the condition Restored has this reason, and returns the cluster's UID. */
+  async untilRestoredIs(reason: string): Promise<string> {
+    const { view, time } = this.#options;
+    const end = time.now() + CONVERGENCE_MS;
+    const cluster = () => view.clusters.get(keyText(this.#cluster));
+    const holds = () => conditionOf(cluster()?.status, 'Restored')?.reason === reason;
+    await this.#until(() => holds() || time.now() > end);
+    if (!holds()) this.world.checker.violations.push(`Restored never had the reason ${reason}`);
+    return cluster()?.metadata.uid ?? '';
   }
 
   /** Wipes a member's volume as soon as the group can tolerate the loss. */

@@ -8,7 +8,7 @@ import { EVENTS } from '../../../operator/controller/event-recorder.ts';
 import type { ObjectKey, ResourceType } from '../../../operator/controller/kubernetes-object.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ordinalOf, ordinalOfPeer, type ClusterName } from '../../../operator/api/names.ts';
-import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
+import { CLAIMS, JOBS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
 import type { Logger } from '../../../proto/model/logger.ts';
 import { SafetyChecker } from '../../model/safety-checker.ts';
 import { Rejected, type Guard, type Server } from '../../model/raft-group.ts';
@@ -102,9 +102,9 @@ export class KillableOperator {
 
   #api(): KubernetesApi {
     const { api } = this.#options;
-    // Pod names are omitted, because which pods get labels depends on the election.
+    // Which pods get labels depends on the election, and the name of a Job on the cluster's UID.
     const text = (verb: string, type: ResourceType, { name }: ObjectKey): string =>
-      `${verb} ${type.plural} ${type === PODS ? '' : name}`.trim();
+      `${verb} ${type.plural} ${type === PODS || type === JOBS ? '' : name}`.trim();
     return {
       get: (type, key) => this.#read(() => api.get(type, key)),
       list: (type, options) => this.#read(() => api.list(type, options)),

@@ -4,6 +4,7 @@ import type { JobObject } from '../../../operator/observation/job-outcome.ts';
 import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
 import { CONTAINERS, ordinalOfPeer } from '../../../operator/api/names.ts';
 import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
+import { RESTORE_COMPONENT } from '../../../operator/resources/restore-job.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';
 
@@ -56,7 +57,11 @@ export class FakeRestoreJobs {
   readonly staged = new Map<string, string>();
   /** The claims that a Job mounted for writing. */
   readonly written = new Set<string>();
-  /** Replaces the outcome of `restore`: its pod ends like this, or waits for this reason. */
+  /** The newest backup in the destination; undefined if that is empty. */
+  newest: string | undefined;
+  /** The value of `--raise` with which the data was staged. */
+  raised: string | undefined;
+  /** Replaces the outcome of `restore` and `check_destination`: its pod ends like this, or waits for this reason. */
   fault: Exit | { readonly waiting: string } | undefined;
   readonly #kubernetes: FakeKubernetes;
 
@@ -65,7 +70,8 @@ export class FakeRestoreJobs {
   }
 
   jobs(): readonly RestoreJobObject[] {
-    return this.#kubernetes.api.peekAll<RestoreJobObject>(JOBS);
+    const labelSelector = `app.kubernetes.io/component=${RESTORE_COMPONENT}`;
+    return this.#kubernetes.api.peekAll<RestoreJobObject>(JOBS, { labelSelector });
   }
 
   /** Runs every unfinished Job to its end. */
@@ -92,6 +98,12 @@ export class FakeRestoreJobs {
     }
   }
 
+  /** Drops the data that was staged on a claim, which has been deleted. */
+  forget(claim: string): void {
+    if (!this.staged.delete(claim)) return;
+    this.#kubernetes.members.loseDisk(RESTORED_CLUSTER, Number(claim.split('-').at(-1)));
+  }
+
   #execute({ spec }: RestoreJobObject): NonNullable<FakeRestoreJobs['fault']> {
     const { containers, volumes } = spec.template.spec;
     const { args } = containers[0];
@@ -102,6 +114,8 @@ export class FakeRestoreJobs {
     }
     if (args[2] === 'inspect') return this.#inspect(claimOf('source'));
     if (args[2] === 'move_aside') return this.#moveAside(claimOf('data'));
+    const result = destinationResult(args, this.newest);
+    if (result !== undefined) return this.fault ?? exitWith(result);
     return this.fault ?? this.#restore(args, claimOf('data'), claimOf('source'));
   }
 
@@ -134,11 +148,36 @@ export class FakeRestoreJobs {
     }
     if (!this.staged.has(target)) {
       this.staged.set(target, location);
+      this.raised = flag('raise') || undefined;
       this.#kubernetes.members.restoreDisk(RESTORED_CLUSTER, ordinal ?? 0, flag('cluster-id'));
     }
     const index = disk?.lastLog?.index ?? 42;
-    return exitWith({ ok: true, location, sizeBytes: 100, index, counters: 7, warnings: [] });
+    const into = `${flag('into')}/${flag('cluster-id')}/raised`;
+    const raised = this.raised === undefined ? undefined : { counters: 2, location: into };
+    return exitWith({
+      ok: true,
+      location,
+      sizeBytes: 100,
+      index,
+      counters: 7,
+      raised,
+      warnings: [],
+    });
   }
+}
+
+/** Returns the result of a command that only lists a destination; undefined if it restores. */
+export function destinationResult(
+  args: readonly string[],
+  newest: string | undefined,
+): JobResult | undefined {
+  const isCheck = args[2] === 'check_destination';
+  if (newest !== undefined) {
+    const message = `it holds backups of an earlier cluster; the newest is ${newest}`;
+    return isCheck ? { ok: false, reason: 'TargetNotEmpty', message, newest } : undefined;
+  }
+  if (!isCheck && !args.includes('--if-present')) return undefined;
+  return { ok: true, empty: true, location: '', sizeBytes: 0, index: 0, counters: 0, warnings: [] };
 }
 
 /** Returns how a container ends whose command reports `result`. */

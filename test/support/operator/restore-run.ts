@@ -25,6 +25,13 @@ export class RestoreRun implements AsyncDisposable {
   #isKilled = false;
   #operator = this.#start();
 
+  constructor() {
+    this.kubernetes.afterRequest = ({ verb, type, key }) => {
+      if (verb === 'delete' && type.plural === CLAIMS.plural) this.jobs.forget(key?.name ?? '');
+      return undefined;
+    };
+  }
+
   create(restoreFrom: RestoreSource, spec: AtomicClusterObject['spec'] = {}): void {
     this.kubernetes.applyClusters(1, { ...spec, bootstrap: { restoreFrom } });
   }

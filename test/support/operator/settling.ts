@@ -1,5 +1,6 @@
 import type { FakeClock } from '../kubernetes/fake-clock.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';
+import { FakeRestoreJobs } from './fake-restore-jobs.ts';
 
 const STEP_MS = 1_000;
 /** Only guards against a hang. */
@@ -11,8 +12,11 @@ export async function stepUntilSettled(
   clock: FakeClock,
   count = 1,
 ): Promise<number> {
+  // The backup destination of every new cluster is empty.
+  const jobs = new FakeRestoreJobs(kubernetes);
   for (let step = 0; step < STEPS_MAX && kubernetes.settled() < count; step++) {
     await clock.advance(STEP_MS);
+    jobs.run();
   }
   return kubernetes.settled();
 }

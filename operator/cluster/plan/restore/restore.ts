@@ -1,7 +1,7 @@
 import type { BackupLocation, RestoreSource } from '../../../api/backup-spec.ts';
 import { podOf, podsOfClaims } from '../../../observation/membership.ts';
 import type { ClaimView, Observed } from '../../../observation/observed.ts';
-import { pendingRestore } from '../../../observation/restore.ts';
+import { isRestorePending } from '../../../observation/restore.ts';
 import { locationRejection } from '../../../resources/backup-location.ts';
 import { podName } from '../../../api/names.ts';
 import type { Plan } from '../action.ts';
@@ -9,46 +9,73 @@ import { planFirstPods } from '../bootstrap.ts';
 import { planCopiedVolumes } from '../copied-volumes.ts';
 import { planTemplateFix } from '../pod-repair.ts';
 import { gate, waiting } from '../waiting.ts';
+import { ignoresBackups, planDestinationCheck, uncheckedDestination } from './destination.ts';
 import { planFromVolumes } from './from-volumes.ts';
-import { planStaging } from './staging.ts';
-import { failure, planOtherJobs, RECREATE, step, type Restoring } from './steps.ts';
+import { planAbandonedClaims, planStaging } from './staging.ts';
+import {
+  failure,
+  planOtherJobs,
+  RECREATE,
+  reportedStep,
+  restoringOf,
+  step,
+  type Restoring,
+} from './steps.ts';
 
 /**
- * Plans `spec.bootstrap.restoreFrom`: Jobs stage the data on one volume, its claim gets the new
- * cluster ID, and only then the StatefulSet is created. That member starts as the only voter, and
- * the group scales up as usual.
+ * Plans how a new cluster with `spec.backup` or `spec.bootstrap` gets its first data. In a restore,
+ * Jobs stage the data on one volume, its claim gets the new cluster ID, and only then the
+ * StatefulSet is created. That member starts as the only voter, and the group scales up as usual.
  *
- * The cluster ID is the UID of the AtomicCluster, so a lost status changes no decision. Nothing is
- * restored once a claim has that ID, the StatefulSet exists or the status has a lineage.
+ * The ID of a restored cluster is the UID of the AtomicCluster, so a lost status changes no
+ * decision. The spec no longer matters once a claim has a cluster ID, the StatefulSet exists or the
+ * status has a lineage.
  */
 export function planRestore(observed: Observed): Plan | undefined {
-  const source = pendingRestore(observed);
-  if (source === undefined) return planFirstStart(observed);
-  const { restore, uid, status } = observed;
-  if (restore === undefined || uid === undefined) {
-    return gate('Restore', status.operation?.message ?? 'the operator is restoring the data');
-  }
-  return planPending({ ...observed, restore, uid }, source);
+  if (!isRestorePending(observed)) return planFirstStart(observed);
+  const restoring = restoringOf(observed);
+  return restoring === undefined ? reportedStep(observed) : planPending(restoring);
 }
 
-function planPending(observed: Restoring, source: RestoreSource): Plan {
-  const { uid, status } = observed;
+function planPending(observed: Restoring): Plan {
+  const { uid, spec } = observed;
   const { claims } = observed.restore;
-  const isStaged = claims.some(({ clusterId }) => clusterId === uid);
-  if (!isStaged && claims.some((claim) => holdsOtherGroup(observed, source, claim))) {
+  if (claims.some(({ clusterId }) => clusterId === uid)) {
+    return planClusterId(observed) ?? planOtherJobs(observed, []) ?? planStatefulSet(observed);
+  }
+  if (claims.some((claim) => holdsOtherGroup(observed, claim))) {
     const existing = { ...observed, claims };
     return planCopiedVolumes(existing) ?? planFirstPods(existing);
   }
-  if (status.clusterID !== uid) {
-    return step({ type: 'recordClusterId', clusterId: uid }, 'recording the cluster ID');
+  const destination = uncheckedDestination(observed);
+  if (destination !== undefined) {
+    return planClusterId(observed) ?? planDestination(observed, destination);
   }
-  if (isStaged) return planOtherJobs(observed, []) ?? planStatefulSet(observed);
-  const [pod] = observed.pods;
-  if (pod !== undefined) {
-    const name = podName(observed.name, pod.ordinal);
-    return gate('Restore', `the pod ${name} of an earlier cluster may use a volume: delete it`);
+  const source = spec.bootstrap?.restoreFrom;
+  if (source === undefined) {
+    return planOtherJobs(observed, []) ?? planAbandonedClaims(observed) ?? planFirstPods(observed);
   }
-  return planSource(observed, source);
+  return planClusterId(observed) ?? planEarlierPods(observed) ?? planSource(observed, source);
+}
+
+function planClusterId({ uid, status }: Restoring): Plan | undefined {
+  if (status.clusterID === uid) return undefined;
+  return step({ type: 'recordClusterId', clusterId: uid }, 'recording the cluster ID');
+}
+
+function planEarlierPods({ name, pods: [pod] }: Restoring): Plan | undefined {
+  if (pod === undefined) return undefined;
+  const earlier = `the pod ${podName(name, pod.ordinal)} of an earlier cluster`;
+  return gate('Restore', `${earlier} may use a volume: delete it`);
+}
+
+function planDestination(observed: Restoring, destination: BackupLocation): Plan {
+  const { policy, restoreFrom } = observed.spec.bootstrap ?? {};
+  if (policy !== 'RestoreIfPresent' || restoreFrom !== undefined || ignoresBackups(observed)) {
+    return planDestinationCheck(observed, destination);
+  }
+  const from = { location: destination, ifPresent: true } as const;
+  return planEarlierPods(observed) ?? planStaging(observed, { ordinal: 0, from, occupied: [] });
 }
 
 /**
@@ -56,11 +83,11 @@ function planPending(observed: Restoring, source: RestoreSource): Plan {
  * place: the claims that a deleted cluster retained are adopted instead.
  */
 function holdsOtherGroup(
-  { name }: Observed,
-  { volumes }: RestoreSource,
+  { name, spec }: Observed,
   { clusterId, isOriginal, deleting }: ClaimView,
 ): boolean {
   if (clusterId === undefined || deleting) return false;
+  const volumes = spec.bootstrap?.restoreFrom?.volumes;
   const isInPlace = volumes !== undefined && (volumes.clusterName ?? name) === name;
   return !isInPlace || isOriginal === true;
 }
@@ -97,8 +124,8 @@ function planStatefulSet({ restore: { claims }, uid }: Restoring): Plan {
 
 /** Waits for the server that loads the staged data. */
 function planFirstStart(observed: Observed): Plan | undefined {
-  const { spec, status, group, statefulSet, claims, uid, name } = observed;
-  if (spec.bootstrap === undefined || (group ?? status.lineage) !== undefined) return undefined;
+  const { status, group, statefulSet, claims, uid, name } = observed;
+  if ((group ?? status.lineage) !== undefined) return undefined;
   const seeds = claims.filter(({ clusterId }) => clusterId !== undefined && clusterId === uid);
   const [seed, ...others] = seeds;
   if (seed === undefined || others.length > 0) return undefined;

@@ -1,12 +1,32 @@
+import { createHash } from 'node:crypto';
 import type { JobResult } from '../../../../proto/backup/job-result.ts';
+import type { BackupLocation } from '../../../api/backup-spec.ts';
 import type { ClaimView } from '../../../observation/observed.ts';
-import { locationText, reportedLocation } from '../../../resources/backup-location.ts';
+import {
+  hasSameAccess,
+  locationRejection,
+  locationText,
+  reportedLocation,
+} from '../../../resources/backup-location.ts';
 import { claimName } from '../../../api/names.ts';
-import { previousDataPath, type StagingSource } from '../../../resources/restore-job.ts';
+import {
+  previousDataPath,
+  type StagingSource,
+  type StagingTask,
+} from '../../../resources/restore-job.ts';
 import type { Plan } from '../action.ts';
 import { planExpansion } from '../volumes.ts';
 import { gate } from '../waiting.ts';
-import { desiredJob, planJobs, planOtherJobs, step, type Restoring } from './steps.ts';
+import { ignoreChoice, recordCheck } from './destination.ts';
+import {
+  desiredJob,
+  failure,
+  planJobs,
+  planOtherJobs,
+  RECREATE,
+  step,
+  type Restoring,
+} from './steps.ts';
 
 export type Staging = {
   /** The member that becomes the first voter. */
@@ -16,25 +36,80 @@ export type Staging = {
   readonly occupied: readonly ClaimView[];
 };
 
+const HASH_LENGTH = 16;
+
 /** Plans the steps that end with the restored data on a claim that has this cluster's ID. */
-export function planStaging(observed: Restoring, staging: Staging): Plan {
-  const { name, restore } = observed;
-  const { ordinal, from, occupied } = staging;
-  const target = claimName(name, ordinal);
+export function planStaging(observed: Restoring, { ordinal, from, occupied }: Staging): Plan {
+  const { name, uid, spec, restore } = observed;
+  const rules = spec.bootstrap?.raises ?? [];
+  const into = rules.length === 0 ? undefined : spec.backup?.destination;
+  const rejection = rules.length === 0 ? undefined : raiseRejection(from, into);
+  if (rejection !== undefined) return failure('Failed', `spec.bootstrap.raises: ${rejection}`);
+  const task = { type: 'restore', ordinal, from, ...(into && { raise: { rules, into } }) } as const;
+  const hash = createHash('sha256').update(JSON.stringify([uid, task]));
+  const staging = hash.digest('hex').slice(0, HASH_LENGTH);
+  const discard = planAbandonedClaims(observed, staging);
+  if (discard !== undefined) return discard;
   const seed = restore.claims.find((claim) => claim.ordinal === ordinal);
-  if (seed === undefined) {
-    return step({ type: 'createClaim', ordinal }, `creating the claim ${target}`);
+  if (seed !== undefined) return planOnClaim(observed, task, { seed, occupied });
+  const message = `creating the claim ${claimName(name, ordinal)}`;
+  return step({ type: 'createClaim', ordinal, staging }, message);
+}
+
+/**
+ * Deletes the claims that were created for another restore than `current`, such as one whose spec
+ * has been edited. They hold only a copy of a source, which no server has used.
+ */
+export function planAbandonedClaims(observed: Restoring, current?: string): Plan | undefined {
+  const claim = observed.restore.claims.find(
+    ({ staging, clusterId }) =>
+      staging !== undefined && staging !== current && clusterId === undefined,
+  );
+  if (claim === undefined) return undefined;
+  const { ordinal, uid, deleting } = claim;
+  const name = claimName(observed.name, ordinal);
+  const message = `deleting the claim ${name} of an abandoned restore`;
+  if (observed.status.restore?.source !== undefined) {
+    return step({ type: 'recordRestore', restore: undefined }, message);
   }
+  return (
+    planOtherJobs(observed, []) ??
+    (deleting ? gate('Restore', message) : step({ type: 'deleteClaim', ordinal, uid }, message))
+  );
+}
+
+/** One Job reads the source and writes the raised state, with one set of settings for each kind. */
+function raiseRejection(from: StagingSource, into: BackupLocation | undefined): string | undefined {
+  if (into === undefined) return 'set spec.backup.destination, or remove the raises';
+  const source = 'location' in from ? from.location : into;
+  const isSameKind = (source.s3 === undefined) === (into.s3 === undefined);
+  if (!isSameKind || hasSameAccess(source, into)) return locationRejection(into);
+  const settings = into.s3 === undefined ? 'claimName' : 'endpoint, region and secretName';
+  return `give spec.backup.destination the ${settings} of the source until the restore is complete, or remove the raises`;
+}
+
+function planOnClaim(
+  observed: Restoring,
+  task: StagingTask,
+  { seed, occupied }: { readonly seed: ClaimView; readonly occupied: readonly ClaimView[] },
+): Plan {
+  const { name } = observed;
+  const { from } = task;
+  const target = claimName(name, seed.ordinal);
   const moves = occupied.map(({ ordinal: moved, uid }) => {
     const claim = claimName(name, moved);
     const doing = `moving the previous data on ${claim} aside`;
     return desiredJob(observed, { task: { type: 'move', claim }, claimUid: uid, doing });
   });
-  const job = desiredJob(observed, {
-    task: { type: 'restore', ordinal, from },
-    claimUid: seed.uid,
-    doing: `verifying ${sourceText(from)} and copying its data to ${target}`,
-  });
+  const isOptional = 'location' in from && from.ifPresent === true;
+  const doing = isOptional
+    ? `restoring the newest backup in ${sourceText(from)} to ${target}, if there is one`
+    : `verifying ${sourceText(from)} and copying its data to ${target}`;
+  const another = `to restore another backup, ${RECREATE} with spec.bootstrap.restoreFrom.location`;
+  const job = {
+    ...desiredJob(observed, { task, claimUid: seed.uid, doing }),
+    choices: isOptional ? [another, ignoreChoice(observed)] : [],
+  };
   const unmoved = moves.filter(({ view }) => view?.succeeded !== true);
   const first =
     planOtherJobs(observed, [...moves, job]) ??
@@ -46,19 +121,31 @@ export function planStaging(observed: Restoring, staging: Staging): Plan {
   if (outcome?.type !== 'finished' || !outcome.result.ok) {
     return planJobs(observed, [job]) ?? gate('Restore', job.doing);
   }
+  if (isOptional && outcome.result.empty === true) return planEmptyResult(from.location, seed);
   return planResult(observed, from, outcome.result) ?? planTakeOver(observed, seed, occupied);
+}
+
+/** The first member keeps the claim, on which the Job has written nothing. */
+function planEmptyResult(destination: BackupLocation, { ordinal, uid, staging }: ClaimView): Plan {
+  if (staging === undefined) return recordCheck(destination, 'Empty');
+  return step({ type: 'takeClaim', ordinal, uid, isSeed: false }, 'there is nothing to restore');
 }
 
 function planResult(
   { status }: Restoring,
   from: StagingSource,
-  { location, index, counters, startedAt, warnings }: Extract<JobResult, { ok: true }>,
+  { location, index, counters, startedAt, raised, warnings }: Extract<JobResult, { ok: true }>,
 ): Plan | undefined {
   const source = sourceText(from, location);
   if (status.restore?.source === source && status.restore.index === index) return undefined;
   // The command warns about any single volume, but the selection has compared them all.
-  const ofBackup = 'location' in from ? { backupStartedAt: startedAt, warnings } : {};
-  const restore = { source, index, counters, ...ofBackup };
+  const ofVolumes = [
+    ...(status.restore?.warnings ?? []),
+    ...warnings.filter((warning) => warning.includes('raise')),
+  ];
+  const details =
+    'location' in from ? { backupStartedAt: startedAt, warnings } : { warnings: ofVolumes };
+  const restore = { source, index, counters, raisedCounters: raised?.counters, ...details };
   return step({ type: 'recordRestore', restore }, `verified ${source}`);
 }
 

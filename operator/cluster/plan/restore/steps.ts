@@ -19,6 +19,8 @@ const JOB_FAILURES: readonly RestoreFailure[] = [
   'NotFound',
   'StorageUnavailable',
   'Corrupt',
+  'Ambiguous',
+  'BackupsExist',
   'TargetNotEmpty',
   'Ambiguous',
   'Failed',
@@ -35,17 +37,34 @@ export type DesiredJob = {
   readonly name: string;
   readonly task: RestoreTask;
   readonly doing: string;
+  /** What an administrator can do instead of fixing a failure of the Job. */
+  readonly choices?: readonly string[];
   /** Undefined if the Job does not exist. */
   readonly view: RestoreJobView | undefined;
 };
+
+/** Returns undefined in the kubectl plugin, which does not read the objects of a restore. */
+export function restoringOf(observed: Observed): Restoring | undefined {
+  const { restore, uid } = observed;
+  return restore === undefined || uid === undefined ? undefined : { ...observed, restore, uid };
+}
+
+/** Repeats what the operator last reported, for a caller that cannot plan a restore. */
+export function reportedStep({ status }: Observed): Plan {
+  return gate('Restore', status.operation?.message ?? 'the operator is preparing the first start');
+}
 
 export function step(action: Action, message: string): Plan {
   return act('Restore', message, action);
 }
 
-export function failure(restoreFailure: RestoreFailure, message: string): Plan {
-  const stalled = { reason: 'RestoreFailed', message } as const;
-  return { stalled, restoreFailure, requeueAfterMs: REQUEUE_IDLE_MS };
+export function failure(
+  restoreFailure: RestoreFailure,
+  message: string,
+  task: RestoreTask['type'] = 'restore',
+): Plan {
+  const reason = task === 'check' ? 'DestinationCheckFailed' : 'RestoreFailed';
+  return { stalled: { reason, message }, restoreFailure, requeueAfterMs: REQUEUE_IDLE_MS };
 }
 
 /**
@@ -74,26 +93,30 @@ export function planOtherJobs(
 export function planJobs(observed: Restoring, jobs: readonly DesiredJob[]): Plan | undefined {
   const job = jobs.find(({ view }) => view === undefined) ?? jobs[0];
   if (job === undefined) return undefined;
-  const { name, task, doing, view } = job;
+  const { name, task, doing, choices = [], view } = job;
   const progress = `the Job ${name} is ${doing}`;
   if (view === undefined) {
-    return withLastFailure(observed, step({ type: 'startRestoreJob', job: name, task }, progress));
+    const start = step({ type: 'startRestoreJob', job: name, task }, progress);
+    return withLastFailure(observed, task, start);
   }
   const { outcome } = view;
   const isDue = Date.parse(observed.now) - Date.parse(view.createdAt) >= RETRY_MS;
   switch (outcome.type) {
     case 'running':
-      return withLastFailure(observed, gate('Restore', progress));
+      return withLastFailure(observed, task, gate('Restore', progress));
     case 'cannotStart': {
       const message = `the Job ${name} cannot start: ${outcome.message}`;
-      if (!isDue) return withLastFailure(observed, gate('Restore', message));
-      return failure('CannotStart', `${message}; it starts as soon as the cause is fixed`);
+      if (!isDue) return withLastFailure(observed, task, gate('Restore', message));
+      const parts = [message, 'it starts as soon as the cause is fixed', ...choices];
+      return failure('CannotStart', parts.join('; '), task.type);
     }
     case 'killed':
     case 'finished': {
-      const { reason, message } = failureOf(outcome);
-      const remedies = [...remediesOf(observed, task, { reason, message }), RETRIES];
-      const plan = failure(reason, `the Job ${name} failed: ${message}; ${remedies.join('; ')}`);
+      const { reason, message } = failureOf(task, outcome);
+      const subject = task.type === 'check' ? 'the check of the destination' : `the Job ${name}`;
+      const remedies = [...remediesOf(observed, task, { reason, message }), ...choices, RETRIES];
+      const text = `${subject} failed: ${message}; ${remedies.join('; ')}`;
+      const plan = failure(reason, text, task.type);
       return isDue ? { ...plan, action: deletion(view), requeueAfterMs: REQUEUE_LATER_MS } : plan;
     }
   }
@@ -115,21 +138,25 @@ function remediesOf(
 }
 
 function failureOf(
+  task: RestoreTask,
   outcome: Extract<RestoreJobView['outcome'], { type: 'killed' | 'finished' }>,
 ): JobFailure {
   if (outcome.type === 'killed') return { reason: 'Failed', message: outcome.message };
   const { result } = outcome;
   if (result.ok) return { reason: 'Failed', message: 'it reported an unexpected result' };
   const { reason, message } = result;
+  if (task.type === 'check' && reason === 'TargetNotEmpty')
+    return { reason: 'BackupsExist', message };
   return { reason: reason === 'ClusterUnavailable' ? 'Failed' : reason, message };
 }
 
 /** Keeps the cluster stalled during a retry, so that its conditions and alerts do not flap. */
-function withLastFailure({ status }: Observed, plan: Plan): Plan {
-  const { reason, message = '' } = conditionOf(status, 'Restored') ?? {};
+function withLastFailure({ status, generation }: Observed, task: RestoreTask, plan: Plan): Plan {
+  const { reason, message = '', observedGeneration } = conditionOf(status, 'Restored') ?? {};
+  if (observedGeneration !== generation) return plan;
   const last = JOB_FAILURES.find((one) => one === reason);
   if (last === undefined || !message.endsWith(RETRIES)) return plan;
-  return { ...failure(last, message), ...plan };
+  return { ...failure(last, message, task.type), ...plan };
 }
 
 function deletion({ name, uid }: RestoreJobView): Action {

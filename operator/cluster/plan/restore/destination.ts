@@ -1,0 +1,135 @@
+// Keeps a new cluster from counting from the start while its destination holds a later state.
+import type { BackupLocation, DestinationCheck } from '../../../api/backup-spec.ts';
+import type { Observed } from '../../../observation/observed.ts';
+import {
+  locationRejection,
+  locationText,
+  reportedLocation,
+} from '../../../resources/backup-location.ts';
+import type { Plan } from '../action.ts';
+import {
+  desiredJob,
+  failure,
+  planJobs,
+  planOtherJobs,
+  RECREATE,
+  reportedStep,
+  restoringOf,
+  step,
+  type Restoring,
+} from './steps.ts';
+
+const FINDINGS: Readonly<Record<DestinationCheck['result'], string>> = {
+  Empty: 'holds no backups',
+  Ignored: 'is not checked, because spec.bootstrap.ignoreBackupsFor names this cluster',
+  Source: 'holds no newer backup than that of spec.bootstrap.restoreFrom',
+};
+
+/** Returns the destination of the backups, unless the status records that it permits the start. */
+export function uncheckedDestination(observed: Observed): BackupLocation | undefined {
+  const { spec, status, statefulSet } = observed;
+  const destination = spec.backup?.destination;
+  const check = status.restore?.check;
+  if (destination === undefined || check?.destination !== identityOf(destination)) {
+    return destination;
+  }
+  const isRevoked =
+    check.result === 'Ignored' && statefulSet === undefined && !ignoresBackups(observed);
+  return isRevoked ? destination : undefined;
+}
+
+/**
+ * Returns whether an administrator has waived the check. Once pods exist, the field no longer
+ * counts: it may be left from the first start of a group that has lost its status and its volumes.
+ */
+export function ignoresBackups({ spec, uid, statefulSet }: Observed): boolean {
+  return statefulSet === undefined && uid !== undefined && spec.bootstrap?.ignoreBackupsFor === uid;
+}
+
+/** Plans the check until its result is recorded. A failed check is repeated. */
+export function planDestinationCheck(observed: Restoring, destination: BackupLocation): Plan {
+  if (ignoresBackups(observed)) return recordCheck(destination, 'Ignored');
+  const choices = choicesOf(observed, destination);
+  const rejection = locationRejection(destination);
+  if (rejection !== undefined) {
+    return failure('Failed', `spec.backup.destination: ${rejection}`, 'check');
+  }
+  const job = desiredJob(observed, {
+    task: { type: 'check', destination },
+    claimUid: '',
+    doing: `checking ${locationText(destination)} for backups of an earlier cluster`,
+  });
+  const outcome = job.view?.outcome;
+  if (outcome?.type === 'finished') {
+    const { result } = outcome;
+    if (result.ok && result.empty === true) return recordCheck(destination, 'Empty');
+    if (!result.ok && isRestoreSource(observed, destination, result.newest)) {
+      return recordCheck(destination, 'Source');
+    }
+  }
+  return (
+    planOtherJobs(observed, [job]) ??
+    planJobs(observed, [{ ...job, choices }]) ??
+    reportedStep(observed)
+  );
+}
+
+/** Plans what must precede the creation of an empty group on pods that already run. */
+export function planCheckBeforeBootstrap(observed: Observed): Plan | undefined {
+  const destination = uncheckedDestination(observed);
+  const restoring = restoringOf(observed);
+  if (destination === undefined) return restoring && planOtherJobs(restoring, []);
+  return restoring === undefined
+    ? reportedStep(observed)
+    : planDestinationCheck(restoring, destination);
+}
+
+export function recordCheck(destination: BackupLocation, result: DestinationCheck['result']): Plan {
+  const check = { destination: identityOf(destination), result };
+  const message = `${locationText(destination)} ${FINDINGS[result]}`;
+  return step({ type: 'recordRestore', restore: { check } }, message);
+}
+
+/** Returns how to continue without the backups in the destination. */
+export function ignoreChoice({ spec, uid }: Restoring): string {
+  const goal = spec.bootstrap?.restoreFrom === undefined ? 'start empty' : 'use restoreFrom anyway';
+  return `to ${goal}, set spec.bootstrap.ignoreBackupsFor: ${uid}`;
+}
+
+function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string[] {
+  const { name, spec, statefulSet } = observed;
+  if (statefulSet !== undefined) {
+    const claims = `delete the AtomicCluster and the claims data-${name}-*, which are empty`;
+    return [`to restore or to start empty, ${claims}, and create it again`];
+  }
+  const policy = 'spec.bootstrap.policy: RestoreIfPresent';
+  const canEdit = s3 !== undefined && spec.bootstrap?.restoreFrom === undefined;
+  const source =
+    s3 === undefined
+      ? 'the destination in spec.bootstrap.restoreFrom.location'
+      : `${policy} instead of restoreFrom`;
+  const restore = canEdit
+    ? `set ${policy}, together with spec.bootstrap.raises for sequences`
+    : `${RECREATE} with ${source}`;
+  return [`to restore the newest backup, ${restore}`, ignoreChoice(observed)];
+}
+
+/** A `restoreFrom` that was left in a manifest may select an older state than the destination has. */
+function isRestoreSource(
+  { spec, restore }: Restoring,
+  destination: BackupLocation,
+  newest: string | undefined,
+): boolean {
+  const source = spec.bootstrap?.restoreFrom?.location ?? restore.backup?.location;
+  if (source === undefined || newest === undefined) return false;
+  const isSameStorage =
+    source.s3?.endpoint === destination.s3?.endpoint &&
+    source.volume?.claimName === destination.volume?.claimName;
+  return isSameStorage && reportedLocation(source, newest) !== undefined;
+}
+
+/** The same bucket name at another endpoint is another destination. */
+function identityOf(destination: BackupLocation): string {
+  const endpoint = destination.s3?.endpoint;
+  return `${locationText(destination)}${endpoint === undefined ? '' : ` at ${endpoint}`}`;
+}
