@@ -10,16 +10,19 @@ export function restored(observed: Observed, plan: Plan): ConditionState {
   const { spec, status, uid } = observed;
   const hasSource = spec.bootstrap?.restoreFrom !== undefined;
   if (lineageOf(observed) === undefined) {
-    const isAtWork = plan.operation?.type === 'Restore' || plan.restoreFailure !== undefined;
-    const isStaged = status.restore?.source !== undefined;
-    const isUnfinished = hasSource || isAtWork || isStaged;
-    return isUnfinished ? unfinished(observed, plan) : notRestored(observed);
+    return hasSource || isUnderWay(observed, plan)
+      ? unfinished(observed, plan)
+      : notRestored(observed);
   }
   const clusterId = clusterIdOf(observed);
   if (uid !== undefined && clusterId === uid)
     return yes('Restored', resultText(status.restore ?? {}));
   if (!hasSource) return notRestored(observed);
   return no('Adopted', `the volumes already held the data of cluster ${clusterId ?? ''}`);
+}
+
+function isUnderWay({ status }: Observed, { operation, restoreFailure }: Plan): boolean {
+  return operation?.type === 'Restore' || (restoreFailure ?? status.restore?.source) !== undefined;
 }
 
 function notRestored({ status }: Observed): ConditionState {

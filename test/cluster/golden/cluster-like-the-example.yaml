@@ -23,6 +23,12 @@ spec:
     retention:
       count: 28
     schedule: 0 */6 * * *
+  bootstrap:
+    policy: RestoreIfPresent
+    raises:
+    - amount: 1000000
+      keyspace: shop
+      prefix: orders
   disruption:
     spread:
       hosts: Required

@@ -60,7 +60,7 @@ export class FakeRestoreJobs {
   /** The newest backup in the destination; undefined if that is empty. */
   newest: string | undefined;
   /** The value of `--raise` with which the data was staged. */
-  raised: string | undefined;
+  raised = '';
   /** Replaces the outcome of `restore` and `check_destination`: its pod ends like this, or waits for this reason. */
   fault: Exit | { readonly waiting: string } | undefined;
   readonly #kubernetes: FakeKubernetes;
@@ -142,18 +142,18 @@ export class FakeRestoreJobs {
     const disk = source === '' ? this.moved.get(target) : this.copies.get(source);
     const folder = flag('from');
     const location = folder === '' ? disk?.peerId : `${folder}/newest`;
-    const ordinal = ordinalOfPeer(RESTORED_CLUSTER, flag('conf'));
+    const ordinal = Number(ordinalOfPeer(RESTORED_CLUSTER, flag('conf')));
     if (location === undefined || target !== `data-c0-${String(ordinal)}`) {
       return exitWith({ ok: false, reason: 'Failed', message: `wrong flags: ${args.join(' ')}` });
     }
     if (!this.staged.has(target)) {
       this.staged.set(target, location);
-      this.raised = flag('raise') || undefined;
-      this.#kubernetes.members.restoreDisk(RESTORED_CLUSTER, ordinal ?? 0, flag('cluster-id'));
+      this.raised = flag('raise');
+      this.#kubernetes.members.restoreDisk(RESTORED_CLUSTER, ordinal, flag('cluster-id'));
     }
     const index = disk?.lastLog?.index ?? 42;
     const into = `${flag('into')}/${flag('cluster-id')}/raised`;
-    const raised = this.raised === undefined ? undefined : { counters: 2, location: into };
+    const raised = this.raised === '' ? undefined : { counters: 2, location: into };
     return exitWith({
       ok: true,
       location,

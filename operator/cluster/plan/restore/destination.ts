@@ -122,10 +122,11 @@ function isRestoreSource(
 ): boolean {
   const source = spec.bootstrap?.restoreFrom?.location ?? restore.backup?.location;
   if (source === undefined || newest === undefined) return false;
-  const isSameStorage =
-    source.s3?.endpoint === destination.s3?.endpoint &&
-    source.volume?.claimName === destination.volume?.claimName;
-  return isSameStorage && reportedLocation(source, newest) !== undefined;
+  return isSameStorage(source, destination) && reportedLocation(source, newest) !== undefined;
+}
+
+function isSameStorage(a: BackupLocation, b: BackupLocation): boolean {
+  return a.s3?.endpoint === b.s3?.endpoint && a.volume?.claimName === b.volume?.claimName;
 }
 
 /** The same bucket name at another endpoint is another destination. */

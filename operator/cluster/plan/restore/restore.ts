@@ -38,7 +38,7 @@ export function planRestore(observed: Observed): Plan | undefined {
 }
 
 function planPending(observed: Restoring): Plan {
-  const { uid, spec } = observed;
+  const { uid } = observed;
   const { claims } = observed.restore;
   if (claims.some(({ clusterId }) => clusterId === uid)) {
     return planClusterId(observed) ?? planOtherJobs(observed, []) ?? planStatefulSet(observed);
@@ -47,11 +47,15 @@ function planPending(observed: Restoring): Plan {
     const existing = { ...observed, claims };
     return planCopiedVolumes(existing) ?? planFirstPods(existing);
   }
+  return planFirstData(observed);
+}
+
+function planFirstData(observed: Restoring): Plan {
   const destination = uncheckedDestination(observed);
   if (destination !== undefined) {
     return planClusterId(observed) ?? planDestination(observed, destination);
   }
-  const source = spec.bootstrap?.restoreFrom;
+  const source = observed.spec.bootstrap?.restoreFrom;
   if (source === undefined) {
     return planOtherJobs(observed, []) ?? planAbandonedClaims(observed) ?? planFirstPods(observed);
   }

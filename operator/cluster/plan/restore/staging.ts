@@ -25,6 +25,7 @@ import {
   planOtherJobs,
   RECREATE,
   step,
+  type DesiredJob,
   type Restoring,
 } from './steps.ts';
 
@@ -95,21 +96,12 @@ function planOnClaim(
 ): Plan {
   const { name } = observed;
   const { from } = task;
-  const target = claimName(name, seed.ordinal);
   const moves = occupied.map(({ ordinal: moved, uid }) => {
     const claim = claimName(name, moved);
     const doing = `moving the previous data on ${claim} aside`;
     return desiredJob(observed, { task: { type: 'move', claim }, claimUid: uid, doing });
   });
-  const isOptional = 'location' in from && from.ifPresent === true;
-  const doing = isOptional
-    ? `restoring the newest backup in ${sourceText(from)} to ${target}, if there is one`
-    : `verifying ${sourceText(from)} and copying its data to ${target}`;
-  const another = `to restore another backup, ${RECREATE} with spec.bootstrap.restoreFrom.location`;
-  const job = {
-    ...desiredJob(observed, { task, claimUid: seed.uid, doing }),
-    choices: isOptional ? [another, ignoreChoice(observed)] : [],
-  };
+  const job = stagingJob(observed, task, seed);
   const unmoved = moves.filter(({ view }) => view?.succeeded !== true);
   const first =
     planOtherJobs(observed, [...moves, job]) ??
@@ -121,8 +113,28 @@ function planOnClaim(
   if (outcome?.type !== 'finished' || !outcome.result.ok) {
     return planJobs(observed, [job]) ?? gate('Restore', job.doing);
   }
-  if (isOptional && outcome.result.empty === true) return planEmptyResult(from.location, seed);
+  if (isOptional(from) && outcome.result.empty === true)
+    return planEmptyResult(from.location, seed);
   return planResult(observed, from, outcome.result) ?? planTakeOver(observed, seed, occupied);
+}
+
+function stagingJob(observed: Restoring, task: StagingTask, seed: ClaimView): DesiredJob {
+  const source = sourceText(task.from);
+  const target = claimName(observed.name, seed.ordinal);
+  if (!isOptional(task.from)) {
+    const doing = `verifying ${source} and copying its data to ${target}`;
+    return desiredJob(observed, { task, claimUid: seed.uid, doing });
+  }
+  const doing = `restoring the newest backup in ${source} to ${target}, if there is one`;
+  const another = `to restore another backup, ${RECREATE} with spec.bootstrap.restoreFrom.location`;
+  const choices = [another, ignoreChoice(observed)];
+  return { ...desiredJob(observed, { task, claimUid: seed.uid, doing }), choices };
+}
+
+function isOptional(
+  from: StagingSource,
+): from is StagingSource & { readonly location: BackupLocation; readonly ifPresent: true } {
+  return 'location' in from && from.ifPresent === true;
 }
 
 /** The first member keeps the claim, on which the Job has written nothing. */

@@ -123,7 +123,7 @@ describe('a new cluster whose destination holds backups', () => {
     apply({ policy, raises: raisesBy(5) });
     await wait(10);
     expect(lineage()).toBe(`restored-as-${uid()}`);
-    expect(JSON.parse(run.jobs.raised ?? '')).toEqual(raisesBy(5));
+    expect(JSON.parse(run.jobs.raised)).toEqual(raisesBy(5));
     expect(restored()?.message).toMatch(/^restored 7 counters .*; raised 2 of them$/);
   });
 
@@ -145,7 +145,7 @@ describe('a new cluster whose destination holds backups', () => {
     await editAfterStaging(() => {
       apply({ policy, raises: raisesBy(9) });
     });
-    expect(JSON.parse(run.jobs.raised ?? '')).toEqual(raisesBy(9));
+    expect(JSON.parse(run.jobs.raised)).toEqual(raisesBy(9));
     expect(restored()?.status).toBe('True');
   });
 
