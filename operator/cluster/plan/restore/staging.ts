@@ -37,6 +37,8 @@ export type Staging = {
   readonly occupied: readonly ClaimView[];
 };
 
+type StagingClaims = { readonly seed: ClaimView; readonly occupied: readonly ClaimView[] };
+
 const HASH_LENGTH = 16;
 
 /** Plans the steps that end with the restored data on a claim that has this cluster's ID. */
@@ -92,7 +94,7 @@ function raiseRejection(from: StagingSource, into: BackupLocation | undefined): 
 function planOnClaim(
   observed: Restoring,
   task: StagingTask,
-  { seed, occupied }: { readonly seed: ClaimView; readonly occupied: readonly ClaimView[] },
+  { seed, occupied }: StagingClaims,
 ): Plan {
   const { name } = observed;
   const { from } = task;
@@ -108,7 +110,14 @@ function planOnClaim(
     planTerminatingClaims(observed) ??
     planExpansion({ ...observed, claims: observed.claims.filter(({ uid }) => uid === seed.uid) }) ??
     planJobs(observed, unmoved);
-  if (first !== undefined) return first;
+  return first ?? planStagingJob(observed, { job, from }, { seed, occupied });
+}
+
+function planStagingJob(
+  observed: Restoring,
+  { job, from }: { readonly job: DesiredJob; readonly from: StagingSource },
+  { seed, occupied }: StagingClaims,
+): Plan {
   const outcome = job.view?.outcome;
   if (outcome?.type !== 'finished' || !outcome.result.ok) {
     return planJobs(observed, [job]) ?? gate('Restore', job.doing);
