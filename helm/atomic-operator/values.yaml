@@ -53,7 +53,8 @@ guardPolicies:
   # then runs no recovery. Set to true if approval permissions are enforced by other means.
   elsewhere: false
 
-# Resources of the operator's container.
+# Resources of the operator's container. This and the following pod settings also apply to the pod
+# of `helm test`.
 resources:
   requests:
     cpu: 50m
@@ -92,8 +93,20 @@ affinity: {}
 # Priority class of the operator's pods.
 priorityClassName: ''
 
+# Runtime class of the operator's pods.
+runtimeClassName: ''
+
+# Scheduler of the operator's pods.
+schedulerName: ''
+
+# Additional labels of the operator's pods. They cannot replace those of the chart.
+podLabels: {}
+
 # Additional annotations of the operator's pods.
 podAnnotations: {}
+
+# Additional environment variables of the operator's container, as in a pod spec.
+env: []
 
 monitoring:
   # Create a ServiceMonitor for the operator's metrics. Requires the Prometheus operator.

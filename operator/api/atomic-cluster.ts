@@ -244,15 +244,21 @@ const respSchema = z
       'port. Changing these settings causes a rolling restart.',
   });
 
+const resourcesSchema = z.object({
+  requests: resourceList('Resource requests, such as cpu: 500m, memory: 256Mi.').optional(),
+  limits: resourceList('Resource limits.').optional(),
+});
+
 const podSchema = z
   .object({
-    resources: z
-      .object({
-        requests: resourceList('Resource requests, such as cpu: 500m, memory: 256Mi.').optional(),
-        limits: resourceList('Resource limits.').optional(),
-      })
+    resources: resourcesSchema
       .prefault({})
       .meta({ description: 'Resources of the server container.' }),
+    jobResources: resourcesSchema.optional().meta({
+      description:
+        'Resources of the Jobs that back up, restore and read volumes; a transfer needs 256Mi ' +
+        "of memory. Default: small requests, and the server's limits.",
+    }),
     nodeSelector: stringMap('Node selector of the pods.').optional(),
     tolerations: z
       .array(
@@ -284,7 +290,10 @@ const podSchema = z
         'OpenShift can assign them.',
     ),
   })
-  .meta({ description: 'Pod settings in addition to those that the operator sets.' });
+  .meta({
+    description:
+      'Settings of the pods of members and Jobs, in addition to those that the operator sets.',
+  });
 
 /** Schema of `spec`: the desired state of an AtomicCluster. */
 export const atomicClusterSpecSchema = z

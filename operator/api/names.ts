@@ -116,17 +116,18 @@ export function commonLabels(name: string): Readonly<Record<string, string>> {
   };
 }
 
-/**
- * Returns the labels of a volume reader. They do not match the Service or StatefulSet selectors.
- */
-export function readerLabels(name: string, job: string): Readonly<Record<string, string>> {
+/** Returns the labels of a cluster's Jobs. Their name keeps them out of `selectorLabels`. */
+function commonJobLabels(name: string, component: string): Readonly<Record<string, string>> {
   return {
-    'app.kubernetes.io/component': 'reader',
-    'app.kubernetes.io/part-of': 'atomicraft',
-    [LABELS.managedBy]: OPERATOR,
-    [LABELS.cluster]: name,
-    [LABELS.reader]: job,
+    ...commonLabels(name),
+    'app.kubernetes.io/name': 'atomicraft-job',
+    'app.kubernetes.io/component': component,
   };
+}
+
+/** Returns the labels of a volume reader's Job and its pod. */
+export function readerLabels(name: string, job: string): Readonly<Record<string, string>> {
+  return { ...commonJobLabels(name, 'reader'), [LABELS.reader]: job };
 }
 
 /** Returns the labels of a backup or restore Job and its pods. Only the NetworkPolicy selects them. */
@@ -135,13 +136,7 @@ export function jobLabels(
   component: 'backup' | 'restore',
   job: string,
 ): Readonly<Record<string, string>> {
-  return {
-    'app.kubernetes.io/component': component,
-    'app.kubernetes.io/part-of': 'atomicraft',
-    [LABELS.managedBy]: OPERATOR,
-    [LABELS.cluster]: name,
-    [LABELS.job]: job,
-  };
+  return { ...commonJobLabels(name, component), [LABELS.job]: job };
 }
 
 /**

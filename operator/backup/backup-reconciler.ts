@@ -252,14 +252,14 @@ function jobFor(
   cluster: ValidCluster,
   statefulSet: StatefulSetObject | undefined,
 ): ReturnType<typeof backupJob> | undefined {
-  const members = statefulSet?.spec?.template?.spec;
+  const { metadata = {}, spec: members } = statefulSet?.spec?.template ?? {};
   const image = serverContainerOf(members)?.image;
   const { clusterID: clusterId = '', destination = {} } = backup.status ?? {};
   if (members === undefined || image === undefined) return undefined;
   const { namespace = '', name } = cluster.metadata;
   const owner = { ...referenceTo(ATOMIC_BACKUP, backup.metadata), controller: true };
   return backupJob(
-    { namespace, name, spec: cluster.spec, template: { spec: members } },
+    { namespace, name, spec: cluster.spec, template: { metadata, spec: members } },
     {
       job: jobNameOf(backup),
       owner,

@@ -15,8 +15,8 @@ import {
 import { latestWarning } from './warning-events.ts';
 
 const OUT_OF_MEMORY =
-  'the Job ran out of memory; it has the memory limit of a member, or 512Mi if that is more: raise ' +
-  'spec.pod.resources.limits.memory of the cluster';
+  'the Job ran out of memory; by default it has the memory limit of a member, or 512Mi if that is ' +
+  'more: raise spec.pod.jobResources.limits.memory of the cluster';
 const OLD_IMAGE = 'the image is too old for this command: update spec.image of the cluster';
 
 export type JobObject = KubernetesObject & {

@@ -1,7 +1,7 @@
 import type { BackupLocation } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { locationAccess } from './backup-location.ts';
-import { jobPodSpec, memberPlacement, type JobSource } from './job-pod.ts';
+import { jobPodTemplate, type JobSource } from './job-pod.ts';
 import { CONTAINERS, jobLabels } from '../api/names.ts';
 import { clientAccess } from './stateful-set.ts';
 import type { PodTls } from './tls.ts';
@@ -52,13 +52,13 @@ export function backupJob(
       podReplacementPolicy: 'Failed',
       activeDeadlineSeconds: DEADLINE_SECONDS,
       ttlSecondsAfterFinished: KEPT_SECONDS,
-      template: {
-        metadata: { labels },
-        spec: {
-          ...jobPodSpec(source, { container: CONTAINERS.job, image, command, access }),
-          ...memberPlacement(source),
-        },
-      },
+      template: jobPodTemplate(source, {
+        labels,
+        container: CONTAINERS.job,
+        image,
+        command,
+        access,
+      }),
     },
   };
 }

@@ -1,8 +1,9 @@
-// The parts of a pod that all Jobs of the operator share. A Job's pod runs `atomic admin` once,
-// as restricted as a member.
+// The pod of every Job of the operator. It runs `atomic admin` once, and inherits from the members
+// whatever admission policies and the scheduler may require of a pod.
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { bytesOf, quantityBytes } from '../api/quantity.ts';
 import { CONTAINERS, type ClusterName } from '../api/names.ts';
+import { labelRejection } from '../api/pod-template/metadata.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
 /** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */
@@ -12,31 +13,51 @@ const TRANSFER_REQUESTS = { ...READER_REQUESTS, memory: '256Mi' };
 const TRANSFER_LIMIT_MIN = '512Mi';
 const MESSAGE_FILE = '/dev/termination-log';
 
-type Limits = { readonly memory?: string | number };
+/** Fields of a member's pod spec that a Job's pod takes unchanged. */
+const INHERITED_FIELDS = new Set([
+  'securityContext',
+  'imagePullSecrets',
+  'runtimeClassName',
+  'priorityClassName',
+  'schedulerName',
+  'hostUsers',
+  'dnsConfig',
+  'nodeSelector',
+  'tolerations',
+]);
+/** Annotations that refer to the server's container or ports, which a Job's pod does not have. */
+const SERVER_ANNOTATION = /^(prometheus\.io\/|kubectl\.kubernetes\.io\/default-)/;
+/** Only the task decides which members and which storage a Job contacts, and as whom. */
+const TASK_VARIABLE = /^(ATOMIC|AWS)_/;
 
-/** The fields of a member's pod that a Job's pod inherits. */
+type StringMap = Readonly<Record<string, string>>;
+type Quantities = Readonly<Record<string, string | number>>;
+
+type ServerContainer = {
+  readonly name: string;
+  readonly env?: readonly { readonly name: string; readonly valueFrom?: object }[];
+  readonly securityContext?: object;
+  readonly resources?: { readonly requests?: Quantities; readonly limits?: Quantities };
+};
+
+/** The fields of a member's pod that a Job's pod adapts. */
 export type MemberPodSpec = {
   readonly securityContext?: {
     readonly fsGroup?: number;
     readonly supplementalGroups?: readonly number[];
   };
-  readonly imagePullSecrets?: readonly object[];
-  readonly runtimeClassName?: string;
-  readonly hostUsers?: boolean;
   readonly tolerations?: readonly object[];
-  readonly nodeSelector?: Readonly<Record<string, string>>;
   readonly affinity?: { readonly nodeAffinity?: object };
-  readonly containers?: readonly {
-    readonly name: string;
-    readonly securityContext?: object;
-    readonly resources?: { readonly limits?: Limits };
-  }[];
+  readonly containers?: readonly ServerContainer[];
 };
 
 /** The cluster that a Job works for, with the pod template of its members. */
 export type JobSource = ClusterName & {
-  readonly spec: Pick<AtomicClusterSpec, 'image'>;
-  readonly template: { readonly spec: MemberPodSpec };
+  readonly spec: Pick<AtomicClusterSpec, 'image' | 'pod'>;
+  readonly template: {
+    readonly metadata: { readonly labels?: StringMap; readonly annotations?: StringMap };
+    readonly spec: MemberPodSpec;
+  };
 };
 
 export type EnvironmentVariable =
@@ -51,6 +72,8 @@ export type PodAccess = {
 };
 
 export type JobTask = {
+  /** The operator's labels of the Job. */
+  readonly labels: StringMap;
   /** Name of the container. */
   readonly container: string;
   readonly image: string;
@@ -59,66 +82,92 @@ export type JobTask = {
   readonly access: readonly PodAccess[];
 };
 
+type JobPodTemplate = {
+  readonly metadata: { readonly labels: StringMap; readonly annotations: StringMap };
+  readonly spec: Readonly<Record<string, unknown>>;
+};
+
 /**
- * Returns the spec of a pod that runs a command and writes the result to its termination message.
- * The pod has no credentials for the API server.
+ * Returns the template of a pod that runs a command and writes the result to its termination
+ * message. The pod has no credentials for the API server, and none of the labels by which Services,
+ * the disruption budget and the StatefulSet select members.
  */
-export function jobPodSpec(
-  { name, spec, template }: JobSource,
-  { container, image, command, access }: JobTask,
-): Readonly<Record<string, unknown>> {
-  const { securityContext, imagePullSecrets, runtimeClassName, hostUsers } = template.spec;
-  const server = template.spec.containers?.find((one) => one.name === CONTAINERS.server);
-  const env = access.flatMap((one) => one.env ?? []).map(withLiteralValue);
+export function jobPodTemplate(source: JobSource, task: JobTask): JobPodTemplate {
+  const { metadata, spec } = source.template;
+  const labels = entriesWhere(metadata.labels, (key) => labelRejection(key, '') === undefined);
+  // Pod affinity is omitted: "one member per node" would keep a Job off every member's node.
+  const nodeAffinity = spec.affinity?.nodeAffinity;
   return {
-    restartPolicy: 'Never',
-    serviceAccountName: name,
-    automountServiceAccountToken: false,
-    enableServiceLinks: false,
-    ...(securityContext !== undefined && { securityContext }),
-    ...(imagePullSecrets !== undefined && { imagePullSecrets }),
-    ...(runtimeClassName !== undefined && { runtimeClassName }),
-    ...(hostUsers !== undefined && { hostUsers }),
-    containers: [
-      {
-        name: container,
-        image,
-        imagePullPolicy: spec.image.pullPolicy,
-        args: ['client', 'admin', ...command.map(literal), `--termination-log=${MESSAGE_FILE}`],
-        ...(env.length > 0 && { env }),
-        terminationMessagePath: MESSAGE_FILE,
-        terminationMessagePolicy: 'FallbackToLogsOnError',
-        resources: resourcesOf(container, server?.resources?.limits),
-        securityContext: server?.securityContext ?? RESTRICTED_CONTAINER,
-        volumeMounts: access.flatMap((one) => one.mounts ?? []),
-      },
-    ],
-    volumes: access.flatMap((one) => one.volumes ?? []),
+    metadata: {
+      labels: { ...labels, ...task.labels },
+      annotations: entriesWhere(metadata.annotations, (key) => !SERVER_ANNOTATION.test(key)),
+    },
+    spec: {
+      ...entriesWhere<unknown>(spec, (field) => INHERITED_FIELDS.has(field)),
+      ...(nodeAffinity !== undefined && { affinity: { nodeAffinity } }),
+      restartPolicy: 'Never',
+      serviceAccountName: source.name,
+      automountServiceAccountToken: false,
+      enableServiceLinks: false,
+      containers: [jobContainer(source, task)],
+      volumes: task.access.flatMap((one) => one.volumes ?? []),
+    },
   };
 }
 
-/**
- * Returns the fields of a pod spec that select the nodes on which members may run. Pod affinity is
- * omitted, because "one member per node" would keep a Job away from every member's node.
- */
-export function memberPlacement({ template }: JobSource): Readonly<Record<string, unknown>> {
-  const { nodeSelector, tolerations, affinity } = template.spec;
-  const nodeAffinity = affinity?.nodeAffinity;
+function jobContainer(
+  { spec, template }: JobSource,
+  { container, image, command, access }: JobTask,
+): object {
+  const server = template.spec.containers?.find((one) => one.name === CONTAINERS.server);
+  const isReader = container === CONTAINERS.reader;
+  // A variable can refer only to earlier ones, so the inherited ones cannot read the credentials.
+  const env = [
+    ...inheritedVariables(server, isReader),
+    ...access.flatMap((one) => one.env ?? []).map(withLiteralValue),
+  ];
   return {
-    ...(nodeSelector !== undefined && { nodeSelector }),
-    ...(tolerations !== undefined && { tolerations }),
-    ...(nodeAffinity !== undefined && { affinity: { nodeAffinity } }),
+    name: container,
+    image,
+    imagePullPolicy: spec.image.pullPolicy,
+    args: ['client', 'admin', ...command.map(literal), `--termination-log=${MESSAGE_FILE}`],
+    ...(env.length > 0 && { env }),
+    terminationMessagePath: MESSAGE_FILE,
+    terminationMessagePolicy: 'FallbackToLogsOnError',
+    resources: spec.pod.jobResources ?? defaultResources(server, isReader),
+    securityContext: server?.securityContext ?? RESTRICTED_CONTAINER,
+    volumeMounts: access.flatMap((one) => one.mounts ?? []),
   };
+}
+
+function inheritedVariables(
+  server: ServerContainer | undefined,
+  isReader: boolean,
+): readonly object[] {
+  return (server?.env ?? []).filter(({ name, valueFrom }) => {
+    if (TASK_VARIABLE.test(name)) return false;
+    if (valueFrom === undefined) return true;
+    // A reader must start even if a missing Secret stops the server. A resourceFieldRef may name
+    // the server's container.
+    return !isReader && !('resourceFieldRef' in valueFrom);
+  });
 }
 
 /** A Job has the limits of a member, because reading a member's volume can load all counters. */
-function resourcesOf(container: string, limits: Limits | undefined): object {
-  const isReader = container === CONTAINERS.reader;
-  const requests = isReader ? READER_REQUESTS : TRANSFER_REQUESTS;
+function defaultResources(server: ServerContainer | undefined, isReader: boolean): object {
+  const { requests: ofServer, limits } = server?.resources ?? {};
+  const requests = { ...ofServer, ...(isReader ? READER_REQUESTS : TRANSFER_REQUESTS) };
   if (limits === undefined) return { requests };
-  const limitBytes = bytesOf(limits.memory?.toString()) ?? Infinity;
+  const limitBytes = bytesOf(limits['memory']?.toString()) ?? Infinity;
   const isEnough = isReader || limitBytes >= quantityBytes(TRANSFER_LIMIT_MIN);
   return { requests, limits: isEnough ? limits : { ...limits, memory: TRANSFER_LIMIT_MIN } };
+}
+
+function entriesWhere<Value>(
+  record: Readonly<Record<string, Value>> | undefined,
+  isKept: (key: string) => boolean,
+): Readonly<Record<string, Value>> {
+  return Object.fromEntries(Object.entries(record ?? {}).filter(([key]) => isKept(key)));
 }
 
 /** The kubelet expands `$(NAME)` in arguments and variables, which could reveal a credential. */

@@ -1,5 +1,5 @@
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { jobPodSpec, type JobSource, type MemberPodSpec } from './job-pod.ts';
+import { jobPodTemplate, type JobSource, type MemberPodSpec } from './job-pod.ts';
 import { claimName, CONTAINERS, readerLabels } from '../api/names.ts';
 
 /** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
@@ -24,9 +24,11 @@ export function readerJob(
     readonly ordinal: number;
     readonly image: string;
     readonly owner: OwnerReference;
+    /** Omits the node selection, which may be why the member's pod cannot reach its volume. */
+    readonly onAnyNode?: boolean;
   },
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
-  const { job, ordinal, image, owner } = reader;
+  const { job, ordinal, image, owner, onAnyNode = false } = reader;
   const { namespace, name, template } = source;
   const labels = readerLabels(name, job);
   const claim = { claimName: claimName(name, ordinal), readOnly: true };
@@ -34,6 +36,13 @@ export function readerJob(
     volumes: [{ name: 'data', persistentVolumeClaim: claim }],
     mounts: [{ name: 'data', mountPath: '/data', readOnly: true }],
   };
+  const pod = jobPodTemplate(source, {
+    labels,
+    container: CONTAINERS.reader,
+    image,
+    command: ['inspect', '/data/atomic', '--json'],
+    access: [data],
+  });
   return {
     metadata: { namespace, name: job, labels, ownerReferences: [owner] },
     spec: {
@@ -41,14 +50,10 @@ export function readerJob(
       activeDeadlineSeconds: DEADLINE_SECONDS,
       ttlSecondsAfterFinished: KEPT_SECONDS,
       template: {
-        metadata: { labels },
+        metadata: pod.metadata,
         spec: {
-          ...jobPodSpec(source, {
-            container: CONTAINERS.reader,
-            image,
-            command: ['inspect', '/data/atomic', '--json'],
-            access: [data],
-          }),
+          ...pod.spec,
+          ...(onAnyNode && { nodeSelector: undefined, affinity: undefined }),
           terminationGracePeriodSeconds: 1,
           securityContext: readerSecurity(template.spec),
           tolerations: [CORDONED, ...(template.spec.tolerations ?? [])],

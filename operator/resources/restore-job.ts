@@ -2,13 +2,7 @@
 import type { BackupLocation, RaiseSpec } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { hasSameAccess, locationAccess } from './backup-location.ts';
-import {
-  jobPodSpec,
-  memberPlacement,
-  type JobSource,
-  type JobTask,
-  type PodAccess,
-} from './job-pod.ts';
+import { jobPodTemplate, type JobSource, type JobTask, type PodAccess } from './job-pod.ts';
 import { claimName, CONTAINERS, GROUP, jobLabels, peerAddress } from '../api/names.ts';
 
 /** The value of the label app.kubernetes.io/component. */
@@ -62,11 +56,10 @@ export function restoreJob(
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   const labels = jobLabels(cluster.name, RESTORE_COMPONENT, job);
   const container = { container: CONTAINERS.job, image, ...commandOf(cluster, task, id) };
-  // A new volume may be bound to the node of this pod, so the member must be able to run there.
-  const spec = { ...jobPodSpec(cluster, container), ...memberPlacement(cluster) };
+  const template = jobPodTemplate(cluster, { labels, ...container });
   return {
     metadata: { namespace: cluster.namespace, name: job, labels, ownerReferences: [owner] },
-    spec: { backoffLimit: 0, template: { metadata: { labels }, spec } },
+    spec: { backoffLimit: 0, template },
   };
 }
 

@@ -25,6 +25,19 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- toYaml $context }}
 {{- end }}
 
+{{/* Fields that the operator's pods and the test pod share. */}}
+{{- define "operator.podSettings" -}}
+securityContext: {{- include "operator.podSecurityContext" . | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $field := list "priorityClassName" "runtimeClassName" "schedulerName" "nodeSelector" "tolerations" }}
+{{- with get $.Values $field }}
+{{ dict $field . | toYaml }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* Fails if the installed CRDs are newer: the API server drops fields that a CRD does not define. */}}
 {{- define "operator.rejectCrdDowngrade" -}}
 {{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "atomicclusters.atomicraft.dev" }}

@@ -151,7 +151,8 @@ async function startReader(
   try {
     const problem = await serviceAccountProblem(api, observation, owner.uid);
     if (problem !== undefined) return { type: 'failed', message: problem };
-    await api.create(JOBS, readerJob(observation, { job, ordinal, image, owner }));
+    const onAnyNode = pod !== undefined && pod.node === undefined;
+    await api.create(JOBS, readerJob(observation, { job, ordinal, image, owner, onAnyNode }));
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 0) throw error;
     // A conflict means that a previous operator process already created the Job.

@@ -1,5 +1,5 @@
 {{- $name := .Values.nameOverride | default .Release.Name }}
-{{- $server := .Values.image | default dict }}
+{{- $inherited := include "cluster.testPod" . | fromYaml }}
 {{- $user := include "cluster.testUser" . }}
 {{- $certificate := .Values.test.tlsSecretName }}
 # Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
@@ -10,28 +10,34 @@ metadata:
   name: {{ $name }}-test
   namespace: {{ .Release.Namespace }}
   labels:
+    app.kubernetes.io/name: atomic-cluster-test
+    app.kubernetes.io/instance: {{ .Release.Name }}
+    app.kubernetes.io/component: test
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: {{ .Release.Service }}
     # The cluster's NetworkPolicy allows pods with this label.
     atomicraft.dev/cluster: {{ $name }}
+    {{- with $inherited.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- with $inherited.annotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  {{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
-  {{- if not (dig "pod" "platformAssignedUID" false .Values.AsMap) }}
-    {{- $_ := set $context "runAsUser" 65532 }}
-  {{- end }}
-  {{- $override := dig "podTemplate" "spec" "securityContext" dict .Values.AsMap }}
-  securityContext: {{- mergeOverwrite $context $override | toYaml | nindent 4 }}
-  {{- with $server.pullSecrets }}
-  imagePullSecrets: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- toYaml $inherited.spec | nindent 2 }}
   containers:
     - name: test
       image: {{ include "cluster.testImage" . | quote }}
-      imagePullPolicy: IfNotPresent
+      {{- toYaml $inherited.container | nindent 6 }}
       env:
+        {{- with $inherited.env }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         {{- if $user }}
         - name: ATOMIC_URL
           valueFrom:
@@ -64,11 +70,6 @@ spec:
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
-      securityContext:
-        allowPrivilegeEscalation: false
-        capabilities:
-          drop: [ALL]
-        readOnlyRootFilesystem: true
       {{- with .Values.tls }}
       volumeMounts:
         - name: tls

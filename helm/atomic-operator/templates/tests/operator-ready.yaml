@@ -1,28 +1,37 @@
 # The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
-# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
+# has another name label, so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
   name: {{ .Release.Name }}-test
   namespace: {{ .Release.Namespace }}
-  labels:
-    app.kubernetes.io/name: atomic-operator-test
-    app.kubernetes.io/instance: {{ .Release.Name }}
-    app.kubernetes.io/managed-by: {{ .Release.Service }}
+  {{- $labels := include "operator.labels" . | fromYaml }}
+  {{- $_ := set $labels "app.kubernetes.io/name" "atomic-operator-test" }}
+  {{- $_ := set $labels "app.kubernetes.io/component" "test" }}
+  labels: {{- merge $labels .Values.podLabels | toYaml | nindent 4 }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- range $key, $value := .Values.podAnnotations }}
+    {{- if not (hasPrefix "prometheus.io/" $key) }}
+    {{ $key }}: {{ quote $value }}
+    {{- end }}
+    {{- end }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  securityContext: {{- include "operator.podSecurityContext" . | nindent 4 }}
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  {{- include "operator.podSettings" . | nindent 2 }}
+  {{- with .Values.affinity.nodeAffinity }}
+  affinity:
+    nodeAffinity: {{- toYaml . | nindent 6 }}
   {{- end }}
   containers:
     - name: test
       image: {{ include "operator.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
+      {{- with .Values.env }}
+      env: {{- toYaml . | nindent 8 }}
+      {{- end }}
       command:
         - node
         - -e
@@ -46,4 +55,5 @@ spec:
             setTimeout(poll, 1_000);
           };
           poll();
+      resources: {{- toYaml .Values.resources | nindent 8 }}
       securityContext: {{- toYaml .Values.securityContext | nindent 8 }}

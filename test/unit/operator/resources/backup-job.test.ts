@@ -74,9 +74,24 @@ describe('the pod of a backup Job', () => {
 
   it('takes only the documented keys from the Secret', () => {
     const [container] = templateOf().spec.containers;
-    const fromSecret = container.env.filter((one) => 'valueFrom' in one).map(({ name }) => name);
+    const fromSecret = container.env
+      .filter((one) => JSON.stringify(one).includes('secretKeyRef'))
+      .map(({ name }) => name);
     expect(fromSecret).toEqual(['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN']);
     expect(container).not.toHaveProperty('envFrom');
+  });
+
+  it("has the server's variables, before its own and except those that choose the storage", () => {
+    const env = [
+      { name: 'HTTPS_PROXY', valueFrom: { secretKeyRef: { name: 'proxy', key: 'url' } } },
+      { name: 'AWS_ENDPOINT_URL_S3', value: 'https://elsewhere.example' },
+      { name: 'CPUS', valueFrom: { resourceFieldRef: { containerName: 'server' } } },
+    ];
+    const override = { spec: { containers: [{ name: 'server', env }] } };
+    const [container] = templateOf({}, { podTemplate: override }).spec.containers;
+    const names = container.env.map(({ name }) => name);
+    expect(names.slice(0, 3)).toEqual(['POD_NAME', 'HTTPS_PROXY', 'ATOMIC_CONF']);
+    expect(names).toEqual([...new Set(names)]);
   });
 
   it('escapes references to variables', () => {

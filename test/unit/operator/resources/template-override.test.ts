@@ -28,9 +28,9 @@ const withServer = (fields: object) => ({
   podTemplate: { spec: { containers: [{ name: 'server', ...fields }] } },
 });
 
-function readerOf(input: object) {
+function readerOf(input: object, onAnyNode = false) {
   const cluster = { ...source(input), template: templateOf(input) };
-  return readerJob(cluster, { job: 'job', ordinal: 0, image: 'i:1', owner: OWNER });
+  return readerJob(cluster, { job: 'job', ordinal: 0, image: 'i:1', owner: OWNER, onAnyNode });
 }
 
 describe('a pod template override', () => {
@@ -116,5 +116,18 @@ describe('user and group IDs', () => {
       template: { spec: { securityContext, containers: [{ name: 'reader' }] } },
     });
     expect(reader.spec).not.toHaveProperty('template.spec.securityContext.fsGroup');
+  });
+});
+
+describe('a reader', () => {
+  it("selects the members' nodes, unless the member's pod cannot be scheduled", () => {
+    const input = { pod: { nodeSelector: { pool: 'mistyped' } } };
+    expect(JSON.stringify(readerOf(input))).toContain('mistyped');
+    expect(JSON.stringify(readerOf(input, true))).not.toContain('mistyped');
+  });
+
+  it('does not depend on a Secret that the server needs', () => {
+    const env = [{ name: 'TOKEN', valueFrom: { secretKeyRef: { name: 'missing', key: 'k' } } }];
+    expect(JSON.stringify(readerOf(withServer({ env })))).not.toContain('missing');
   });
 });
