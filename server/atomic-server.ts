@@ -107,11 +107,14 @@ export class AtomicServer {
     this.#logger = logger;
     this.#version = version;
     this.#users = new ServerUsers(options, logger);
+    const tls = serverTls(options.tls, logger);
+    this.#tls = tls;
     this.#metrics = createServerMetrics(version, options.groups, () => measurements(this.#groups), {
       droppedLogLines: () => logOutput.droppedLines,
       memory: this.#memory,
       users: this.#users.users,
       resp: options.respPort === 0 ? undefined : this.#respStats,
+      certificates: tls?.identity,
     });
     this.#resources = new ResourceProblems({
       clock: systemClock,
@@ -121,8 +124,6 @@ export class AtomicServer {
     });
     const secret = openSecret(options, logger);
     this.#secret = secret;
-    const tls = serverTls(options.tls, logger);
-    this.#tls = tls;
     const dialing = dialingTls(tls);
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
     const { credentials } = this.#transport;

@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import {
   CliServiceService as CLI,
@@ -11,7 +12,8 @@ import { printableLine } from '../../proto/model/printable.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { MembershipError } from '../errors/membership-error.ts';
-import { presentedFingerprint } from '../connection/peer-fingerprint.ts';
+import type { TlsIdentity } from '../../proto/security/tls-identity.ts';
+import { presentedCertificate } from '../connection/peer-certificate.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
 
 /** A decoded response can take fifty times as much memory. A real one has a few kilobytes. */
@@ -70,12 +72,14 @@ export class ReplicaClient implements Disposable {
   }
 
   /**
-   * Returns the SHA-256 fingerprint of the certificate that the server presents on a new
-   * connection, or undefined if this client does not use TLS or no certificate is received in time.
+   * Returns the unverified certificate that the server presents on a new connection, or undefined if
+   * none is received in time. It needs no valid `identity`, so it also works after an expiry.
    */
-  async shownCertificate(timeoutMs: number): Promise<string | undefined> {
-    const { address, tls } = this.#options;
-    return tls && presentedFingerprint(address, tls.identity.current(), timeoutMs);
+  shownCertificate(
+    identity: TlsIdentity | undefined,
+    timeoutMs: number,
+  ): Promise<X509Certificate | undefined> {
+    return presentedCertificate(this.#options.address, identity, timeoutMs);
   }
 
   /**

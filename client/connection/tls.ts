@@ -45,7 +45,7 @@ export type ReplicaTls = Pick<ClientTls, 'mode'> & {
  */
 export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
   const identity = identityOf(parts);
-  validateCertificate(identity.certificate, new NameRule(names));
+  validateCertificate(identity, new NameRule(names));
   return identity;
 }
 

@@ -1,6 +1,7 @@
 # Alerts for clusters and the operator; docs/runbooks/alerts.md explains each one. The chart wraps this
 # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
 # rule_files and label the samples of each member with namespace, atomicraft_dev_cluster and pod.
+# Other programs also export raft_* and nodejs_* metrics, so those queries require the cluster label.
 groups:
   - name: atomicraft-clusters
     rules:
@@ -8,7 +9,7 @@ groups:
       - alert: AtomicClusterWithoutLeader
         expr: |
           (
-            max by (namespace, atomicraft_dev_cluster, group) (raft_is_leader)
+            max by (namespace, atomicraft_dev_cluster, group) (raft_is_leader{atomicraft_dev_cluster!=""})
             or on (namespace, atomicraft_dev_cluster)
             0 * max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Available", reason="NoLeader"})
           ) == 0
@@ -36,9 +37,9 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomicrecoveryneedsaction
       - alert: AtomicClusterToleranceZero
         expr: |
-          max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
+          max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance{atomicraft_dev_cluster!=""}) == 0
           and
-          max by (namespace, atomicraft_dev_cluster, group) (raft_voters) >= 3
+          max by (namespace, atomicraft_dev_cluster, group) (raft_voters{atomicraft_dev_cluster!=""}) >= 3
         # Longer than a restart, and than the default grace period before a member is replaced.
         for: 10m
         labels:
@@ -242,9 +243,9 @@ groups:
       # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
       - alert: AtomicMemberUnresponsive
         expr: |
-          min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
+          min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive{atomicraft_dev_cluster!=""}) == 0
           and on (namespace, atomicraft_dev_cluster, group)
-          max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) > 0
+          max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance{atomicraft_dev_cluster!=""}) > 0
         for: 15m
         labels:
           severity: warning
@@ -253,9 +254,9 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomicmemberunresponsive
       - alert: AtomicMemberLags
         expr: |
-          max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
+          max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries{atomicraft_dev_cluster!=""}) > 100000
           and
-          max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 1
+          max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive{atomicraft_dev_cluster!=""}) == 1
         for: 10m
         labels:
           severity: warning
@@ -271,7 +272,7 @@ groups:
           summary: The clocks of the members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} differ by {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks/alerts.md#atomicclockskew
       - alert: AtomicClusterFrequentElections
-        expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
+        expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term{atomicraft_dev_cluster!=""}[15m])) > 4
         for: 5m
         labels:
           severity: warning
@@ -280,7 +281,7 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomicclusterfrequentelections
       # During a normal leader change, two leaders overlap for much less than two minutes.
       - alert: AtomicLineageMismatch
-        expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
+        expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader{atomicraft_dev_cluster!=""}) > 1
         for: 2m
         labels:
           severity: critical
@@ -289,9 +290,9 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
       - alert: AtomicLineageMismatch
         expr: |
-          max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
+          max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded{atomicraft_dev_cluster!=""}) == 1
           or
-          sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_rejected_messages_total{reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
+          sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_rejected_messages_total{atomicraft_dev_cluster!="", reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
         for: 15m
         labels:
           severity: warning
@@ -299,7 +300,7 @@ groups:
           summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
           runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
       - alert: AtomicDiskSyncsSlowly
-        expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
+        expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket{atomicraft_dev_cluster!=""}[5m]))) > 0.2
         for: 10m
         labels:
           severity: warning
@@ -308,9 +309,9 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomicdisksyncsslowly
       - alert: AtomicEventLoopLags
         expr: |
-          max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds)
+          max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds{atomicraft_dev_cluster!=""})
           > 0.3 *
-          max by (namespace, atomicraft_dev_cluster, pod) (raft_election_timeout_seconds)
+          max by (namespace, atomicraft_dev_cluster, pod) (raft_election_timeout_seconds{atomicraft_dev_cluster!=""})
         for: 10m
         labels:
           severity: warning
@@ -366,6 +367,31 @@ groups:
         annotations:
           summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
           runbook_url: docs/runbooks/alerts.md#atomictlsnotready
+      # The share of the lifetime keeps short-lived certificates that are renewed in time from firing.
+      - alert: AtomicCertificateExpiring
+        expr: |
+          count by (namespace, atomicraft_dev_cluster) (
+            atomic_tls_expiry_timestamp_seconds - time() < clamp_max(atomic_tls_lifetime_seconds / 10, 3 * 86400)
+            or atomic_cluster_condition{type="TLSReady", reason="CertificateExpired"}
+          )
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The TLS certificate of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} or its CA is about to expire or has expired. No client can connect over TLS after that.
+          runbook_url: docs/runbooks/alerts.md#atomiccertificateexpiring
+      - alert: AtomicCertificateExpiring
+        expr: |
+          count by (namespace, atomicraft_dev_cluster) (
+            atomic_tls_expiry_timestamp_seconds - time() < clamp_max(atomic_tls_lifetime_seconds / 4, 21 * 86400)
+            or atomic_cluster_condition{type="TLSReady", reason="CertificateExpiring"}
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The TLS certificate of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} or its CA expires soon and has not been renewed.
+          runbook_url: docs/runbooks/alerts.md#atomiccertificateexpiring
       - alert: AtomicUsersNotReady
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="UsersReady", status="False"}) == 1
         for: 15m
@@ -423,7 +449,7 @@ groups:
         expr: |
           time() - max by (namespace, atomicraft_dev_cluster) (atomic_cluster_watermark_timestamp_seconds) > 600
           and
-          max by (namespace, atomicraft_dev_cluster) (raft_committed_index)
+          max by (namespace, atomicraft_dev_cluster) (raft_committed_index{atomicraft_dev_cluster!=""})
           > max by (namespace, atomicraft_dev_cluster) (atomic_cluster_watermark_index)
         for: 5m
         labels:

@@ -109,6 +109,9 @@ podAnnotations: {}
 env: []
 
 monitoring:
+  # Additional labels of the metrics Service, the ServiceMonitor, the PrometheusRule and the
+  # dashboards, such as {release: prometheus}. Each cluster has its own spec.monitoring.labels.
+  labels: {}
   # Create a ServiceMonitor for the operator's metrics. Requires the Prometheus operator.
   serviceMonitor: false
   # Create alerts for the clusters and the operator. Requires the Prometheus operator. Most cluster

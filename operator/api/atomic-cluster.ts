@@ -60,7 +60,11 @@ const imageSchema = z
       .min(1)
       .max(255)
       .optional()
-      .meta({ description: "Image name without a tag. Default: the operator's own image." }),
+      .meta({
+        description:
+          "Image name without a tag. If unset, a new cluster gets the operator's repository, and " +
+          "an existing one keeps its repository until it is updated to the operator's version.",
+      }),
     digest: z
       .string()
       .max(71)
@@ -433,6 +437,9 @@ export const atomicClusterSpecSchema = z
         serviceMonitor: z.enum(['Enabled', 'Disabled']).default('Disabled').meta({
           description: 'Whether to create a ServiceMonitor; requires the Prometheus operator.',
         }),
+        labels: customLabels(
+          'Additional labels of the ServiceMonitor, by which Prometheus selects it.',
+        ),
       })
       .prefault({})
       .meta({ description: 'Monitoring settings.' }),
@@ -624,6 +631,9 @@ export const atomicClusterStatusSchema = z
       .meta({ description: 'Log index of the current configuration.' }),
     version: z.string().max(128).optional().meta({
       description: 'Last version that was fully rolled out; used if spec.version is unset.',
+    }),
+    imageRepository: z.string().max(255).optional().meta({
+      description: 'Repository that belongs to version; used if spec.image.repository is unset.',
     }),
     imageDigest: z.string().max(71).optional().meta({
       description: 'Image digest that belongs to version, if the image is pinned by one.',

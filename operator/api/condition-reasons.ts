@@ -36,6 +36,8 @@ export const CONDITIONS = {
       Leader: 'A leader served a linearizable read.',
       DiskFull: "The leader's disk is full: reads are served, but writes are rejected.",
       ReadOnly: 'The leader is in read-only mode: reads are served, but writes are rejected.',
+      CertificateExpired:
+        "The members' certificate has expired, so no client can open a connection.",
       NoLeader: 'No leader is confirmed by a quorum.',
       Creating: 'The group does not exist yet.',
       Hibernated: 'spec.hibernate has stopped the pods.',
@@ -50,6 +52,8 @@ export const CONDITIONS = {
       AllMembersParticipate: 'Every voter is participating.',
       MembersMissing: 'Some voters are not participating.',
       LeaderUnreachable: 'Every voter is participating, but some cannot forward calls.',
+      CertificateExpired:
+        "The members' certificate has expired, so they cannot reconnect to each other.",
       TooFewVoters: 'Every voter is participating, but there are fewer than desired.',
       ToleranceZero:
         'A group of one or two voters tolerates no failure by design; the status is False.',
@@ -99,6 +103,8 @@ export const CONDITIONS = {
       QuorumLost:
         'A majority has been unavailable for longer than the grace period; an administrator ' +
         'must decide how to recover.',
+      CertificateExpired:
+        "The members' certificate has expired, so the operator restarts and replaces no member.",
       OperatorConflict: 'Another operator has claimed this cluster.',
       ForeignObject: 'An object with a name that the cluster needs has another owner.',
       Rejected: 'Kubernetes rejected an object that the spec requires.',
@@ -224,6 +230,11 @@ export const CONDITIONS = {
     reasons: {
       CertificateActive:
         'Every member presents the certificate; the message gives its expiry time.',
+      CertificateExpiring:
+        'The certificate or its CA has less than 21 days and a quarter of its lifetime left; the ' +
+        'status is still True.',
+      CertificateExpired:
+        "The members' certificate or its CA has expired, and the Secret has no usable one.",
       Disabled: 'spec.tls is not set.',
       SecretMissing: 'The Secret does not exist; members that run without TLS continue to do so.',
       CertificateInvalid:

@@ -10,6 +10,7 @@ import {
   voterOf,
   votersNeededFirst,
 } from './membership.ts';
+import { awaitsRenewal, tlsOutage } from './pod-tls.ts';
 import { isInConflict } from './problems.ts';
 import { isTemplatePending, missingPods } from './template-state.ts';
 
@@ -73,7 +74,9 @@ export class FactMemory {
 function groupFacts(observed: Observed): readonly string[] {
   const { group, fence, spec } = observed;
   if (group === undefined) {
-    if (spec.hibernate) return [];
+    // Members that the operator cannot contact without a valid certificate are not lost.
+    const isLockedOut = awaitsRenewal(observed) && tlsOutage(observed) !== undefined;
+    if (spec.hibernate || isLockedOut) return [];
     return [
       'noLeader',
       ...(areAllResponding(observed) ? ['noLeaderOfAll'] : []),

@@ -4,14 +4,31 @@ import { LABELS } from '../api/names.ts';
 import { TLS_VOLUME, type PodTls, type Transport } from '../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from './kubernetes-objects.ts';
 
-const UNUSABLE = ['SecretMissing', 'CertificateInvalid'] as const;
-const USABLE = ['CertificateActive', 'Switching', 'Renewing'] as const;
+const UNUSABLE = ['SecretMissing', 'CertificateInvalid', 'CertificateExpired'] as const;
+const USABLE = ['CertificateActive', 'CertificateExpiring', 'Switching', 'Renewing'] as const;
 
 /** Result of the last certificate check, with a reason of the TLSReady condition. */
 export type CertificateView = {
   readonly reason: (typeof UNUSABLE | typeof USABLE)[number] & ReasonOf<'TLSReady'>;
   readonly message: string;
+  /** Set if every member requires TLS and has an expired certificate: the cause and the remedy. */
+  readonly outage?: string | undefined;
 };
+
+type TlsState = {
+  readonly spec: Pick<AtomicClusterSpec, 'tls' | 'hibernate'>;
+  readonly certificate?: CertificateView | undefined;
+};
+
+/** Returns why no client can connect, if an expired certificate is the cause. */
+export function tlsOutage({ spec, certificate }: TlsState): string | undefined {
+  return spec.tls === undefined || spec.hibernate ? undefined : certificate?.outage;
+}
+
+/** Returns whether the members' certificate has expired, and the Secret has no usable one. */
+export function awaitsRenewal({ spec, certificate }: TlsState): boolean {
+  return spec.tls !== undefined && certificate?.reason === 'CertificateExpired';
+}
 
 export function isCertificateReason(reason: string): reason is CertificateView['reason'] {
   return [...UNUSABLE, ...USABLE].some((one) => one === reason);
@@ -76,6 +93,6 @@ export function currentTls(spec: PodSpec | undefined): PodTls | undefined {
 }
 
 /** A volume reader has no certificate, and must not be mistaken for a plaintext member. */
-function memberPods({ pods }: Pick<ClusterObjects, 'pods'>): ClusterObjects['pods'] {
+export function memberPods({ pods }: Pick<ClusterObjects, 'pods'>): ClusterObjects['pods'] {
   return pods.filter(({ metadata }) => metadata.labels?.[LABELS.reader] === undefined);
 }

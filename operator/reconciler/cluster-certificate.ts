@@ -1,12 +1,15 @@
-import type { TlsIdentity } from '../../client/index.ts';
+import type { X509Certificate } from 'node:crypto';
+import { identityFrom, type TlsIdentity } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
+import { expiryMs, firstToExpire, lifetimeMs } from '../../proto/security/certificate-expiry.ts';
+import { identityOf } from '../../proto/security/tls-identity.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
-import { identityIn, textIn, type SecretObject } from '../resources/secret-content.ts';
+import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
 import type { ClusterName } from '../api/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts';
-import { currentTls, type CertificateView } from '../observation/pod-tls.ts';
+import { currentTls, memberPods, type CertificateView } from '../observation/pod-tls.ts';
 import type { Replicas } from '../observation/replicas.ts';
 
 /** Minimum interval between checks of the Secret and the members' certificates. */
@@ -14,6 +17,15 @@ const RECHECK_MS = 60_000;
 /** The interval while the certificate is unusable or being changed. */
 const RECHECK_SOON_MS = 10_000;
 const HANDSHAKE_TIMEOUT_MS = 1_000;
+/**
+ * A certificate is expiring in the last quarter of its life, but at most this long. cert-manager
+ * renews before that. The alert AtomicCertificateExpiring has the same thresholds.
+ */
+const EXPIRING_MS_MAX = 21 * 24 * 3_600_000;
+const EXPIRING_SHARE = 1 / 4;
+
+/** A member's pod, and the certificate that it presented, if it responded. */
+type Member = { readonly pod: PodObject; readonly shown: X509Certificate | undefined };
 
 /**
  * Caches the member certificate of one cluster from its Secret. The operator authenticates to the
@@ -22,7 +34,12 @@ const HANDSHAKE_TIMEOUT_MS = 1_000;
 export class ClusterCertificate {
   readonly #cluster: ClusterName;
   #identity: TlsIdentity | undefined;
+  /** The last certificate that could be parsed, even if it has expired. */
+  #parsed: TlsIdentity | undefined;
   #authority = '';
+  /** Why the Secret was unusable when it was last read. */
+  #problem: CertificateView | undefined;
+  #isCompared = true;
   #view: CertificateView | undefined;
   #secretName = '';
   #readAtMs = -Infinity;
@@ -50,13 +67,14 @@ export class ClusterCertificate {
 
   /** Reads the Secret, unless it was read recently. `nowMs` is monotonic. */
   async read(api: Pick<KubernetesApi, 'get'>, secretName: string, nowMs: number): Promise<void> {
-    const pauseMs = this.#view?.reason === 'CertificateActive' ? RECHECK_MS : RECHECK_SOON_MS;
+    const pauseMs = this.#isSettled() ? RECHECK_MS : RECHECK_SOON_MS;
     if (secretName === this.#secretName && nowMs - this.#readAtMs < pauseMs) return;
     this.#readAtMs = nowMs;
     const { namespace } = this.#cluster;
     const secret = await api.get<SecretObject>(SECRETS, { namespace, name: secretName });
     this.#secretName = secretName;
-    this.#view = this.#load(secret);
+    this.#problem = this.#load(secret);
+    this.#isCompared = false;
   }
 
   /** Selects TLS or plaintext for each member and, once per read, checks their certificates. */
@@ -65,17 +83,62 @@ export class ClusterCertificate {
     replicas: Pick<Replicas, 'at' | 'setTlsAddresses'>,
   ): Promise<void> {
     replicas.setTlsAddresses(new Set(pods.flatMap((pod) => (this.#usesTls(pod) ? ipOf(pod) : []))));
-    if (this.#identity === undefined) return;
-    this.#view ??= await compareCertificates(this.#identity, pods, replicas);
+    if (this.#isCompared) return;
+    const members = await Promise.all(
+      memberPods({ pods }).map(async (pod) => ({
+        pod,
+        shown: await shownCertificate(pod, this.#identity, replicas),
+      })),
+    );
+    const view = this.#problem ?? compareCertificates(this.current(), members);
+    this.#view = this.#withExpiry(view, members);
+    this.#isCompared = true;
+  }
+
+  #isSettled(): boolean {
+    const { reason } = this.#view ?? {};
+    const isActive = reason === 'CertificateActive' || reason === 'CertificateExpiring';
+    return isActive && this.#hasValidIdentity();
+  }
+
+  #hasValidIdentity(): boolean {
+    return this.#identity !== undefined && !hasExpired(firstToExpire(this.#identity));
+  }
+
+  /** Returns whether to call a pod over TLS. Mode `prefer` gets plaintext without a certificate. */
+  #usesTls({ spec }: PodObject): boolean {
+    const tls = currentTls(spec);
+    return tls?.mode === 'require' || (tls !== undefined && this.#hasValidIdentity());
   }
 
   /**
-   * Returns whether to call a pod over TLS. Mode `prefer` gets plaintext until a certificate is
-   * loaded.
+   * Reports that every member has an expired certificate. Open connections outlast the expiry, so
+   * the members' responses to the operator do not show it.
    */
-  #usesTls({ spec }: PodObject): boolean {
-    const tls = currentTls(spec);
-    return tls?.mode === 'require' || (tls !== undefined && this.#identity !== undefined);
+  #withExpiry(view: CertificateView, members: readonly Member[]): CertificateView {
+    const limits = members.map((member) => this.#limitOf(member));
+    const [limit] = limits;
+    if (limit === undefined || !limits.every((one) => one && hasExpired(one))) return view;
+    const remedy =
+      this.#problem === undefined
+        ? view.message
+        : `put a renewed certificate into the Secret; ${view.message}`;
+    const message = `the members' certificate or its CA expired on ${limit.validTo}, so new TLS connections fail: ${remedy}`;
+    const isRequired = members.every(({ pod }) => currentTls(pod.spec)?.mode === 'require');
+    return {
+      reason: this.#problem === undefined ? view.reason : 'CertificateExpired',
+      message,
+      outage: isRequired ? message : undefined,
+    };
+  }
+
+  /** Returns the first to expire of a member's chain. One that is down would load the Secret's. */
+  #limitOf({ pod, shown }: Member): X509Certificate | undefined {
+    if (currentTls(pod.spec) === undefined) return undefined;
+    const known = [this.#parsed, this.#identity].find(
+      (one) => shown === undefined || one?.certificate.fingerprint256 === shown.fingerprint256,
+    );
+    return known === undefined ? shown : firstToExpire(known);
   }
 
   /** Loads the certificate from the Secret. Returns the problem, or undefined if it is usable. */
@@ -87,8 +150,10 @@ export class ClusterCertificate {
       return { reason: 'SecretMissing', message: `${what} does not exist: ${advice}` };
     }
     try {
-      this.#identity = identityIn(secret, names);
-      this.#authority = textIn(secret, 'ca.crt');
+      const parts = tlsPartsIn(secret);
+      this.#parsed = identityOf(parts);
+      this.#identity = identityFrom(parts, names);
+      this.#authority = parts.ca;
       return undefined;
     } catch (error) {
       const why = messageOf(error);
@@ -97,37 +162,48 @@ export class ClusterCertificate {
   }
 }
 
-async function compareCertificates(
-  { certificate: { fingerprint256, validTo } }: TlsIdentity,
-  pods: readonly PodObject[],
-  replicas: Pick<Replicas, 'at'>,
-): Promise<CertificateView> {
-  const plain = pods.filter(({ spec }) => currentTls(spec) === undefined);
+function compareCertificates(identity: TlsIdentity, members: readonly Member[]): CertificateView {
+  const plain = members.filter(({ pod }) => currentTls(pod.spec) === undefined);
   if (plain.length > 0) {
     return { reason: 'Switching', message: `not using TLS yet: ${namesOf(plain)}` };
   }
-  const fingerprints = await Promise.all(pods.map((pod) => fingerprintOf(pod, replicas)));
-  const others = pods.filter((_, at) => (fingerprints[at] ?? fingerprint256) !== fingerprint256);
+  const { certificate } = identity;
+  // Other conditions report unresponsive members.
+  const others = members.filter(
+    ({ shown = certificate }) => shown.fingerprint256 !== certificate.fingerprint256,
+  );
   if (others.length > 0) {
     const message = `still using a different certificate: ${namesOf(others)}; members load a new one within two minutes`;
     return { reason: 'Renewing', message };
   }
-  return { reason: 'CertificateActive', message: `the certificate is valid until ${validTo}` };
+  const limit = firstToExpire(identity);
+  const what = limit === certificate ? 'the certificate' : "the certificate's CA";
+  const message = `${what} is valid until ${limit.validTo}`;
+  const warningMs = Math.min(EXPIRING_MS_MAX, lifetimeMs(limit) * EXPIRING_SHARE);
+  if (expiryMs(limit) - Date.now() >= warningMs) return { reason: 'CertificateActive', message };
+  return {
+    reason: 'CertificateExpiring',
+    message: `${message}: renew it before then, or no client can connect over TLS`,
+  };
 }
 
-/** Returns the fingerprint of a member's certificate, or undefined if it does not respond. */
-async function fingerprintOf(
+/** Uses the system's clock, as TLS itself does. */
+function hasExpired(certificate: X509Certificate): boolean {
+  return expiryMs(certificate) < Date.now();
+}
+
+/** Returns a member's certificate, or undefined if it does not use TLS or does not respond. */
+async function shownCertificate(
   pod: PodObject,
+  identity: TlsIdentity | undefined,
   replicas: Pick<Replicas, 'at'>,
-): Promise<string | undefined> {
+): Promise<X509Certificate | undefined> {
   const [ip] = ipOf(pod);
-  // Other conditions report unresponsive members.
-  return ip === undefined
-    ? undefined
-    : replicas
-        .at(ip)
-        .shownCertificate(HANDSHAKE_TIMEOUT_MS)
-        .catch(() => undefined);
+  if (ip === undefined || currentTls(pod.spec) === undefined) return undefined;
+  return replicas
+    .at(ip)
+    .shownCertificate(identity, HANDSHAKE_TIMEOUT_MS)
+    .catch(() => undefined);
 }
 
 function ipOf(pod: PodObject): readonly string[] {
@@ -135,6 +211,6 @@ function ipOf(pod: PodObject): readonly string[] {
   return ip !== undefined && mayRespond(pod) ? [ip] : [];
 }
 
-function namesOf(pods: readonly PodObject[]): string {
-  return pods.map(({ metadata }) => metadata.name).join(', ');
+function namesOf(members: readonly Member[]): string {
+  return members.map(({ pod }) => pod.metadata.name).join(', ');
 }

@@ -101,6 +101,11 @@ export class ClusterMetrics implements Worker {
       },
     });
     this.#addGuarded();
+    new Gauge({
+      name: 'atomicraft_operator_info',
+      help: "Always 1. Join with it to select this operator's series of metrics that other controllers export too.",
+      registers: [options.registry],
+    }).set(1);
   }
 
   async run(stop: AbortSignal, lost: AbortSignal): Promise<void> {

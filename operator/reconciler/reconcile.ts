@@ -24,7 +24,7 @@ import {
 } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
-import { imageReference, serverImage, type ImageName } from '../resources/image.ts';
+import { imageReference, recordedImage, serverImage, type ImageName } from '../resources/image.ts';
 import { authSecretName, OPERATOR, usersSecretName } from '../api/names.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';
@@ -62,7 +62,7 @@ import { ClusterUsers } from '../users/cluster-users.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
-import { statusOf, versionOf, type ComputedStatus } from '../cluster/status/status.ts';
+import { isRolledOut, statusOf, type ComputedStatus } from '../cluster/status/status.ts';
 
 const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
@@ -422,15 +422,14 @@ export class ClusterReconciler {
   }
 
   async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {
-    // Replace both fields, because a digest without a tag has no version.
-    const { version, imageDigest } = versionOf(observed, this.#options.image);
+    const image = recordedImage(observed, this.#options.image, isRolledOut(observed));
     const { metadata } = cluster;
     const backup = backupReport({
       cluster: { metadata, spec: observed.spec, status: observed.status },
       backups: this.#options.stores.backupsOf(keyText(metadata)),
       nowMs: Date.parse(observed.now),
     });
-    const status = { ...statusOf({ ...observed, backup }, next), version, imageDigest };
+    const status = { ...statusOf({ ...observed, backup }, next), ...image };
     await this.#write(cluster, status);
   }
 

@@ -1,7 +1,7 @@
 import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 
 /** A version of an image: a tag, a digest or both. If there is a digest, it selects the image. */
-export type ImageVersion = {
+type ImageVersion = {
   readonly tag?: string | undefined;
   readonly digest?: string | undefined;
 };
@@ -10,7 +10,12 @@ export type ImageVersion = {
 export type ImageName = ImageVersion & { readonly repository: string };
 
 type ImageSpec = Pick<AtomicClusterSpec, 'image' | 'version'>;
-type RecordedVersion = Pick<AtomicClusterStatus, 'version' | 'imageDigest'>;
+
+/** The image reference that a cluster keeps where its spec names none. */
+export type RecordedImage = Pick<
+  AtomicClusterStatus,
+  'imageRepository' | 'version' | 'imageDigest'
+>;
 
 /** Splits `repository[:tag][@digest]`. It does not validate the parts. */
 export function imageName(text: string): ImageName {
@@ -27,7 +32,7 @@ export function imageReference({ repository, tag, digest }: ImageName): string {
 }
 
 /** Returns whether the spec chooses the version instead of leaving it to the operator. */
-export function namesVersion({ version, image }: ImageSpec): boolean {
+function namesVersion({ version, image }: ImageSpec): boolean {
   return version !== undefined || image.digest !== undefined;
 }
 
@@ -36,11 +41,7 @@ export function namesVersion({ version, image }: ImageSpec): boolean {
  * otherwise that of `own`, the operator's image. The tag and the digest always come from the same
  * source, so that the digest of an upgraded operator never replaces a cluster's recorded version.
  */
-export function desiredVersion(
-  spec: ImageSpec,
-  status: RecordedVersion,
-  own: ImageVersion,
-): ImageVersion {
+function desiredVersion(spec: ImageSpec, status: RecordedImage, own: ImageVersion): ImageVersion {
   if (namesVersion(spec)) return { tag: spec.version, digest: spec.image.digest };
   if (status.version !== undefined || status.imageDigest !== undefined) {
     return { tag: status.version, digest: status.imageDigest };
@@ -50,8 +51,43 @@ export function desiredVersion(
   return { tag: own.tag, digest: usesTagOnly ? undefined : own.digest };
 }
 
+/**
+ * Returns the repository of the spec, otherwise the recorded one, because the operator's may lack the
+ * cluster's version. A cluster moves to the operator's repository when it is updated to the
+ * operator's version, which the recorded one may lack.
+ */
+function desiredRepository(spec: ImageSpec, status: RecordedImage, own: ImageName): string {
+  if (spec.image.repository !== undefined) return spec.image.repository;
+  const { tag, digest } = desiredVersion(spec, status, own);
+  const isUpdateToOwn =
+    digest === undefined
+      ? tag === own.tag && tag !== status.version
+      : digest === own.digest && digest !== status.imageDigest;
+  return isUpdateToOwn ? own.repository : (status.imageRepository ?? own.repository);
+}
+
 /** Returns the server image of a cluster. `own`, the operator's image, supplies the defaults. */
-export function serverImage(spec: ImageSpec, status: RecordedVersion, own: ImageName): string {
-  const repository = spec.image.repository ?? own.repository;
+export function serverImage(spec: ImageSpec, status: RecordedImage, own: ImageName): string {
+  const repository = desiredRepository(spec, status, own);
   return imageReference({ ...desiredVersion(spec, status, own), repository });
+}
+
+/**
+ * Returns the image to record in the status; an undefined field is removed from it. What the spec
+ * chooses is recorded only once it is rolled out, so that removing a mistyped value corrects it.
+ */
+export function recordedImage(
+  { spec, status }: { readonly spec: ImageSpec; readonly status: RecordedImage },
+  own: ImageName,
+  isRolledOut: boolean,
+): Required<RecordedImage> {
+  const { tag, digest } =
+    isRolledOut || !namesVersion(spec)
+      ? desiredVersion(spec, status, own)
+      : { tag: status.version, digest: status.imageDigest };
+  const initial = spec.image.repository === undefined ? own.repository : undefined;
+  const imageRepository = isRolledOut
+    ? desiredRepository(spec, status, own)
+    : (status.imageRepository ?? initial);
+  return { imageRepository, version: tag, imageDigest: digest };
 }

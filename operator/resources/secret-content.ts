@@ -1,4 +1,4 @@
-import { identityFrom, type TlsIdentity } from '../../client/index.ts';
+import type { TlsParts } from '../../proto/security/tls-identity.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 
 /** A Secret as the API server returns it, with base64-encoded values. */
@@ -15,18 +15,13 @@ export function secretToSend(object: SecretObject | undefined): string {
   return textIn(object, 'secret').split('\n')[0]?.trim() ?? '';
 }
 
-/**
- * Returns the certificate, key and CA certificates in a Secret of type kubernetes.io/tls.
- *
- * @throws Error with the cause if they are not usable for servers with these names.
- */
-export function identityIn(object: SecretObject | undefined, names: string): TlsIdentity {
-  const [cert, key, ca] = [
-    textIn(object, 'tls.crt'),
-    textIn(object, 'tls.key'),
-    textIn(object, 'ca.crt'),
-  ];
-  return identityFrom({ cert, key, ca }, names);
+/** Returns the certificate, key and CA certificates in a Secret of type kubernetes.io/tls. */
+export function tlsPartsIn(object: SecretObject | undefined): TlsParts {
+  return {
+    cert: textIn(object, 'tls.crt'),
+    key: textIn(object, 'tls.key'),
+    ca: textIn(object, 'ca.crt'),
+  };
 }
 
 /** Returns the decoded value of a key, or an empty string if it is missing. */

@@ -2,15 +2,14 @@ import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { RaftError, messageOf } from '../model/error.ts';
+import { authorityOf, expiryMs, type CertificateChain } from './certificate-expiry.ts';
 import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 import { namesIn, type NameRule } from './name-rule.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** The certificate, private key and trusted CAs of one side of a connection. */
-export type TlsIdentity = {
-  /** The certificate presented to the other side. */
-  readonly certificate: X509Certificate;
+export type TlsIdentity = CertificateChain & {
   /** Context for outgoing connections. */
   readonly dialing: SecureContext;
   /** Options for incoming connections. */
@@ -22,7 +21,7 @@ export type TlsSource = { current(): TlsIdentity };
 
 export type TlsFolderOptions = FileValueOptions & {
   /** Validates each certificate before it becomes active, and throws to reject it. */
-  readonly accept?: (certificate: X509Certificate) => void;
+  readonly accept?: (chain: CertificateChain) => void;
 };
 
 /** Certificate, private key and CA bundle: either their PEM texts or their names for errors. */
@@ -45,7 +44,7 @@ export function tlsFromFolder(folder: string, options: TlsFolderOptions): TlsSou
   const read = (): TlsIdentity => {
     const pem = { cert: pemIn(paths.cert), key: pemIn(paths.key), ca: pemIn(paths.ca) };
     const identity = identityOf(pem, paths);
-    options.accept?.(identity.certificate);
+    options.accept?.(identity);
     return identity;
   };
   return new FileValue(Object.values(paths), read, options);
@@ -71,7 +70,7 @@ export function trustFromFile(
 
 function authoritiesIn(path: string): string {
   const pem = pemIn(path);
-  firstCertificate(path, pem);
+  certificatesIn(path, pem);
   return pem;
 }
 
@@ -81,8 +80,8 @@ function authoritiesIn(path: string): string {
  * @throws RaftError EINVAL that names the invalid part and the cause.
  */
 export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): TlsIdentity {
-  const certificate = firstCertificate(names.cert, cert);
-  firstCertificate(names.ca, ca);
+  const [certificate, ...intermediates] = certificatesIn(names.cert, cert);
+  const trusted = certificatesIn(names.ca, ca);
   if (!certificate.checkPrivateKey(privateKey(names.key, key))) {
     throw unusable(names.key, `it does not match the certificate ${names.cert}`);
   }
@@ -90,6 +89,7 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
   try {
     return {
       certificate,
+      authority: authorityOf(certificate, [...intermediates, ...trusted]),
       dialing: createSecureContext(shared),
       // Disable resumption: a resumed session would have been verified against the previous CAs.
       serving: { ...shared, secureOptions: constants.SSL_OP_NO_TICKET },
@@ -105,15 +105,23 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
  * the logs of the peers that reject it.
  *
  * @param source - text that precedes the name rule in the error message, such as a flag name.
- * @throws RaftError EINVAL if the certificate has expired or matches none of `names`.
+ * @throws RaftError EINVAL if the certificate or its CA has expired, or it matches none of `names`.
  */
 export function validateCertificate(
-  { subjectAltName, validTo }: X509Certificate,
+  { certificate, authority }: CertificateChain,
   names: NameRule,
   source = '',
 ): void {
-  if (Date.parse(validTo) < Date.now()) {
+  const { subjectAltName, validTo } = certificate;
+  if (expiryMs(certificate) < Date.now()) {
     throw new RaftError('EINVAL', `the certificate expired on ${validTo}; renew it`);
+  }
+  if (authority !== undefined && expiryMs(authority) < Date.now()) {
+    const remedy = 'renew the CA and the certificate';
+    throw new RaftError(
+      'EINVAL',
+      `the certificate's CA expired on ${authority.validTo}; ${remedy}`,
+    );
   }
   if (names.matches(namesIn(subjectAltName))) return;
   const text = `the certificate has ${subjectAltName ?? 'no names'}, which does not match`;
@@ -131,12 +139,15 @@ function pemIn(path: string): string {
   }
 }
 
-/** Parses all certificates in a PEM text and returns the first, which is the leaf of a chain. */
-function firstCertificate(path: string, pem: string): X509Certificate {
+/** Parses all certificates in a PEM text. In a chain, the first is the leaf. */
+function certificatesIn(
+  path: string,
+  pem: string,
+): readonly [X509Certificate, ...X509Certificate[]] {
   const texts = pem.match(CERTIFICATE) ?? [];
   try {
-    const [first] = texts.map((text) => new X509Certificate(text));
-    if (first !== undefined) return first;
+    const [first, ...others] = texts.map((text) => new X509Certificate(text));
+    if (first !== undefined) return [first, ...others];
   } catch {
     // OpenSSL's error message is not helpful here.
     throw unusable(path, 'it contains a corrupt certificate');

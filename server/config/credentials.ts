@@ -18,9 +18,9 @@ export function loadCertificates(
 ): ServerTls['identity'] {
   return tlsFromFolder(folder, {
     now: () => systemClock.now(),
-    accept: (certificate) => {
-      validateCertificate(certificate, peers.rule, peers.setting);
-      const { subjectAltName: names, validTo: until } = certificate;
+    accept: (chain) => {
+      validateCertificate(chain, peers.rule, peers.setting);
+      const { subjectAltName: names, validTo: until } = chain.certificate;
       logger.info('loaded a TLS certificate', { names, until });
     },
     onProblem: (reason) => {

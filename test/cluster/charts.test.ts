@@ -147,6 +147,17 @@ it('the cluster chart passes a pod template on, and its test pod runs as the sam
   expect(objects).toMatchObject([{ spec: ALLOWED_OVERRIDES }, { spec: { securityContext } }]);
 });
 
+it('labels every monitoring object, and keeps the labels by which the Service is selected', async () => {
+  const labels = { release: 'prometheus', 'app.kubernetes.io/name': 'other' };
+  const monitoring = { serviceMonitor: true, prometheusRule: true, dashboards: true, labels };
+  const args = ['template', 'release', OPERATOR_CHART, '--show-only=templates/monitoring.yaml'];
+  const rendered = await helm(args, { image: IMAGE, monitoring });
+  const metadata = { labels: { ...labels, 'app.kubernetes.io/name': 'atomic-operator' } };
+  const kinds = ['Service', 'ServiceMonitor', 'PrometheusRule', 'ConfigMap', 'ConfigMap'];
+  const objects = parseAllDocuments(rendered).map((document) => document.toJS() as unknown);
+  expect(objects).toMatchObject(kinds.map((kind) => ({ kind, metadata })));
+});
+
 it('rejects an operator without an image, and names the command that builds one', async () => {
   await expect(helm(['template', OPERATOR_CHART], {})).rejects.toThrow('npm run deploy');
 });

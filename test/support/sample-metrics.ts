@@ -1,3 +1,5 @@
+import { X509Certificate } from 'node:crypto';
+import { rootCertificates } from 'node:tls';
 import { tmpdir } from 'node:os';
 import { ClusterMetrics } from '../../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../../operator/reconciler/cluster-stores.ts';
@@ -28,6 +30,7 @@ export async function serverText(): Promise<string> {
   const measured = { group: 'Atomic', appliedOperations: 1, state, counts };
   const rejectedMessages = { lineageMismatch: 1 };
   const resp = { ...newRespStats(), unsupported: new Map([['set', 1]]) };
+  const certificate = new X509Certificate(rootCertificates[0] ?? '');
   const metrics = createServerMetrics(
     '1.0.0',
     groups,
@@ -41,6 +44,7 @@ export async function serverText(): Promise<string> {
     ],
     {
       resp,
+      certificates: { current: () => ({ certificate, authority: certificate }) },
       users: {
         identities: [new Identity({ user: 'shop', keyspace: 'shop', access: 'ReadWrite' })],
       },

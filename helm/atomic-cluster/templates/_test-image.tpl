@@ -18,12 +18,22 @@
 {{- else }}
   {{- $operator := include "cluster.operatorImage" . }}
   {{- $tagged := regexReplaceAll "@.*$" $operator "" }}
-  {{- $repository := $server.repository | default (regexReplaceAll ":[^:/]*$" $tagged "") }}
+  {{- $tag := regexFind "[^:]*$" $tagged }}
+  {{- $repository := regexReplaceAll ":[^:/]*$" $tagged "" }}
+  {{- /* Any other version than the operator's is in the repository that the cluster has kept. */}}
+  {{- $isOperators := eq (toString $version) $tag }}
+  {{- with $server.digest }}{{ $isOperators = hasSuffix . $operator }}{{ end }}
+  {{- if and $operator (not $isOperators) }}
+    {{- $live := lookup "atomicraft.dev/v1alpha1" "AtomicCluster" .Release.Namespace (.Values.nameOverride | default .Release.Name) }}
+    {{- $repository = dig "status" "imageRepository" $repository $live }}
+    {{- $tag = dig "status" "version" $tag $live }}
+  {{- end }}
+  {{- $repository = $server.repository | default $repository }}
   {{- if not $operator }}
   {{- else if $server.digest }}
     {{- printf "%s@%s" $repository $server.digest }}
   {{- else if or $server.repository $version }}
-    {{- printf "%s:%s" $repository ($version | default (regexFind "[^:]*$" $tagged)) }}
+    {{- printf "%s:%s" $repository ($version | default $tag) }}
   {{- else }}
     {{- $operator }}
   {{- end }}

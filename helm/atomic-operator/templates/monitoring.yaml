@@ -1,9 +1,10 @@
+{{- $labels := merge (include "operator.selector" . | fromYaml) .Values.monitoring.labels (include "operator.labels" . | fromYaml) -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}-metrics
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector: {{- include "operator.selector" . | nindent 4 }}
   ports:
@@ -18,7 +19,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ .Release.Name }}
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "operator.selector" . | nindent 6 }}
@@ -34,7 +35,7 @@ kind: PrometheusRule
 metadata:
   name: {{ .Release.Name }}
   namespace: {{ .Release.Namespace }}
-  labels: {{- include "operator.labels" . | nindent 4 }}
+  labels: {{- toYaml $labels | nindent 4 }}
 spec:
   {{- $operator := printf "name=%q" .Release.Name }}
   {{- .Files.Get "alerts.yaml"
@@ -50,9 +51,7 @@ kind: ConfigMap
 metadata:
   name: {{ $.Release.Name }}-dashboard-{{ base $path | trimSuffix ".json" }}
   namespace: {{ $.Release.Namespace }}
-  labels:
-    grafana_dashboard: '1'
-    {{- include "operator.labels" $ | nindent 4 }}
+  labels: {{- merge (dict) $labels (dict "grafana_dashboard" "1") | toYaml | nindent 4 }}
 data:
   atomicraft-{{ base $path }}: |
     {{- $.Files.Get $path | nindent 4 }}

@@ -1,5 +1,5 @@
 import { conditionOf } from '../../api/condition.ts';
-import { LABELS, selectorLabels, type ClusterName } from '../../api/names.ts';
+import { LABELS, selectorLabels } from '../../api/names.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesObject, OwnerReference } from '../../controller/kubernetes-object.ts';
 import { SERVICE_MONITORS } from '../../resources/resource-types.ts';
@@ -112,11 +112,12 @@ function wasCreated({ status }: Observed): boolean {
  * the only one with the `http` port. Samples are labeled with the cluster name.
  */
 function serviceMonitor(
-  { namespace, name }: ClusterName,
+  { namespace, name, spec }: Observed,
   owner: OwnerReference,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
+  const metadata = ownedMetadata({ namespace, name }, owner);
   return {
-    metadata: ownedMetadata({ namespace, name }, owner),
+    metadata: { ...metadata, labels: { ...spec.monitoring.labels, ...metadata.labels } },
     spec: {
       selector: { matchLabels: selectorLabels(name) },
       targetLabels: [LABELS.cluster],

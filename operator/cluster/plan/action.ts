@@ -124,6 +124,7 @@ export type Plan = {
       | 'InvalidReport'
       | 'QuorumLost'
       | 'OperatorConflict'
+      | 'CertificateExpired'
       | 'SpreadUnsatisfied'
       | 'ForeignObject'
       | 'Rejected';

@@ -13,6 +13,7 @@ import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 import { conflictText, openConflict } from '../../observation/history-conflict.ts';
+import { awaitsRenewal } from '../../observation/pod-tls.ts';
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 
 /** Planning steps in priority order, preconditions first. The first to return a plan wins. */
@@ -24,6 +25,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planBootstrap,
   planLineage,
   planPods,
+  planExpiredCertificate,
   planRecovering,
   planHistoryConflict,
   planRollBack,
@@ -60,6 +62,13 @@ function nextStep(observed: Observed): Plan {
 /** Plans no change while the cluster is being deleted or is paused. */
 function planNothing({ deleting, spec }: Observed): Plan | undefined {
   return deleting || spec.paused ? { requeueAfterMs: REQUEUE_IDLE_MS } : undefined;
+}
+
+/** Blocks all later steps, because a server does not start with an expired certificate. */
+function planExpiredCertificate(observed: Observed): Plan | undefined {
+  if (!awaitsRenewal(observed)) return undefined;
+  const message = observed.certificate?.message ?? '';
+  return { stalled: { reason: 'CertificateExpired', message }, requeueAfterMs: REQUEUE_LATER_MS };
 }
 
 /**

@@ -8,6 +8,7 @@ import type { OperationType, Plan } from '../plan/action.ts';
 import { conflictText, openConflict } from '../../observation/history-conflict.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, podOf } from '../../observation/membership.ts';
+import { tlsOutage } from '../../observation/pod-tls.ts';
 import { planLineage } from '../plan/presence.ts';
 import { undersizedClaims } from '../plan/volumes.ts';
 import { type ConditionState, condition } from './condition-state.ts';
@@ -105,6 +106,8 @@ function blockedReadiness(observed: Observed, plan: Plan): ConditionState | unde
   if (conflict !== undefined && plan.operation?.type !== 'Recover') {
     return no('HistoryConflict', conflictText(observed, conflict));
   }
+  const outage = tlsOutage(observed);
+  if (outage !== undefined) return no('TLSNotReady', outage);
   const full = fullDisks(observed);
   if (full !== undefined) {
     const next = plan.stalled ?? plan.operation;
@@ -133,6 +136,8 @@ function withProblems(observed: Observed, message: string): string {
 function available(observed: Observed): ConditionState {
   const { yes, no } = condition('Available');
   const { group, spec, name } = observed;
+  const outage = tlsOutage(observed);
+  if (outage !== undefined) return no('CertificateExpired', outage);
   if (group === undefined) {
     if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
     return no(withoutLeader(observed), withProblems(observed, NO_LEADER));
@@ -152,6 +157,8 @@ function available(observed: Observed): ConditionState {
 function degraded(observed: Observed): ConditionState {
   const { yes, no } = condition('Degraded');
   const { group, spec } = observed;
+  const outage = tlsOutage(observed);
+  if (outage !== undefined) return yes('CertificateExpired', outage);
   if (group === undefined) {
     if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
     return yes(withoutLeader(observed), NO_LEADER);
@@ -195,13 +202,16 @@ function stalled({ stalled: why }: Plan): ConditionState {
 }
 
 function quorumLost(observed: Observed, plan: Plan): ConditionState {
-  const { yes, no } = condition('QuorumLost');
+  const { yes, no, unknown } = condition('QuorumLost');
   const { group, spec, status } = observed;
   if (group !== undefined) return no('QuorumPresent', 'a quorum is participating');
   if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
   if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
-  if (!isQuorumLost(observed, plan))
+  if (!isQuorumLost(observed, plan)) {
+    const outage = tlsOutage(observed);
+    if (outage !== undefined) return unknown('Unknown', outage);
     return no('WithinGracePeriod', 'no leader is known at present');
+  }
   const message = plan.stalled?.reason === 'QuorumLost' ? plan.stalled.message : QUORUM_LOST;
   return yes('MajorityMissing', message);
 }
@@ -361,7 +371,8 @@ function tlsReady({ spec, certificate }: Observed): ConditionState {
     return unknown('Unknown', 'the certificates have not been checked yet');
   }
   const { reason, message } = certificate;
-  return reason === 'CertificateActive' ? yes(reason, message) : no(reason, message);
+  const isActive = reason === 'CertificateActive' || reason === 'CertificateExpiring';
+  return isActive ? yes(reason, message) : no(reason, message);
 }
 
 function backedUp({ backup }: Observed): ConditionState {

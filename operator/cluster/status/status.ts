@@ -1,7 +1,6 @@
 import { resetsOf } from '../../../client/index.ts';
 import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
 import { quorumOf } from '../../api/voters.ts';
-import { desiredVersion, namesVersion, type ImageVersion } from '../../resources/image.ts';
 import { PORTS, podName, selectorLabels } from '../../api/names.ts';
 import type { Plan } from '../plan/action.ts';
 import type { ConditionState } from './condition-state.ts';
@@ -66,24 +65,11 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
   };
 }
 
-/**
- * Returns the version and digest to use while the spec names neither. Those of the spec are recorded
- * only once they are rolled out, so that removing a mistyped version corrects it.
- */
-export function versionOf(
-  observed: Observed,
-  operator: ImageVersion,
-): Pick<AtomicClusterStatus, 'version' | 'imageDigest'> {
-  const { spec, status, statefulSet, templateHash, specRejection } = observed;
+/** Returns whether every voter is healthy with the pod template of the spec. */
+export function isRolledOut(observed: Observed): boolean {
+  const { statefulSet, templateHash, specRejection } = observed;
   const isApplied = specRejection === undefined && statefulSet?.templateHash === templateHash;
-  const isPending = namesVersion(spec) && !(isApplied && isRevisionHealthy(observed));
-  const { tag, digest } = isPending
-    ? { tag: status.version, digest: status.imageDigest }
-    : desiredVersion(spec, status, operator);
-  return {
-    ...(tag !== undefined && { version: tag }),
-    ...(digest !== undefined && { imageDigest: digest }),
-  };
+  return isApplied && isRevisionHealthy(observed);
 }
 
 /** The leader counts a member as participating for a few seconds after its server has stopped. */

@@ -1,7 +1,7 @@
 import { messageOf } from '../../../proto/model/error.ts';
 import { delay } from '../../controller/clock.ts';
-import type { ReplicaTls } from '../../../client/index.ts';
-import { identityIn, secretToSend, type SecretObject } from '../../resources/secret-content.ts';
+import { identityFrom, type ReplicaTls } from '../../../client/index.ts';
+import { secretToSend, tlsPartsIn, type SecretObject } from '../../resources/secret-content.ts';
 import { authSecretName, ordinalOf, peerId, podName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import { memberCertificateName } from '../../resources/tls.ts';
@@ -90,7 +90,7 @@ async function readTls(
     name: secretName,
   });
   try {
-    const identity = identityIn(secret, serverNames);
+    const identity = identityFrom(tlsPartsIn(secret), serverNames);
     // A member may not have switched to TLS yet.
     return { serverNames, mode: 'prefer', identity: { current: () => identity } };
   } catch (error) {

@@ -180,7 +180,10 @@ function expansionRejection({ status }: AtomicClusterObject): string | undefined
 /** Takes the certificate state from the TLSReady condition, so the user needs no Secret access. */
 function reportedCertificate({ status }: AtomicClusterObject): Observed['certificate'] {
   const { reason = '', message = '' } = conditionOf(status, 'TLSReady') ?? {};
-  return isCertificateReason(reason) ? { reason, message } : undefined;
+  const isOutage = conditionOf(status, 'Available')?.reason === 'CertificateExpired';
+  return isCertificateReason(reason)
+    ? { reason, message, ...(isOutage && { outage: message }) }
+    : undefined;
 }
 
 /** Returns the StatefulSet's image, which is the operator's default if the spec names none. */

@@ -37,6 +37,8 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     'while a member may still come back',
   SpreadUnsatisfied: () =>
     'reduce spec.replicas, move a member to a free node, or set spread.hosts to Preferred',
+  CertificateExpired: () =>
+    'put a renewed certificate into the Secret that spec.tls names, and restart no pod',
   OperatorConflict: () =>
     'run only one operator for this namespace: kubectl get deploy -A -l ' +
     'app.kubernetes.io/name=atomic-operator',

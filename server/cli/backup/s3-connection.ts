@@ -1,3 +1,5 @@
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
 import { env } from 'node:process';
 import type { S3 } from '@aws-sdk/client-s3';
 import type { FailureReason } from '../../../proto/backup/job-result.ts';
@@ -67,7 +69,11 @@ export async function connectToS3(bucket: string, options: S3Options): Promise<S
   const s3 = new S3({
     region: region ?? DEFAULT_REGION,
     followRegionRedirects: true,
-    requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout: idleTimeoutMs },
+    requestHandler: {
+      connectionTimeout: CONNECT_TIMEOUT_MS,
+      socketTimeout: idleTimeoutMs,
+      ...proxyAgents(),
+    },
     // The manifest has checksums of its own, because not every service returns any.
     responseChecksumValidation: 'WHEN_REQUIRED',
     ...(endpoint !== undefined && {
@@ -77,6 +83,13 @@ export async function connectToS3(bucket: string, options: S3Options): Promise<S
     }),
   });
   return { s3, bucket, service: endpoint ?? 'Amazon S3', pageKeys, signal };
+}
+
+/** Returns agents that follow HTTP_PROXY, HTTPS_PROXY and NO_PROXY, which the SDK's own ignore. */
+function proxyAgents(): { readonly httpAgent?: HttpAgent; readonly httpsAgent?: HttpsAgent } {
+  if (!Object.keys(env).some((name) => /^https?_proxy$/i.test(name))) return {};
+  const options = { keepAlive: true, proxyEnv: env };
+  return { httpAgent: new HttpAgent(options), httpsAgent: new HttpsAgent(options) };
 }
 
 /** Explains the failure of a request. `action` completes "cannot ...". */

@@ -1,7 +1,13 @@
+import type { X509Certificate } from 'node:crypto';
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 import { collectDefaultMetrics, Registry } from 'prom-client';
+import {
+  expiryMs,
+  lifetimeMs,
+  type CertificateChain,
+} from '../../../proto/security/certificate-expiry.ts';
 import type { NodeStatus } from '../../raft/index.ts';
 import type { Users } from '../access/users.ts';
 import type { MemoryBudget } from '../resources/memory-budget.ts';
@@ -24,7 +30,11 @@ type ProcessMeasurements = {
   readonly users?: Pick<Users, 'identities'>;
   /** Undefined if the port for Redis clients is disabled. */
   readonly resp?: RespStats | undefined;
+  /** Undefined if the server does not use TLS. */
+  readonly certificates?: CertificateSource | undefined;
 };
+
+type CertificateSource = { current(): CertificateChain };
 
 /** The current measurements of one group on this server. */
 export type GroupMeasurements = CounterMeasurements & { readonly status: NodeStatus };
@@ -43,6 +53,32 @@ const DISK_METRICS: readonly ScrapedMetric<StatsFs | undefined>[] = [
     (disk) => disk && disk.bavail * disk.bsize,
   ],
 ];
+
+const TLS_METRICS: readonly ScrapedMetric<CertificateSource>[] = [
+  [
+    'atomic_tls_expiry_timestamp_seconds',
+    'Time at which the active certificate (server) or the first CA of its chain (ca) expires.',
+    (source) => certificateSeconds(source, expiryMs),
+    ['certificate'],
+  ],
+  [
+    'atomic_tls_lifetime_seconds',
+    'Length of the validity period of the same certificates.',
+    (source) => certificateSeconds(source, lifetimeMs),
+    ['certificate'],
+  ],
+];
+
+function certificateSeconds(
+  source: CertificateSource,
+  readMs: (certificate: X509Certificate) => number,
+): readonly (readonly [string, number | undefined])[] {
+  const { certificate, authority } = source.current();
+  return [
+    ['server', readMs(certificate) / 1_000],
+    ['ca', authority && readMs(authority) / 1_000],
+  ];
+}
 
 const CALLER_METRICS: readonly ScrapedMetric<MemoryBudget>[] = [
   [
@@ -106,7 +142,7 @@ export function createServerMetrics(
   version: string,
   groups: readonly Group[],
   measure: () => readonly GroupMeasurements[],
-  { droppedLogLines = () => 0, memory, users, resp }: ProcessMeasurements = {},
+  { droppedLogLines = () => 0, memory, users, resp, certificates }: ProcessMeasurements = {},
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
@@ -138,6 +174,7 @@ export function createServerMetrics(
   if (memory !== undefined) ofProcess(CALLER_METRICS, memory);
   if (users !== undefined) ofProcess(USER_METRICS, users);
   if (resp !== undefined) ofProcess(RESP_METRICS, resp);
+  if (certificates !== undefined) ofProcess(TLS_METRICS, certificates);
   addGroupMetrics(registry, groups, measure);
   // A scrape takes milliseconds, so the requests of one event loop turn share one.
   let scrape: ReturnType<ServerMetrics['text']> | undefined;

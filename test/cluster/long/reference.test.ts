@@ -96,7 +96,7 @@ beforeAll(async () => {
       nodeSelector: { 'kubernetes.io/os': 'linux' },
       tolerations: [{ key: 'dedicated', operator: 'Exists' }],
     },
-    monitoring: { serviceMonitor: 'Enabled' },
+    monitoring: { serviceMonitor: 'Enabled', labels: { release: 'prometheus' } },
   });
   await single.ready(1);
 }, 10 * MINUTES);
@@ -108,6 +108,11 @@ afterAll(async () => {
 }, 5 * MINUTES);
 
 describe('a new cluster', () => {
+  it('has a ServiceMonitor with the labels of its spec', async () => {
+    await single.conditionIs('Monitored', 'True/Created');
+    expect(await field('servicemonitor/single', '.metadata.labels.release')).toBe('prometheus');
+  });
+
   it("runs the operator's image with the pod settings of its spec", async () => {
     expect(await single.pod(0)).toMatchObject({
       metadata: { labels: { team: 'storage' }, annotations: { note: 'kept' } },

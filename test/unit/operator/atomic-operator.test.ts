@@ -146,6 +146,14 @@ describe('an operator with many clusters', () => {
     const condition = () => kubernetes.condition('Monitored');
     const monitors = () => kubernetes.api.peekAll(SERVICE_MONITORS);
 
+    it('keeps the labels of the ServiceMonitor as the spec has them', async () => {
+      for (const release of ['first', 'second']) {
+        kubernetes.applyClusters(1, { monitoring: { ...enabled.monitoring, labels: { release } } });
+        await clock.advance(10 * SECONDS);
+        expect(monitors()).toMatchObject([{ metadata: { labels: { release } } }]);
+      }
+    });
+
     it('creates a ServiceMonitor, recreates it after deletion, and deletes it when disabled', async () => {
       kubernetes.applyClusters(1, enabled);
       await clock.advance(10 * SECONDS);

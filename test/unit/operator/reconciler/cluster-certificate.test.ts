@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
 import { ClusterCertificate } from '../../../../operator/reconciler/cluster-certificate.ts';
 import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
@@ -10,6 +10,7 @@ import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
 const CLUSTER = { namespace: 'demo', name: 'c' };
 const MEMBERS = '*.c-peer.demo.svc';
 const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
 
 const ca = await TestAuthority.create('of the cluster');
 
@@ -19,12 +20,16 @@ let reads: number;
 let nowMs: number;
 /** Addresses that the operator calls over TLS. */
 let called: ReadonlySet<string>;
-/** Fingerprint of the certificate that every server presents. */
-let shown: string | undefined;
+/** The certificate that every server presents. */
+let shown: X509Certificate | undefined;
 
 beforeEach(() => {
   certificate = new ClusterCertificate(CLUSTER);
   [secret, reads, nowMs, called, shown] = [undefined, 0, 0, new Set(), undefined];
+});
+
+afterEach(() => {
+  jest.restoreAllMocks();
 });
 
 const api = {
@@ -40,13 +45,17 @@ const replicas = {
   at: () => ({ shownCertificate: () => Promise.resolve(shown) }) as unknown as Replica,
 };
 
-/** Puts a certificate into the Secret and returns its fingerprint. */
-async function certify(names: readonly string[], lifeMs = MINUTE_MS): Promise<string> {
-  const { cert, key } = await ca.issue({ names, lifeMs });
-  const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert };
+/** Puts a certificate into the Secret and returns it. */
+async function certify(
+  names: readonly string[],
+  lifeMs = 12 * HOUR_MS,
+  issuer = ca,
+): Promise<X509Certificate> {
+  const { cert, key } = await issuer.issue({ names, lifeMs });
+  const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert + issuer.cert };
   const data = Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));
   secret = { metadata: { ...CLUSTER, name: 'members' }, data };
-  return new X509Certificate(cert).fingerprint256;
+  return new X509Certificate(cert);
 }
 
 function pod(ordinal: number, mode: 'none' | 'prefer' | 'require'): PodObject {
@@ -113,5 +122,70 @@ describe('the certificate of the members', () => {
     nowMs += MINUTE_MS;
     await check(...pods);
     expect([...called]).toEqual(['1', '2']);
+  });
+});
+
+describe('the expiry of the certificate', () => {
+  const pods = [pod(0, 'require'), pod(1, 'require')];
+
+  function passHours(hours: number): void {
+    jest.spyOn(Date, 'now').mockReturnValue(Date.now() + hours * HOUR_MS);
+    nowMs += MINUTE_MS;
+  }
+
+  it.each([
+    ['the certificate is', 12, 24],
+    ["the certificate's CA is", 48, 12],
+  ])('is announced, and then is an outage: %s', async (text, leafHours, caHours) => {
+    const issuer = await TestAuthority.create('issuer', caHours * HOUR_MS);
+    shown = await certify([MEMBERS], leafHours * HOUR_MS, issuer);
+    expect(await check(...pods)).toBe('CertificateActive');
+    passHours(11);
+    expect(await check(...pods)).toBe('CertificateExpiring');
+    expect(certificate.view?.message).toContain(text);
+    passHours(2);
+    expect(await check(...pods)).toBe('CertificateExpired');
+    expect(certificate.view?.outage).toContain('put a renewed certificate into the Secret');
+  });
+
+  it('ignores an expired CA that did not issue it', async () => {
+    const issuer = await TestAuthority.create('issuer', 100 * HOUR_MS);
+    shown = await certify([MEMBERS], 100 * HOUR_MS, issuer);
+    passHours(30);
+    expect(await check(...pods)).toBe('CertificateActive');
+  });
+
+  it('is found by a new operator, even if the members are down or the Secret is gone', async () => {
+    const expired = await certify([MEMBERS], -MINUTE_MS);
+    expect(await check(...pods)).toBe('CertificateExpired');
+    [certificate, secret, shown] = [new ClusterCertificate(CLUSTER), undefined, expired];
+    expect(await check(...pods)).toBe('CertificateExpired');
+  });
+
+  it('is an outage until the members have loaded the renewed certificate', async () => {
+    shown = await certify([MEMBERS], -MINUTE_MS);
+    const renewed = await certify([MEMBERS]);
+    expect(await check(...pods)).toBe('Renewing');
+    expect(certificate.view?.outage).toBeDefined();
+    shown = renewed;
+    nowMs += MINUTE_MS;
+    expect(await check(...pods)).toBe('CertificateActive');
+    expect(certificate.view?.outage).toBeUndefined();
+  });
+
+  it('is no outage while the members keep a valid certificate', async () => {
+    shown = await certify([MEMBERS]);
+    await certify([MEMBERS], -MINUTE_MS);
+    expect(await check(...pods)).toBe('CertificateInvalid');
+    expect(certificate.view?.outage).toBeUndefined();
+  });
+
+  it('is no outage for members that accept plaintext, which the operator then uses', async () => {
+    shown = await certify([MEMBERS]);
+    await check(pod(0, 'prefer'));
+    passHours(13);
+    expect(await check(pod(0, 'prefer'))).toBe('CertificateExpired');
+    expect(certificate.view?.outage).toBeUndefined();
+    expect([...called]).toEqual([]);
   });
 });

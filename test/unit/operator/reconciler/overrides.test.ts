@@ -108,7 +108,7 @@ describe('a cluster without a version', () => {
   it('keeps its image when the operator is upgraded', async () => {
     await settleOn({});
     await operator.stop();
-    startOperator(`own:2@${NEW}`);
+    startOperator(`moved:2@${NEW}`);
     await runForAMinute();
     expect(image()).toBe(`own:1@${OLD}`);
     expect(kubernetes.cluster(0)?.status).toMatchObject({ version: '1', imageDigest: OLD });

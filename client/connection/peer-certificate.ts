@@ -1,27 +1,28 @@
+import type { X509Certificate } from 'node:crypto';
 import { connect } from 'node:tls';
 import { splitHostPort } from '../../proto/model/host-port.ts';
 import type { TlsIdentity } from './tls.ts';
 
 /**
- * Connects to `host:port` and returns the SHA-256 fingerprint of the server's certificate in Node's
- * format, or undefined if no certificate arrives within `timeoutMs`.
+ * Connects to `host:port` and returns the server's certificate without verifying it, or undefined if
+ * none arrives within `timeoutMs`.
  */
-export function presentedFingerprint(
+export function presentedCertificate(
   address: string,
-  { dialing }: TlsIdentity,
+  identity: TlsIdentity | undefined,
   timeoutMs: number,
-): Promise<string | undefined> {
+): Promise<X509Certificate | undefined> {
   const socket = connect({
     ...splitHostPort(address),
-    secureContext: dialing,
+    secureContext: identity?.dialing,
     ALPNProtocols: ['h2'],
     // No data is sent, and the caller compares the fingerprint with the expected one.
     rejectUnauthorized: false,
   });
-  const { promise, resolve } = Promise.withResolvers<string | undefined>();
+  const { promise, resolve } = Promise.withResolvers<X509Certificate | undefined>();
   const finish = (): void => {
     clearTimeout(timer);
-    resolve(socket.getPeerX509Certificate()?.fingerprint256);
+    resolve(socket.getPeerX509Certificate());
     socket.destroy();
   };
   // The socket's own timeout measures only idle time.
