@@ -153,7 +153,7 @@ it('labels every monitoring object, and keeps the labels by which the Service is
   const args = ['template', 'release', OPERATOR_CHART, '--show-only=templates/monitoring.yaml'];
   const rendered = await helm(args, { image: IMAGE, monitoring });
   const metadata = { labels: { ...labels, 'app.kubernetes.io/name': 'atomic-operator' } };
-  const kinds = ['Service', 'ServiceMonitor', 'PrometheusRule', 'ConfigMap', 'ConfigMap'];
+  const kinds = ['ConfigMap', 'ConfigMap', 'Service', 'PrometheusRule', 'ServiceMonitor'];
   const objects = parseAllDocuments(rendered).map((document) => document.toJS() as unknown);
   expect(objects).toMatchObject(kinds.map((kind) => ({ kind, metadata })));
 });

@@ -66,6 +66,11 @@ metadata:
   name: release-test
   namespace: space
   labels:
+    app.kubernetes.io/name: atomic-cluster-test
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: test
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: Helm
     # The cluster's NetworkPolicy allows pods with this label.
     atomicraft.dev/cluster: release
   annotations:
@@ -75,6 +80,8 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
     seccompProfile:
@@ -83,6 +90,18 @@ spec:
     - name: test
       image: ""
       imagePullPolicy: IfNotPresent
+      resources:
+        limits:
+          memory: 2Gi
+        requests:
+          cpu: 10m
+          memory: 64Mi
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
       env:
         - name: ATOMIC_URL
           valueFrom:
@@ -104,11 +123,6 @@ spec:
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
-      securityContext:
-        allowPrivilegeEscalation: false
-        capabilities:
-          drop: [ALL]
-        readOnlyRootFilesystem: true
       volumeMounts:
         - name: tls
           mountPath: /etc/atomicraft/tls

@@ -30,6 +30,11 @@ metadata:
   name: numbers-test
   namespace: space
   labels:
+    app.kubernetes.io/name: atomic-cluster-test
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: test
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: Helm
     # The cluster's NetworkPolicy allows pods with this label.
     atomicraft.dev/cluster: numbers
   annotations:
@@ -38,17 +43,29 @@ metadata:
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
+  imagePullSecrets:
+  - name: registry
   securityContext:
+    fsGroup: 65532
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
     seccompProfile:
       type: RuntimeDefault
-  imagePullSecrets:
-    - name: registry
   containers:
     - name: test
       image: "registry.example/atomicraft:2.0.0"
       imagePullPolicy: IfNotPresent
+      resources:
+        requests:
+          cpu: 10m
+          memory: 64Mi
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
       env:
         - name: ATOMIC_URL
           valueFrom:
@@ -66,9 +83,4 @@ spec:
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
-      securityContext:
-        allowPrivilegeEscalation: false
-        capabilities:
-          drop: [ALL]
-        readOnlyRootFilesystem: true
 

@@ -193,12 +193,12 @@ metadata:
   name: release-metrics
   namespace: space
   labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
     helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
@@ -234,18 +234,24 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: atomic-operator
-        app.kubernetes.io/instance: release
-        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: atomicraft
+        app.kubernetes.io/instance: release
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: atomic-operator
+        app.kubernetes.io/part-of: atomicraft
+        app.kubernetes.io/version: 0.2.0
         helm.sh/chart: atomic-operator-0.2.0
       annotations:
-        prometheus.io/scrape: 'true'
-        prometheus.io/port: '8081'
+        prometheus.io/port: "8081"
+        prometheus.io/scrape: "true"
     spec:
       serviceAccountName: release
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -254,12 +260,6 @@ spec:
             matchLabels:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: release
-      securityContext:
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
       containers:
         - name: operator
           image: registry.example/atomicraft:0.2.0
@@ -310,16 +310,20 @@ spec:
 ---
 # Source: atomic-operator/templates/tests/operator-ready.yaml
 # The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
-# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
+# has another name label, so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
   name: release-test
   namespace: space
   labels:
-    app.kubernetes.io/name: atomic-operator-test
+    app.kubernetes.io/component: test
     app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator-test
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: atomic-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -359,6 +363,12 @@ spec:
             setTimeout(poll, 1_000);
           };
           poll();
+      resources:
+        limits:
+          memory: 512Mi
+        requests:
+          cpu: 50m
+          memory: 192Mi
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

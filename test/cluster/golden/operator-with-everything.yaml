@@ -61,13 +61,13 @@ metadata:
   name: release-dashboard-cluster
   namespace: space
   labels:
-    grafana_dashboard: '1'
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
+    grafana_dashboard: "1"
     helm.sh/chart: atomic-operator-0.2.0
 data:
   atomicraft-cluster.json: |
@@ -111,7 +111,7 @@ data:
               "uid": "${datasource}"
             },
             "query": {
-              "query": "label_values(raft_term, namespace)",
+              "query": "label_values(raft_term{atomicraft_dev_cluster!=\"\"}, namespace)",
               "refId": "namespace"
             },
             "refresh": 2,
@@ -1520,13 +1520,13 @@ metadata:
   name: release-dashboard-operator
   namespace: space
   labels:
-    grafana_dashboard: '1'
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
+    grafana_dashboard: "1"
     helm.sh/chart: atomic-operator-0.2.0
 data:
   atomicraft-operator.json: |
@@ -1616,7 +1616,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "(max by (pod) (leader_election_master_status) == 1) or label_replace(max(leader_election_master_status) == 0, \"pod\", \"none\", \"\", \"\")",
+              "expr": "(max by (pod) (leader_election_master_status and on (job, instance) atomicraft_operator_info) == 1) or label_replace(max(leader_election_master_status and on (job, instance) atomicraft_operator_info) == 0, \"pod\", \"none\", \"\", \"\")",
               "legendFormat": "{{pod}}",
               "instant": true,
               "range": false
@@ -2467,7 +2467,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "sum by (method, code) (rate(rest_client_requests_total[$__rate_interval]))",
+              "expr": "sum by (method, code) (rate(rest_client_requests_total[$__rate_interval]) and on (job, instance) atomicraft_operator_info)",
               "legendFormat": "{{method}} {{code}}"
             }
           ]
@@ -2511,17 +2511,17 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "sum(60 * rate(reflector_failures_total[$__rate_interval]))",
+              "expr": "sum(60 * rate(reflector_failures_total[$__rate_interval]) and on (job, instance) atomicraft_operator_info)",
               "legendFormat": "failed lists and watches"
             },
             {
               "refId": "B",
-              "expr": "sum(60 * rate(event_failures_total[$__rate_interval]))",
+              "expr": "sum(60 * rate(event_failures_total[$__rate_interval]) and on (job, instance) atomicraft_operator_info)",
               "legendFormat": "failed events"
             },
             {
               "refId": "C",
-              "expr": "sum(60 * rate(event_drops_total[$__rate_interval]))",
+              "expr": "sum(60 * rate(event_drops_total[$__rate_interval]) and on (job, instance) atomicraft_operator_info)",
               "legendFormat": "dropped events"
             }
           ]
@@ -2810,12 +2810,12 @@ metadata:
   name: release-metrics
   namespace: space
   labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
     helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
@@ -2850,27 +2850,33 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: atomic-operator
-        app.kubernetes.io/instance: release
-        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: atomicraft
+        app.kubernetes.io/instance: release
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: atomic-operator
+        app.kubernetes.io/part-of: atomicraft
+        app.kubernetes.io/version: 0.2.0
         helm.sh/chart: atomic-operator-0.2.0
       annotations:
-        prometheus.io/scrape: 'true'
-        prometheus.io/port: '8081'
+        prometheus.io/port: "8081"
+        prometheus.io/scrape: "true"
         team: storage
     spec:
       serviceAccountName: release
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       imagePullSecrets:
         - name: r
       priorityClassName: system-cluster-critical
       nodeSelector:
         pool: system
       tolerations:
-        - key: system
-          operator: Exists
+      - key: system
+        operator: Exists
       affinity:
         nodeAffinity: {}
       topologySpreadConstraints:
@@ -2881,12 +2887,6 @@ spec:
             matchLabels:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: release
-      securityContext:
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
       containers:
         - name: operator
           image: registry.example/atomicraft:2.0.0
@@ -2943,17 +2943,18 @@ metadata:
   name: release
   namespace: space
   labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
     helm.sh/chart: atomic-operator-0.2.0
 spec:
   # Alerts for clusters and the operator; docs/runbooks/alerts.md explains each one. The chart wraps this
   # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
   # rule_files and label the samples of each member with namespace, atomicraft_dev_cluster and pod.
+  # Other programs also export raft_* and nodejs_* metrics, so those queries require the cluster label.
   groups:
     - name: atomicraft-clusters
       rules:
@@ -2961,7 +2962,7 @@ spec:
         - alert: AtomicClusterWithoutLeader
           expr: |
             (
-              max by (namespace, atomicraft_dev_cluster, group) (raft_is_leader)
+              max by (namespace, atomicraft_dev_cluster, group) (raft_is_leader{atomicraft_dev_cluster!=""})
               or on (namespace, atomicraft_dev_cluster)
               0 * max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Available", reason="NoLeader"})
             ) == 0
@@ -2989,9 +2990,9 @@ spec:
             runbook_url: docs/runbooks/alerts.md#atomicrecoveryneedsaction
         - alert: AtomicClusterToleranceZero
           expr: |
-            max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
+            max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance{atomicraft_dev_cluster!=""}) == 0
             and
-            max by (namespace, atomicraft_dev_cluster, group) (raft_voters) >= 3
+            max by (namespace, atomicraft_dev_cluster, group) (raft_voters{atomicraft_dev_cluster!=""}) >= 3
           # Longer than a restart, and than the default grace period before a member is replaced.
           for: 10m
           labels:
@@ -3195,9 +3196,9 @@ spec:
         # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
         - alert: AtomicMemberUnresponsive
           expr: |
-            min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
+            min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive{atomicraft_dev_cluster!=""}) == 0
             and on (namespace, atomicraft_dev_cluster, group)
-            max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) > 0
+            max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance{atomicraft_dev_cluster!=""}) > 0
           for: 15m
           labels:
             severity: warning
@@ -3206,9 +3207,9 @@ spec:
             runbook_url: docs/runbooks/alerts.md#atomicmemberunresponsive
         - alert: AtomicMemberLags
           expr: |
-            max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
+            max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries{atomicraft_dev_cluster!=""}) > 100000
             and
-            max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 1
+            max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive{atomicraft_dev_cluster!=""}) == 1
           for: 10m
           labels:
             severity: warning
@@ -3224,7 +3225,7 @@ spec:
             summary: The clocks of the members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} differ by {{ $value | humanizeDuration }}.
             runbook_url: docs/runbooks/alerts.md#atomicclockskew
         - alert: AtomicClusterFrequentElections
-          expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
+          expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term{atomicraft_dev_cluster!=""}[15m])) > 4
           for: 5m
           labels:
             severity: warning
@@ -3233,7 +3234,7 @@ spec:
             runbook_url: docs/runbooks/alerts.md#atomicclusterfrequentelections
         # During a normal leader change, two leaders overlap for much less than two minutes.
         - alert: AtomicLineageMismatch
-          expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
+          expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader{atomicraft_dev_cluster!=""}) > 1
           for: 2m
           labels:
             severity: critical
@@ -3242,9 +3243,9 @@ spec:
             runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
         - alert: AtomicLineageMismatch
           expr: |
-            max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
+            max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded{atomicraft_dev_cluster!=""}) == 1
             or
-            sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_rejected_messages_total{reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
+            sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_rejected_messages_total{atomicraft_dev_cluster!="", reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
           for: 15m
           labels:
             severity: warning
@@ -3252,7 +3253,7 @@ spec:
             summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
             runbook_url: docs/runbooks/alerts.md#atomiclineagemismatch
         - alert: AtomicDiskSyncsSlowly
-          expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
+          expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket{atomicraft_dev_cluster!=""}[5m]))) > 0.2
           for: 10m
           labels:
             severity: warning
@@ -3261,9 +3262,9 @@ spec:
             runbook_url: docs/runbooks/alerts.md#atomicdisksyncsslowly
         - alert: AtomicEventLoopLags
           expr: |
-            max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds)
+            max by (namespace, atomicraft_dev_cluster, pod) (nodejs_eventloop_lag_p99_seconds{atomicraft_dev_cluster!=""})
             > 0.3 *
-            max by (namespace, atomicraft_dev_cluster, pod) (raft_election_timeout_seconds)
+            max by (namespace, atomicraft_dev_cluster, pod) (raft_election_timeout_seconds{atomicraft_dev_cluster!=""})
           for: 10m
           labels:
             severity: warning
@@ -3319,6 +3320,31 @@ spec:
           annotations:
             summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
             runbook_url: docs/runbooks/alerts.md#atomictlsnotready
+        # The share of the lifetime keeps short-lived certificates that are renewed in time from firing.
+        - alert: AtomicCertificateExpiring
+          expr: |
+            count by (namespace, atomicraft_dev_cluster) (
+              atomic_tls_expiry_timestamp_seconds - time() < clamp_max(atomic_tls_lifetime_seconds / 10, 3 * 86400)
+              or atomic_cluster_condition{type="TLSReady", reason="CertificateExpired"}
+            )
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: The TLS certificate of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} or its CA is about to expire or has expired. No client can connect over TLS after that.
+            runbook_url: docs/runbooks/alerts.md#atomiccertificateexpiring
+        - alert: AtomicCertificateExpiring
+          expr: |
+            count by (namespace, atomicraft_dev_cluster) (
+              atomic_tls_expiry_timestamp_seconds - time() < clamp_max(atomic_tls_lifetime_seconds / 4, 21 * 86400)
+              or atomic_cluster_condition{type="TLSReady", reason="CertificateExpiring"}
+            )
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The TLS certificate of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} or its CA expires soon and has not been renewed.
+            runbook_url: docs/runbooks/alerts.md#atomiccertificateexpiring
         - alert: AtomicUsersNotReady
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="UsersReady", status="False"}) == 1
           for: 15m
@@ -3376,7 +3402,7 @@ spec:
           expr: |
             time() - max by (namespace, atomicraft_dev_cluster) (atomic_cluster_watermark_timestamp_seconds) > 600
             and
-            max by (namespace, atomicraft_dev_cluster) (raft_committed_index)
+            max by (namespace, atomicraft_dev_cluster) (raft_committed_index{atomicraft_dev_cluster!=""})
             > max by (namespace, atomicraft_dev_cluster) (atomic_cluster_watermark_index)
           for: 5m
           labels:
@@ -3400,12 +3426,12 @@ metadata:
   name: release
   namespace: space
   labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
     helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
@@ -3640,19 +3666,24 @@ spec:
 ---
 # Source: atomic-operator/templates/tests/operator-ready.yaml
 # The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
-# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
+# has another name label, so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
   name: release-test
   namespace: space
   labels:
-    app.kubernetes.io/name: atomic-operator-test
+    app.kubernetes.io/component: test
     app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator-test
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: atomic-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    team: "storage"
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
@@ -3664,6 +3695,12 @@ spec:
       type: RuntimeDefault
   imagePullSecrets:
     - name: r
+  priorityClassName: system-cluster-critical
+  nodeSelector:
+    pool: system
+  tolerations:
+  - key: system
+    operator: Exists
   containers:
     - name: test
       image: registry.example/atomicraft:2.0.0
@@ -3691,6 +3728,12 @@ spec:
             setTimeout(poll, 1_000);
           };
           poll();
+      resources:
+        limits:
+          memory: 512Mi
+        requests:
+          cpu: 50m
+          memory: 192Mi
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

@@ -102,6 +102,13 @@ function sourceOf(values: object) {
   return { ...source, template: podTemplate(source) };
 }
 
+/** Returns a member's pod, with the volume that the StatefulSet controller would add. */
+function memberOf(values: object) {
+  const { metadata, spec } = sourceOf(values).template;
+  const volumes = [spec['volumes'], { name: 'data', emptyDir: {} }].flat();
+  return { metadata, spec: { ...spec, volumes } };
+}
+
 beforeAll(async () => {
   helm = join(await findPrograms(['helm'], console.log), 'helm');
   server = await BareApiServer.start({ moreControllers: ['job-controller'] });
@@ -112,7 +119,7 @@ beforeAll(async () => {
   owner = { apiVersion: 'v1', kind: 'ServiceAccount', name: CLUSTER.name, uid: metadata.uid ?? '' };
   await createPolicy();
   await eventually('the policy rejects a pod with the default settings', async () =>
-    (await rejectionOf(sourceOf({}).template)).includes("ValidatingAdmissionPolicy 'platform'"),
+    (await rejectionOf(memberOf({}))).includes("ValidatingAdmissionPolicy 'platform'"),
   );
 }, 20 * MINUTES);
 
@@ -126,7 +133,7 @@ describe('a policy that requires labels, placement, resources and a proxy', () =
   const image = source.image;
 
   it('admits a member', async () => {
-    expect(await rejectionOf(source.template)).toBe('');
+    expect(await rejectionOf(memberOf(CLUSTER_VALUES))).toBe('');
   });
 
   it('admits the pod of every Job, which is neither selected nor scraped as a member', async () => {
