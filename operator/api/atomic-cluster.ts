@@ -92,17 +92,20 @@ const imageSchema = z
 const storageSchema = z
   .object({
     size: sizeQuantitySchema.prefault('1Gi').meta({
-      description: "Size of each member's volume, such as 10Gi. Can only be increased.",
-      'x-kubernetes-validations': [
-        rule(
-          'quantity(string(self)).compareTo(quantity(string(oldSelf))) >= 0',
-          'a volume cannot shrink: keep the size, or create a new cluster with smaller volumes',
-        ),
-      ],
+      description:
+        "Size of each member's volume, such as 10Gi. Volumes cannot shrink, so it can be " +
+        'decreased only as far as status.volumeSize.',
     }),
-    storageClassName: z.string().min(1).max(253).optional().meta({
-      description: 'Storage class of the volumes. Default: the default storage class. Immutable.',
-    }),
+    storageClassName: z
+      .string()
+      .min(1)
+      .max(253)
+      .optional()
+      .meta({
+        description:
+          'Storage class of the volumes. Members on another class are replaced one at a time. If ' +
+          'unset, new volumes get the default storage class, and existing ones are kept.',
+      }),
     accessMode: z
       .enum(['ReadWriteOnce', 'ReadWriteOncePod'])
       .default('ReadWriteOnce')
@@ -145,15 +148,17 @@ const storageSchema = z
           'you reattach the original disk or set Replace.',
       }),
   })
-  .meta({
-    description: 'Persistent volumes of the members.',
-    'x-kubernetes-validations': [
-      rule(
-        'has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)',
-        'storageClassName is immutable: create a new cluster to change it',
-      ),
-    ],
-  });
+  .meta({ description: 'Persistent volumes of the members.' });
+
+/** Compares with the status, so that an increase can be reverted until all volumes have grown. */
+export const VOLUME_SIZE_RULE = rule(
+  '!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || ' +
+    'quantity(string(self.spec.storage.size)).compareTo(quantity(string(oldSelf.spec.storage.size))) >= 0 || ' +
+    'quantity(string(self.spec.storage.size)).compareTo(quantity(oldSelf.status.volumeSize)) >= 0',
+  'a volume cannot shrink: set the size to at least status.volumeSize, or restore a backup into ' +
+    'a new cluster with smaller volumes',
+  { fieldPath: '.spec.storage.size' },
+);
 
 const raftSchema = z
   .object({
@@ -384,7 +389,8 @@ export const atomicClusterSpecSchema = z
                 description:
                   'Required: one member per node; further members stay Pending and do not vote. ' +
                   'On a running cluster it takes effect once the voters can run on different nodes. ' +
-                  'Preferred: members share a node only if the scheduler finds no better place.',
+                  'Preferred: members share a node only if the scheduler finds no better place, ' +
+                  'and one of them moves when a node becomes free.',
               }),
             zones: z
               .enum(['Preferred', 'Required', 'Ignored'])
@@ -392,7 +398,8 @@ export const atomicClusterSpecSchema = z
               .meta({
                 description:
                   'Required: the numbers of members in any two zones differ by at most one, and ' +
-                  'nodes without a zone label are not used. Preferred: the same, where possible.',
+                  'nodes without a zone label are not used. Preferred: the same, where possible. ' +
+                  'Ignored: SpreadDegraded does not report a shared zone either.',
               }),
           })
           .prefault({})
@@ -625,6 +632,12 @@ export const atomicClusterStatusSchema = z
       .int()
       .optional()
       .meta({ description: 'Number of additional voter failures that the group can tolerate.' }),
+    volumeSize: z.string().max(64).optional().meta({
+      description: 'Size of the smallest volume in use; the lower limit of spec.storage.size.',
+    }),
+    moveAttempts: z.int().optional().meta({
+      description: 'Evictions after which voters still share a node; each delays the next one.',
+    }),
     configurationIndex: z
       .int()
       .optional()

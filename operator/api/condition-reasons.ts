@@ -12,7 +12,7 @@ export const CONDITIONS = {
       Creating: 'The group does not exist yet.',
       Scaling: 'Members are being added or removed.',
       Rolling: 'Members are being restarted with a new version or settings.',
-      Replacing: 'A member that lost its disk is being replaced.',
+      Replacing: 'A member that lost its disk, or is on another storage class, is being replaced.',
       Growing: 'Volumes are being expanded.',
       MembersMissing: 'Some members are not ready or not participating; the message says why.',
       HistoryConflict: 'The group may have lost acknowledged writes; see the DataIntact condition.',
@@ -175,12 +175,13 @@ export const CONDITIONS = {
     },
   },
   StorageReady: {
-    meaning: 'Every member has a usable volume of the desired size with free space.',
+    meaning: 'Every member has a usable volume of the desired size and class, with free space.',
     reasons: {
       Bound: 'All volumes are bound.',
       Pending: 'Some volumes are not bound yet.',
       Growing:
         'Volumes are being expanded or are waiting for expansion; the message gives details.',
+      OtherClass: 'Members on another storage class are being replaced, one at a time.',
       ExpansionRejected:
         'Kubernetes rejected a volume expansion: the storage class must allow it and the ' +
         'quota must suffice.',
@@ -215,11 +216,16 @@ export const CONDITIONS = {
   },
   SpreadDegraded: {
     meaning:
-      'The failure of a single node would break the quorum, or a required spread is not satisfied.',
+      'The failure of a single node or zone would break the quorum, or a required spread is not ' +
+      'satisfied. The message gives the number of nodes and zones that may be lost.',
     reasons: {
-      Spread: 'No node runs so many voters that its failure would break the quorum.',
+      Spread: 'No node or known zone runs so many voters that its failure would break the quorum.',
+      SingleZone:
+        'One zone runs most voters, but there is no other zone, or spread.zones is Ignored; the ' +
+        'status is False.',
       ToleranceZero: 'A group of one or two voters tolerates no failure, wherever they run.',
       OneNode: 'One node runs so many voters that its failure would break the quorum.',
+      OneZone: 'One zone runs so many voters that its failure would break the quorum.',
       SharedNode: 'spread.hosts: Required is not applied, because voters share a node.',
       Unschedulable: 'A pod stays Pending because no node satisfies the required spread.',
       Unknown: 'The voters are not known, because there is no leader.',

@@ -48,6 +48,9 @@ export const LABELS = {
 /** Standard Kubernetes label by which volumes and spread constraints identify a node. */
 export const HOST_LABEL = 'kubernetes.io/hostname';
 
+/** Standard Kubernetes label for the zone of a node. Kubernetes 1.35 copies it to the node's pods. */
+export const ZONE_LABEL = 'topology.kubernetes.io/zone';
+
 /** Returns a node's hostname label, which can differ from its name. */
 export function hostOf({ name, labels }: Pick<ObjectMeta, 'name' | 'labels'>): string {
   return labels?.[HOST_LABEL] ?? name;
@@ -60,6 +63,8 @@ export const ANNOTATIONS = {
   applied: 'atomicraft.dev/applied',
   /** On claims: the keys of the labels and annotations that the spec added. */
   customKeys: 'atomicraft.dev/custom-keys',
+  /** On claims: the storage class that the spec named, which tells it from a default class. */
+  storageClass: 'atomicraft.dev/storage-class',
   /** On claims: ID of the cluster whose data they hold. */
   clusterId: 'atomicraft.dev/cluster-id',
   /** On claims: `NAMESPACE/UID` of the claim itself. In a copy, it still names the original. */

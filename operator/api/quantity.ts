@@ -60,3 +60,9 @@ function exponentOf(suffix: string): number {
 export function bytesOf(text: string | undefined): number | undefined {
   return text !== undefined && NON_NEGATIVE.test(text) ? quantityBytes(text) : undefined;
 }
+
+/** Formats a positive whole number of bytes as a quantity, with a binary suffix if one fits. */
+export function quantityText(bytes: number): string {
+  const index = BINARY_SUFFIXES.findLastIndex((_, at) => bytes % 1024 ** (at + 1) === 0);
+  return `${bytes / 1024 ** (index + 1)}${BINARY_SUFFIXES[index] ?? ''}`;
+}

@@ -11,6 +11,7 @@ import {
   votersNeededFirst,
 } from './membership.ts';
 import { awaitsRenewal, tlsOutage } from './pod-tls.ts';
+import { isAtRest } from './placement.ts';
 import { isInConflict } from './problems.ts';
 import { isTemplatePending, missingPods } from './template-state.ts';
 
@@ -143,6 +144,7 @@ function podFacts(observed: Observed): readonly string[] {
     ...pods.filter(({ ready, deleting }) => !ready && !deleting).map(notReadyFact),
     ...(isTemplatePending(observed) ? ['templatePending'] : []),
     ...(overQuota ? ['overQuota'] : []),
+    ...(isAtRest(observed) && pods.some(({ hasFreeNode }) => hasFreeNode) ? ['freeNode'] : []),
     ...((overQuota || unschedulable) && isGrowingFromOne(observed) ? ['noRoomToGrow'] : []),
   ];
 }

@@ -1,7 +1,7 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { HOST_LABEL } from '../api/names.ts';
 import { requiresOwnNode } from '../resources/spread.ts';
-import type { ClusterObjects, VolumeObject } from './kubernetes-objects.ts';
+import type { ClusterObjects, NodeObject, VolumeObject } from './kubernetes-objects.ts';
 
 /**
  * Returns whether `spread.hosts: Required` must wait before it enters the pod template. Of the
@@ -45,10 +45,14 @@ function isApplied({ cluster, statefulSet, pods }: ClusterObjects): boolean {
 
 /** False if unknown: an operator that watches one namespace may not read nodes and volumes. */
 function canMoveApart(objects: ClusterObjects, voters: number): boolean {
-  const { claims, volumes, countSchedulableNodes } = objects;
+  const { claims, volumes, listNodes } = objects;
   const bound = claims.flatMap(({ spec }) => spec?.volumeName ?? []);
   const areMovable = bound.every((name) => isMovable(volumes?.get(name)));
-  return areMovable && (countSchedulableNodes?.() ?? 0) >= voters;
+  return areMovable && (listNodes?.() ?? []).filter(isSchedulable).length >= voters;
+}
+
+function isSchedulable({ spec }: NodeObject): boolean {
+  return (spec?.taints ?? []).every(({ effect }) => effect === 'PreferNoSchedule');
 }
 
 function isMovable(volume: VolumeObject | undefined): boolean {

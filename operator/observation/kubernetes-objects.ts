@@ -25,12 +25,38 @@ type TemplateMeta = Pick<ObjectMeta, 'labels' | 'annotations'>;
 
 export type PodSpec = {
   readonly nodeName?: string;
-  readonly affinity?: object;
+  readonly nodeSelector?: Readonly<Record<string, string>>;
+  readonly affinity?: {
+    readonly nodeAffinity?: {
+      readonly requiredDuringSchedulingIgnoredDuringExecution?: NodeSelector;
+    };
+  };
+  readonly tolerations?: readonly Toleration[];
   readonly containers?: readonly Container[];
   readonly volumes?: readonly {
     readonly name: string;
     readonly secret?: { readonly secretName?: string };
   }[];
+};
+
+export type NodeSelector = {
+  readonly nodeSelectorTerms?: readonly {
+    readonly matchExpressions?: readonly NodeRequirement[];
+    readonly matchFields?: readonly NodeRequirement[];
+  }[];
+};
+
+export type NodeRequirement = {
+  readonly key: string;
+  readonly operator: string;
+  readonly values?: readonly string[];
+};
+
+export type Taint = { readonly key: string; readonly value?: string; readonly effect: string };
+
+export type Toleration = Partial<Taint> & {
+  readonly operator?: string;
+  readonly tolerationSeconds?: number;
 };
 
 type Container = {
@@ -84,6 +110,9 @@ export type ContainerExit = {
 
 type ClaimSpec = {
   readonly volumeName?: string;
+  readonly storageClassName?: string;
+  readonly selector?: object;
+  readonly dataSourceRef?: object;
   readonly resources?: { readonly requests?: { readonly storage?: string } };
 };
 
@@ -98,24 +127,13 @@ export type ClaimObject = KubernetesObject & {
 
 export type VolumeObject = KubernetesObject & {
   readonly spec?: {
-    readonly nodeAffinity?: {
-      readonly required?: {
-        readonly nodeSelectorTerms?: readonly {
-          readonly matchExpressions?: readonly {
-            readonly key: string;
-            readonly operator: string;
-            readonly values?: readonly string[];
-          }[];
-        }[];
-      };
-    };
+    readonly hostPath?: object;
+    readonly nodeAffinity?: { readonly required?: NodeSelector };
   };
 };
 
 export type NodeObject = KubernetesObject & {
-  readonly spec?: {
-    readonly taints?: readonly { readonly key: string; readonly effect: string }[];
-  };
+  readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly Taint[] };
   readonly status?: { readonly conditions?: readonly ObjectCondition[] };
 };
 
@@ -123,6 +141,12 @@ export type NodeObject = KubernetesObject & {
 export function isReady(object: PodObject | NodeObject | undefined): boolean {
   const conditions = object?.status?.conditions ?? [];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+}
+
+/** Returns whether a claim has never had a volume and asks for an empty one, so it has no data. */
+export function isBlank({ spec, status }: ClaimObject): boolean {
+  const source = spec?.volumeName ?? spec?.selector ?? spec?.dataSourceRef;
+  return status?.phase === 'Pending' && source === undefined;
 }
 
 export function podConditionOf({ status }: PodObject, type: string): ObjectCondition | undefined {
@@ -165,8 +189,8 @@ export type ClusterObjects = {
   /** Volumes by name; undefined in a single-namespace installation, which may not read them. */
   readonly volumes: Pick<ReadonlyMap<string, VolumeObject>, 'get'> | undefined;
   readonly nodes: HostNames | undefined;
-  /** Counts the nodes without a taint that repels pods; returns 0 if nodes may not be read. */
-  readonly countSchedulableNodes?: () => number;
+  /** Lists the nodes; absent if they may not be read. */
+  readonly listNodes?: (() => readonly NodeObject[]) | undefined;
   /** Nodes by object name, by which pods refer to them. */
   readonly nodesByName: Pick<ReadonlyMap<string, NodeObject>, 'get'> | undefined;
 };

@@ -3,6 +3,7 @@ import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../api/names.ts'
 import { initProblemOf, sidecarProblemOf, waitOf } from './container-problems.ts';
 import {
   containerStatusOf,
+  isBlank,
   isReady,
   mayRespond,
   type ClaimObject,
@@ -40,13 +41,16 @@ export function statefulSetView(
     replicas: spec?.replicas ?? 1,
     templateHash: metadata.annotations?.[ANNOTATIONS.template] ?? '',
     updateRevision: current ? status?.updateRevision : undefined,
-    claimSize: claimSizeOf(object),
+    ...claimTemplateOf(object),
     deleting: metadata.deletionTimestamp !== undefined,
   };
 }
 
-function claimSizeOf({ spec }: StatefulSetObject): string | undefined {
-  return sizeOf(spec?.volumeClaimTemplates?.[0]);
+function claimTemplateOf({
+  spec,
+}: StatefulSetObject): Pick<StatefulSetView, 'claimSize' | 'storageClass'> {
+  const template = spec?.volumeClaimTemplates?.[0];
+  return { claimSize: sizeOf(template), storageClass: template?.spec?.storageClassName };
 }
 
 /** Returns the Kubernetes part of a pod's view, or undefined if the pod is not a member's. */
@@ -107,8 +111,20 @@ export function claimView(
     previousData: metadata.annotations?.[ANNOTATIONS.previousData],
     staging: metadata.annotations?.[ANNOTATIONS.staging],
     lost: isLost(objects, claim),
+    blank: isBlank(claim),
+    ...classOf(claim),
     ...sizesOf(claim),
     ...originOf(claim),
+  };
+}
+
+function classOf({
+  metadata,
+  spec,
+}: ClaimObject): Pick<ClaimView, 'storageClass' | 'hasNamedClass'> {
+  return {
+    storageClass: spec?.storageClassName ?? '',
+    hasNamedClass: metadata.annotations?.[ANNOTATIONS.storageClass] !== undefined,
   };
 }
 

@@ -9,6 +9,7 @@ import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import { memoryBudgetOf } from './memory-budget.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
+import { isSingleZone, placementOf } from './placement.ts';
 import { terminationsOf, withCauses, withForeignData, withOldImage } from './pod-causes.ts';
 import { desiredTls, offersTls, transportOf } from './pod-tls.ts';
 import { problemViews, type ProblemReport } from './problems.ts';
@@ -81,6 +82,7 @@ export async function observe(
     acceptHistory: annotations?.[ANNOTATIONS.acceptHistory],
     statefulSet: statefulSetView(objects.statefulSet),
     pods: podViews(objects, servers, spec, now),
+    isSingleZone: isSingleZone(objects),
     terminations: terminationsOf(objects),
     claims: objects.claims
       .flatMap((claim) => claimView(objects, claim) ?? [])
@@ -157,11 +159,12 @@ function byLineage(a: string, b: string): number {
 }
 
 function podViews(
-  { cluster, pods }: ClusterObjects,
+  objects: ClusterObjects,
   { addresses, statuses, inspected, rejections }: Servers,
   spec: Observed['spec'],
   now: Date,
 ): readonly PodView[] {
+  const { cluster, pods } = objects;
   const { name, namespace = '' } = cluster.metadata;
   const clusterName: ClusterName = { namespace, name };
   const reports = [...statuses.values(), ...[...inspected.values()].map(corruptDiskReport)];
@@ -176,6 +179,7 @@ function podViews(
       const invalidReport = rejections.get(addresses.get(view.ordinal) ?? '');
       const reported = {
         ...view,
+        ...placementOf(objects, pod),
         corruption,
         invalidReport,
         problem: view.problem ?? problem ?? invalidReport,

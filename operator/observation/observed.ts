@@ -27,6 +27,8 @@ export type Observed = {
   readonly templateHash: string;
   /** True if that template omits `spread.hosts: Required` for now (see host-spread.ts). */
   readonly hostSpreadDeferred?: boolean;
+  /** True if all nodes are known to be in one zone. */
+  readonly isSingleZone?: boolean;
   /** Names the fields of the spec that the operator rejects. The template then stays as it is. */
   readonly specRejection?: string | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */
@@ -136,6 +138,8 @@ export type StatefulSetView = {
   readonly updateRevision: string | undefined;
   /** Size in the volume claim template, as a Kubernetes quantity. */
   readonly claimSize: string | undefined;
+  /** Storage class in the volume claim template; undefined for the default class. */
+  readonly storageClass?: string | undefined;
   readonly deleting: boolean;
 };
 
@@ -146,6 +150,10 @@ export type PodView = {
   readonly ready: boolean;
   readonly deleting: boolean;
   readonly node: string | undefined;
+  /** The zone of that node; undefined if it has none, or if the operator cannot find it out. */
+  readonly zone?: string | undefined;
+  /** True if the pod shares its node with another member, and could run on a node without one. */
+  readonly hasFreeNode?: boolean;
   /** Why the pod does not run, for example a scheduling failure, an image pull error or a crash. */
   readonly problem: string | undefined;
   /** Why another container keeps the pod unready although its server runs. */
@@ -212,6 +220,12 @@ export type ClaimView = {
   readonly ordinal: number;
   readonly uid: string;
   readonly bound: boolean;
+  /** True if the claim has never had a volume and asks for an empty one. */
+  readonly blank?: boolean;
+  /** The claim's storage class; empty if it has none. */
+  readonly storageClass?: string | undefined;
+  /** True if that class comes from the spec, and not from the default of Kubernetes. */
+  readonly hasNamedClass?: boolean;
   readonly deleting: boolean;
   /** ID of the cluster whose data the volume holds, from the operator's annotation. */
   readonly clusterId: string | undefined;

@@ -42,10 +42,6 @@ export function clusterKeyOf({ metadata }: KubernetesObject): string | undefined
   return name === undefined ? undefined : keyText({ ...metadata, name });
 }
 
-function isSchedulable({ spec }: NodeObject): boolean {
-  return (spec?.taints ?? []).every(({ effect }) => effect === 'PreferNoSchedule');
-}
-
 /** Returns `namespace/name` of the cluster that a recovery refers to. */
 export function clusterKeyOfRecovery({ metadata, spec }: RecoveryObject): string | undefined {
   return spec === undefined ? undefined : keyText({ ...metadata, name: spec.clusterName });
@@ -61,7 +57,7 @@ export class ClusterStores {
   readonly #terminatedPods = new ObjectStore<PodObject>(clusterKeyOf);
   readonly claims = new ObjectStore<ClaimObject>(clusterKeyOf);
   /** Undefined in a single-namespace installation, which may not read cluster-scoped objects. */
-  readonly nodes: ObjectStore<KubernetesObject> | undefined;
+  readonly nodes: ObjectStore<NodeObject> | undefined;
   readonly volumes: ObjectStore<VolumeObject> | undefined;
   /** Stores of the kinds that are derived from the spec alone. */
   readonly derived: readonly TypedStore[] = DERIVED_TYPES.map((type) => ({
@@ -104,7 +100,7 @@ export class ClusterStores {
       terminatedPods: this.#terminatedPods.byIndex(key),
       claims: this.claims.byIndex(key),
       nodes: nodes && { has: (host) => nodes.byIndex(host).length > 0 },
-      countSchedulableNodes: () => nodes?.list().filter(isSchedulable).length ?? 0,
+      listNodes: nodes && (() => nodes.list()),
       nodesByName: nodes,
       volumes: this.volumes,
     };

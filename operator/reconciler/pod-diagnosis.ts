@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { bytesOf } from '../api/quantity.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { type KubernetesObject, referenceTo } from '../controller/kubernetes-object.ts';
+import { isClaimTemplateOutdated } from '../observation/claim-state.ts';
 import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
 import { isTemplatePending, missingPods, outdatedPods } from '../observation/template-state.ts';
 import { latestWarning } from '../observation/warning-events.ts';
-import { claimMetadata } from '../resources/custom-metadata.ts';
+import { newClaimMetadata } from '../resources/custom-metadata.ts';
 import { claimName, peerServiceName, podName } from '../api/names.ts';
 import { PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 
@@ -91,8 +91,9 @@ export class PodDiagnosis {
     if (missing === undefined) return undefined;
     if (message !== undefined) return { cause: 'quota', message };
     const rejection = await this.#claimRejection(observation, missing);
-    const isClaimTemplateOutdated = !hasDesiredClaimTemplate(observation, statefulSet);
-    return rejection && { ...rejection, isClaimTemplateOutdated };
+    const isOutdated =
+      isClaimTemplateOutdated(observation) || !hasDesiredClaimMetadata(observation, statefulSet);
+    return rejection && { ...rejection, isClaimTemplateOutdated: isOutdated };
   }
 
   /** The StatefulSet controller creates a pod's claim first, and reports a failure in an event. */
@@ -157,16 +158,13 @@ export class PodDiagnosis {
   }
 }
 
-function hasDesiredClaimTemplate(
-  { name, spec: { storage }, statefulSet }: Observation,
+function hasDesiredClaimMetadata(
+  { name, spec: { storage } }: Observation,
   { spec }: StatefulSetObject,
 ): boolean {
   const { labels, annotations } = spec?.volumeClaimTemplates?.[0]?.metadata ?? {};
-  const desired = claimMetadata(name, storage);
-  return (
-    bytesOf(statefulSet?.claimSize) === bytesOf(storage.size) &&
-    isDeepStrictEqual([labels, annotations], [desired.labels, desired.annotations])
-  );
+  const desired = newClaimMetadata(name, storage);
+  return isDeepStrictEqual([labels, annotations], [desired.labels, desired.annotations]);
 }
 
 /** Returns a pod like the one that the StatefulSet controller creates from this template. */

@@ -31,7 +31,7 @@ export function serviceAccountMetadata(cluster: string, custom: CustomMetadata =
  * Returns the labels and annotations of a cluster's claims. One annotation records the custom keys,
  * so that the operator can tell an entry that left the spec from one that another tool added.
  */
-export function claimMetadata(cluster: string, custom: CustomMetadata): Metadata {
+function claimMetadata(cluster: string, custom: CustomMetadata): Metadata {
   const { labels, annotations } = allowedOf(custom);
   const keys = [...keysOf('labels', labels), ...keysOf('annotations', annotations)];
   return {
@@ -40,6 +40,18 @@ export function claimMetadata(cluster: string, custom: CustomMetadata): Metadata
       annotations: { ...annotations, [ANNOTATIONS.customKeys]: keys.sort().join(',') },
     }),
   };
+}
+
+/** Returns the labels and annotations with which a claim is created. */
+export function newClaimMetadata(
+  cluster: string,
+  storage: CustomMetadata & { readonly storageClassName?: string | undefined },
+): Metadata {
+  const metadata = claimMetadata(cluster, storage);
+  const { storageClassName } = storage;
+  if (storageClassName === undefined) return metadata;
+  const annotations = { ...metadata.annotations, [ANNOTATIONS.storageClass]: storageClassName };
+  return { ...metadata, annotations };
 }
 
 /** Returns the annotations of a claim that holds the data of the cluster `clusterId`. */

@@ -1,9 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
-import { HOST_LABEL, selectorLabels } from '../api/names.ts';
+import { HOST_LABEL, selectorLabels, ZONE_LABEL } from '../api/names.ts';
 
-const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 
 const affinitySchema = z.looseObject({

@@ -16,7 +16,7 @@ import {
   usersSecretName,
   type ClusterName,
 } from '../api/names.ts';
-import { claimMetadata } from './custom-metadata.ts';
+import { newClaimMetadata } from './custom-metadata.ts';
 import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
 import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
@@ -142,7 +142,7 @@ export function statefulSet(
         {
           apiVersion: 'v1',
           kind: 'PersistentVolumeClaim',
-          metadata: { name: 'data', ...claimMetadata(name, storage) },
+          metadata: { name: 'data', ...newClaimMetadata(name, storage) },
           spec: claimSpec(storage, claimSize),
         },
       ],

@@ -146,7 +146,7 @@ describe('validation', () => {
   beforeAll(() => install('checked', '--set=storage.size=2Gi'));
 
   it.each([
-    ['--set=storage.size=1Gi', 'a volume cannot shrink'],
+    ['--set=storage.size=2Gi,storage.accessMode=ReadWriteOncePod', 'accessMode is immutable'],
     ['--set=storage.size=2Gi,raft.electionTimeout=5ms', 'between 100ms and 1m'],
   ])('with kubectl rejects %s, which the dry run of Helm accepts', async (value, message) => {
     await upgrade('checked', value, '--dry-run=server');

@@ -247,11 +247,6 @@ describe('validation', () => {
   it.each([
     ['a smaller volume', { storage: { size: '1Mi' } }, 'a volume cannot shrink'],
     [
-      'another storage class',
-      { storage: { storageClassName: 'x' } },
-      'storageClassName is immutable',
-    ],
-    [
       'another access mode',
       { storage: { accessMode: 'ReadWriteOncePod' } },
       'accessMode is immutable',

@@ -32,6 +32,8 @@ export type SetObject = {
   readonly updateRevision: string | undefined;
   /** The size in the volume claim template. */
   readonly claimSize: string;
+  /** The class in the volume claim template; undefined for the default class. */
+  readonly storageClass: string | undefined;
 };
 
 export type PodObject = {
@@ -57,6 +59,8 @@ export type ClaimObject = {
   /** The requested size, which may exceed `capacityBytes`. */
   readonly requestedBytes: number;
   readonly capacityBytes: number;
+  /** Undefined for the default class. */
+  readonly storageClass?: string | undefined;
 };
 
 /** The objects in the API server. They are immutable, so that caches can keep stale versions. */
@@ -74,6 +78,10 @@ export type WorldOptions = {
   /** Whether each volume is bound to one node. */
   readonly nodeBound: boolean;
 };
+
+export const DEFAULT_CLASS = 'standard';
+/** A storage class that provisions no volume. */
+export const MISSPELT_CLASS = 'typo';
 
 /** Time without a leader after which a group is considered down. */
 const STUCK_MS = 20_000;
@@ -190,6 +198,7 @@ export class World {
       image,
       updateRevision: undefined,
       claimSize: cluster?.spec.storage.size ?? '',
+      storageClass: cluster?.spec.storage.storageClassName,
     };
     this.objects = { ...this.objects, set };
   }
@@ -284,12 +293,12 @@ export class World {
     }
   }
 
-  #keepPods({ replicas, image, claimSize }: SetObject): void {
+  #keepPods({ replicas, image, claimSize, storageClass }: SetObject): void {
     for (let ordinal = 0; ordinal < replicas; ordinal++) {
       const pod = this.pod(ordinal);
       if (pod === undefined && this.#admits(image)) this.#createPod(ordinal, image);
       if (this.claim(ordinal) === undefined && pod?.node === undefined)
-        this.#createClaim(ordinal, quantityBytes(claimSize));
+        this.#createClaim(ordinal, quantityBytes(claimSize), storageClass);
     }
     for (const pod of this.objects.pods) {
       if (pod.ordinal >= replicas && !pod.deleting) this.patchPod(pod.uid, { deleting: true });
@@ -324,7 +333,7 @@ export class World {
     this.objects = { ...this.objects, pods: [...this.objects.pods, pod] };
   }
 
-  #createClaim(ordinal: number, bytes: number): void {
+  #createClaim(ordinal: number, bytes: number, storageClass: string | undefined): void {
     const claim = {
       ordinal,
       uid: this.name('claim'),
@@ -334,6 +343,7 @@ export class World {
       quarantinedAt: undefined,
       requestedBytes: bytes,
       capacityBytes: bytes,
+      storageClass,
     };
     this.objects = { ...this.objects, claims: [...this.objects.claims, claim] };
   }
@@ -376,6 +386,8 @@ export class World {
     const claim = this.claim(ordinal);
     const free = this.objects.nodes.filter((node) => !this.crashed.has(node));
     if (claim === undefined || claim.deleting || this.random.chance(0.3)) return;
+    if (claim.storageClass === MISSPELT_CLASS)
+      return this.patchPod(uid, { problem: 'its claim is not bound' });
     const bound = claim.disk?.node;
     const node = bound === undefined ? this.random.pick(free) : free.find((one) => one === bound);
     if (node === undefined) {

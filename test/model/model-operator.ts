@@ -23,7 +23,7 @@ import {
 import { disruptionBudget } from '../../operator/resources/protection.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
 import type { SafetyChecker } from './safety-checker.ts';
-import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
+import { DEFAULT_CLASS, hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Rejected, wipe, type Server } from './raft-group.ts';
 import { realPod } from './real-pod.ts';
 
@@ -188,6 +188,7 @@ export class ModelOperator {
         replicas: set.replicas,
         templateHash: set.templateHash,
         claimSize: set.claimSize,
+        storageClass: set.storageClass,
         updateRevision: current ? set.updateRevision : undefined,
         deleting: false,
       },
@@ -224,7 +225,13 @@ export class ModelOperator {
     const bound = disk !== undefined;
     const { requestedBytes, capacityBytes } = claim;
     const sizes = { requestedBytes, capacityBytes, growth: undefined };
-    return { ordinal, uid, bound, deleting, clusterId, quarantinedAt, lost, ...sizes };
+    const { storageClass = DEFAULT_CLASS } = claim;
+    const request = {
+      blank: !bound,
+      storageClass,
+      hasNamedClass: claim.storageClass !== undefined,
+    };
+    return { ordinal, uid, bound, deleting, clusterId, quarantinedAt, lost, ...sizes, ...request };
   }
 
   /** Marks each claim with the ID of the cluster whose data it holds, as in maintain.ts. */
@@ -245,6 +252,7 @@ export class ModelOperator {
     if (action.type === 'growClaim' && !this.#knowsSizes()) throw new Stale('a claim was resized');
     const isOther = isOneOf(POD_ACTIONS, action) && world.pod(action.ordinal)?.uid !== action.uid;
     if (isOther) throw new Stale('the pod was replaced');
+    if (isBoundMeanwhile(action, world)) throw new Stale('the claim was bound');
     trace(`  ${name}: ${describe(action)}`);
     checker.checkAction(action);
     this.#apply(action, observed);
@@ -434,6 +442,11 @@ function mayEvict({ objects, group }: World): boolean {
   const healthy = objects.pods.filter((pod) => pod.ready && !pod.deleting);
   const counted = healthy.filter(({ ordinal }) => voters.has(ordinal));
   return counted.length > Number(minAvailable);
+}
+
+function isBoundMeanwhile(action: Action, world: World): boolean {
+  if (action.type !== 'deleteClaim' || action.ifBlank !== true) return false;
+  return world.claim(action.ordinal)?.disk !== undefined;
 }
 
 function isOneOf<T extends Action['type']>(

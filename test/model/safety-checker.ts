@@ -3,7 +3,14 @@ import { quorumOf } from '../../operator/api/voters.ts';
 import type { Action } from '../../operator/cluster/plan/action.ts';
 import { SPARE_VOTERS_MIN } from '../../operator/observation/membership.ts';
 import { holds, type Disk } from './raft-group.ts';
-import type { ClaimObject, ClusterObject, PodObject, SetObject, World } from './kubernetes.ts';
+import {
+  DEFAULT_CLASS,
+  type ClaimObject,
+  type ClusterObject,
+  type PodObject,
+  type SetObject,
+  type World,
+} from './kubernetes.ts';
 
 /** Time that an operator may need to notice that a member is unresponsive. */
 const SILENCE_SEEN_MS = 6_000;
@@ -35,7 +42,7 @@ export type CheckedWorld = Pick<
     readonly pods: readonly Pick<PodObject, 'ordinal' | 'image' | 'deleting'>[];
     readonly claims: readonly Pick<
       ClaimObject,
-      'ordinal' | 'requestedBytes' | 'capacityBytes' | 'quarantinedAt'
+      'ordinal' | 'requestedBytes' | 'capacityBytes' | 'quarantinedAt' | 'storageClass'
     >[];
   };
 };
@@ -193,9 +200,16 @@ export class SafetyChecker {
     for (const [ordinal, bound] of removed) {
       const gone = added.length > 0 && ordinal >= replicas;
       const isGivenUp = this.#world.diskOf(bound)?.conflict === true;
-      if (!gone && !isGivenUp && this.#world.isIntact(bound))
+      if (!gone && !isGivenUp && !this.#hasOtherClass(ordinal) && this.#world.isIntact(bound))
         this.#report(`${String(ordinal)} is removed with its disk intact`);
     }
+  }
+
+  #hasOtherClass(ordinal: number): boolean {
+    const { cluster, claims } = this.#world.objects;
+    const desired = cluster?.spec.storage.storageClassName;
+    const { storageClass = DEFAULT_CLASS } = claims.find((one) => one.ordinal === ordinal) ?? {};
+    return desired !== undefined && storageClass !== desired;
   }
 
   #checkDisk(ordinal: number, what: string, incarnation: string): void {

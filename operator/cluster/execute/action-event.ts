@@ -12,7 +12,9 @@ export function eventMessageOf(name: string, action: Action, operation: Plan['op
     case 'releaseClaim':
       return `${claimName(name, action.ordinal)} is in use again`;
     case 'deleteClaim':
-      return `the quarantine of ${claimName(name, action.ordinal)} has expired`;
+      return action.ifBlank === true
+        ? `${claimName(name, action.ordinal)} never had a volume and is no longer needed`
+        : `the quarantine of ${claimName(name, action.ordinal)} has expired`;
     case 'deleteRestoreJob':
       return `the failed Job ${action.job} is deleted before another attempt`;
     default:

@@ -28,7 +28,12 @@ import { statefulSet, type PodTemplate, claimSpec } from '../../resources/statef
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import type { Action, MembershipAction } from '../plan/action.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
-import { type ClaimObject, serverContainerOf } from '../../observation/kubernetes-objects.ts';
+import { newClaimSize } from '../../observation/claim-state.ts';
+import {
+  type ClaimObject,
+  isBlank,
+  serverContainerOf,
+} from '../../observation/kubernetes-objects.ts';
 import { StaleObservation, type Observation } from '../../observation/observe.ts';
 import { replacementPatch } from '../../controller/merge-patch.ts';
 import {
@@ -40,7 +45,7 @@ import {
   type OwnerDependencies,
 } from '../objects/ownership.ts';
 import type { ReplicaActions, Replicas } from '../../observation/replicas.ts';
-import { ownClaimAnnotations, claimMetadata } from '../../resources/custom-metadata.ts';
+import { ownClaimAnnotations, newClaimMetadata } from '../../resources/custom-metadata.ts';
 import { limiterFor } from '../../api/limits.ts';
 import { restoreStatusSchema } from '../../api/backup-spec.ts';
 import { restoreJob } from '../../resources/restore-job.ts';
@@ -193,12 +198,11 @@ const EXECUTORS: Executors = {
     const body = { metadata: { uid }, spec: { resources: { requests: { storage: size } } } };
     await api.patch(CLAIMS, claimKey(observation, ordinal), { body });
   },
-  deleteClaim: ({ ordinal, uid }, { api, observation }) =>
-    api.delete(CLAIMS, claimKey(observation, ordinal), { preconditions: { uid } }),
+  deleteClaim,
 
   createClaim: ({ ordinal, staging }, { api, observation }) => {
     const { name, spec } = observation;
-    const custom = claimMetadata(name, spec.storage);
+    const custom = newClaimMetadata(name, spec.storage);
     const annotations = { ...custom.annotations, [ANNOTATIONS.staging]: staging };
     const metadata = { ...claimKey(observation, ordinal), ...custom, annotations };
     return api.create(CLAIMS, { metadata, spec: claimSpec(spec.storage, spec.storage.size) });
@@ -328,6 +332,19 @@ function setQuarantine(
   return api.patch(CLAIMS, claimKey(observation, ordinal), { body: { metadata } });
 }
 
+async function deleteClaim(
+  { ordinal, uid, ifBlank = false }: ActionOf<'deleteClaim'>,
+  { api, observation }: Context,
+): Promise<void> {
+  const key = claimKey(observation, ordinal);
+  if (!ifBlank) return api.delete(CLAIMS, key, { preconditions: { uid } });
+  const live = await api.get<ClaimObject>(CLAIMS, key);
+  if (live === undefined || !isBlank(live))
+    throw new StaleObservation('the claim was bound or deleted after the observation');
+  const { resourceVersion = '' } = live.metadata;
+  return api.delete(CLAIMS, key, { preconditions: { uid, resourceVersion } });
+}
+
 /** Checks the live claim sizes: volumes expand one at a time, and the cache may miss a request. */
 async function confirmSizes(
   { namespace, name, claims }: Observation,
@@ -350,8 +367,8 @@ function desiredStatefulSet(observation: Observation, owner: OwnerReference) {
 /**
  * Returns the claim size. An existing StatefulSet keeps its own, because the field is immutable.
  */
-function claimSizeOf({ statefulSet: live, spec }: Observation): string {
-  return live?.claimSize ?? spec.storage.size;
+function claimSizeOf(observation: Observation): string {
+  return observation.statefulSet?.claimSize ?? newClaimSize(observation);
 }
 
 /**

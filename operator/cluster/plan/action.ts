@@ -34,7 +34,13 @@ export type Action =
   | { readonly type: 'deletePod'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'quarantineClaim'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'releaseClaim'; readonly ordinal: number; readonly uid: string }
-  | { readonly type: 'deleteClaim'; readonly ordinal: number; readonly uid: string }
+  | {
+      readonly type: 'deleteClaim';
+      readonly ordinal: number;
+      readonly uid: string;
+      /** Set to keep the claim if it has got a volume since the observation. */
+      readonly ifBlank?: true;
+    }
   /** Requests a volume expansion. */
   | {
       readonly type: 'growClaim';
@@ -134,6 +140,8 @@ export type Plan = {
   readonly restoreFailure?: RestoreFailure;
   /** True if a template from an operator upgrade waits for other clusters to finish rolling. */
   readonly awaitsRollSlot?: boolean;
+  /** True if the action evicts a voter so that it moves to a free node. The status counts these. */
+  readonly movesVoter?: boolean;
   /** Delay before the next reconciliation if no watch event arrives earlier. */
   readonly requeueAfterMs: number;
 };

@@ -4,7 +4,7 @@ import type { Observed, PodView } from '../../observation/observed.ts';
 import { claimName, podName } from '../../api/names.ts';
 import type { Plan, Action } from './action.ts';
 import { isOverdue } from './pod-repair.ts';
-import { storageRemedy } from './volumes.ts';
+import { STORAGE_REMEDY } from './volumes.ts';
 import { QUOTA_DELAY_MS, REQUEUE_IDLE_MS } from './waiting.ts';
 
 type Stall = NonNullable<Plan['stalled']>;
@@ -71,7 +71,7 @@ function rejectedPod(observed: Observed): Stall | undefined {
   const remedies = {
     template: 'correct the spec',
     quota: 'raise the quota, or lower the resources or replicas in the spec',
-    claim: `correct the claims' labels or annotations in the spec; ${storageRemedy(observed)}`,
+    claim: 'correct spec.storage, or fix the quota or policy that rejects the claim',
   };
   return { reason: 'Rejected', message: `a pod cannot be created: ${message}; ${remedies[cause]}` };
 }
@@ -90,7 +90,7 @@ function problemOf(observed: Observed, pod: PodView): string | undefined {
   const { ordinal } = pod;
   const unbound = claims.find((claim) => claim.ordinal === ordinal)?.problem;
   if (unbound !== undefined) {
-    return `claim ${claimName(name, ordinal)}: ${unbound}; ${storageRemedy(observed)}`;
+    return `claim ${claimName(name, ordinal)}: ${unbound}; ${STORAGE_REMEDY}`;
   }
   const problem = pod.problem ?? pod.sidecarProblem;
   return problem === undefined ? undefined : `pod ${podName(name, ordinal)}: ${problem}`;

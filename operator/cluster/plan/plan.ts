@@ -1,8 +1,10 @@
 import type { Plan } from './action.ts';
 import type { Observed } from '../../observation/observed.ts';
+import { planBlankClaims } from './blank-claims.ts';
 import { planBootstrap } from './bootstrap.ts';
 import { planClaims, planFullDisks, planVolumes, planExpansion } from './volumes.ts';
 import { planCopiedVolumes } from './copied-volumes.ts';
+import { planMove } from './move.ts';
 import { withInvalidReports, withObstacles, withSpecRejection } from './obstacles.ts';
 import { planPodRepair, planTemplateFix } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
@@ -11,6 +13,7 @@ import { planRestore } from './restore/restore.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
+import { planStorageClass } from './storage-class.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 import { conflictText, openConflict } from '../../observation/history-conflict.ts';
 import { awaitsRenewal } from '../../observation/pod-tls.ts';
@@ -20,6 +23,7 @@ import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planNothing,
   planHibernation,
+  planBlankClaims,
   planRestore,
   planCopiedVolumes,
   planBootstrap,
@@ -38,8 +42,10 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planReplacement,
   planScaleDownFirst,
   planRoll,
+  planStorageClass,
   planScale,
   planClaims,
+  planMove,
   planVolumes,
 ];
 

@@ -7,6 +7,9 @@ import { isTemplatePending, outdatedPods } from '../../observation/template-stat
 import type { Plan } from './action.ts';
 import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
 
+/** How long a new pod's claim may be missing from the cache. */
+const CLAIM_DELAY_MS = 10_000;
+
 /**
  * Gives the current template to pods that cannot be created or cannot run. This stops no working
  * server, so it needs no leader and takes place during every operation and with every update
@@ -19,22 +22,38 @@ export function planPodRepair(observed: Observed): Plan | undefined {
     podRejection !== undefined ||
     isOverdue(observed, rejectedFact(statefulSet?.updateRevision ?? ''));
   if (broken.length === 0 && !isRejected) return undefined;
-  return planTemplateFor(observed, broken) ?? planClaimTemplate(observed);
+  const next = planTemplateFor(observed, broken) ?? planMissingClaim(observed, broken);
+  if (next !== undefined || podRejection?.isClaimTemplateOutdated !== true) return next;
+  return planClaimTemplateFix(observed);
 }
 
 /**
- * Replaces a claim template whose claims are rejected. It is immutable, so the StatefulSet is
- * deleted without its pods and then recreated from the spec (presence.ts).
+ * Replaces a claim template whose claims are rejected or get no volume. It is immutable, so the
+ * StatefulSet is deleted without its pods and then recreated from the spec (presence.ts).
  */
-function planClaimTemplate({
-  podRejection,
-  statefulSet,
-  templateHash,
-}: Observed): Plan | undefined {
-  if (podRejection?.isClaimTemplateOutdated !== true) return undefined;
+export function planClaimTemplateFix({ statefulSet, templateHash }: Observed): Plan | undefined {
   if (statefulSet?.templateHash !== templateHash || statefulSet.deleting) return undefined;
   const message = 'recreating the StatefulSet with the new claim settings';
   return act('Repair', message, { type: 'orphanPods', uid: statefulSet.uid });
+}
+
+/**
+ * Restarts a pod that waits for a deleted claim. The StatefulSet controller creates missing claims
+ * but does not watch them, so it might take minutes to notice.
+ */
+function planMissingClaim(observed: Observed, broken: readonly PodView[]): Plan | undefined {
+  const { claims, facts, name } = observed;
+  const pod = broken.find(
+    (one) =>
+      one.node === undefined &&
+      /persistentvolumeclaim/i.test(one.problem ?? '') &&
+      !claims.some(({ ordinal }) => ordinal === one.ordinal) &&
+      (facts.get(notReadyFact(one))?.heldMs ?? 0) >= CLAIM_DELAY_MS,
+  );
+  if (pod === undefined) return undefined;
+  const { ordinal, uid } = pod;
+  const message = `recreating ${name}-${ordinal}, whose claim no longer exists`;
+  return act('Repair', message, { type: 'deletePod', ordinal, uid });
 }
 
 /** Also restarts pods that run but never elect a leader. Requires that there is no leader. */

@@ -1,4 +1,4 @@
-import type { Action, Plan } from './action.ts';
+import type { Action, OperationType, Plan } from './action.ts';
 import { canaryFact, participatesFact, rejectedFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, PodView, StatefulSetView } from '../../observation/observed.ts';
 import {
@@ -157,7 +157,9 @@ function planNextPod(
   if (observed.podRejection?.cause === 'template') {
     return gate('Roll', 'no member is restarted while its new pod would be rejected');
   }
-  return notSettled(observed, revision) ?? planNextVoter(observed, group, outdated, revision);
+  return (
+    notSettled(observed, revision, 'Roll') ?? planNextVoter(observed, group, outdated, revision)
+  );
 }
 
 /**
@@ -200,11 +202,15 @@ function isIdle(observed: Observed, group: GroupView, ordinal: number): boolean 
 }
 
 /** Returns a waiting plan until every voter participates and every updated pod is ready. */
-function notSettled(observed: Observed, revision: string): Plan | undefined {
+export function notSettled(
+  observed: Observed,
+  revision: string,
+  type: OperationType,
+): Plan | undefined {
   const { group, name } = observed;
   for (const { ordinal } of group?.voters ?? []) {
     const state = unsettled(observed, ordinal, revision);
-    if (state !== undefined) return gate('Roll', `waiting for ${name}-${ordinal}: ${state}`);
+    if (state !== undefined) return gate(type, `waiting for ${name}-${ordinal}: ${state}`);
   }
   return undefined;
 }

@@ -90,6 +90,8 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
  */
 function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   const pod = podOf(observed, ordinal);
+  const release = planDeletedClaim(observed, pod);
+  if (release !== undefined) return release;
   const report = pod?.report;
   if (pod?.corruption !== undefined && !pod.deleting)
     return planCorruptNewMember(observed, ordinal, pod.corruption);
@@ -103,8 +105,20 @@ function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   return planFreshStart(observed, ordinal, report);
 }
 
+/** A deleted claim lasts as long as a scheduled pod uses it, and no member may join on it. */
+export function planDeletedClaim(
+  { claims, name }: Observed,
+  pod: PodView | undefined,
+): Plan | undefined {
+  if (pod?.node === undefined || pod.deleting) return undefined;
+  const { ordinal, uid } = pod;
+  if (!claims.some((claim) => claim.ordinal === ordinal && claim.deleting)) return undefined;
+  const message = `restarting ${name}-${ordinal} with a new volume`;
+  return act('ScaleUp', message, { type: 'deletePod', ordinal, uid });
+}
+
 /** Keeps a former member's data for as long as it may be needed to repair the voters. */
-function planKeepingData(observed: Observed, name: string): Plan | undefined {
+export function planKeepingData(observed: Observed, name: string): Plan | undefined {
   const { group } = observed;
   if (group !== undefined && hasIntactQuorum(observed, group)) return undefined;
   return gate('ScaleUp', `keeping the data of ${name} until a quorum of voters has intact data`);
@@ -174,11 +188,20 @@ function planMissingNewMember(observed: Observed, ordinal: number, pod: PodView 
 
 /** Plans a scale-down: transfer leadership, remove the members, and only then stop their pods. */
 function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
-  const { spec, name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
-  const next = stepTowards(present.length, spec.replicas);
-  const leaving = present.slice(next);
-  const staying = present.slice(0, next);
+  const leaving = present.slice(stepTowards(present.length, observed.spec.replicas));
+  return planLeaving(observed, group, { leaving, fence });
+}
+
+/** Removes working voters once the others can continue without them and one of those leads. */
+export function planLeaving(
+  observed: Observed,
+  group: GroupView,
+  { leaving, fence }: { readonly leaving: readonly number[]; readonly fence: number },
+): Plan {
+  const { name } = observed;
+  const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
+  const staying = present.filter((ordinal) => !leaving.includes(ordinal));
   if (!hasQuorumWithout(group, leaving, staying.length)) {
     const text = `${names(name, staying)} would have no quorum without ${names(name, leaving)}`;
     return gate('ScaleDown', `${text}: waiting for them to participate`);

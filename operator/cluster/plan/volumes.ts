@@ -1,35 +1,50 @@
-import { bytesOf, quantityBytes } from '../../api/quantity.ts';
+import { quantityBytes } from '../../api/quantity.ts';
 import { claimName } from '../../api/names.ts';
-import type { Plan } from './action.ts';
+import type { OperationType, Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { REQUEUE_IDLE_MS, act, REQUEUE_SOON_MS } from './waiting.ts';
 import { durationMs } from '../../api/duration.ts';
+import {
+  isClaimTemplateOutdated,
+  isTemplateClassOutdated,
+  undersizedClaims,
+} from '../../observation/claim-state.ts';
 import { isForeignClaim, podOf, voterOf } from '../../observation/membership.ts';
 import { hasIntactQuorum } from '../../observation/problems.ts';
 
+/** What an administrator can do about storage settings that Kubernetes cannot satisfy. */
+export const STORAGE_REMEDY =
+  'correct spec.storage.size or spec.storage.storageClassName, or fix the storage class or quota';
+
 /**
- * Expands the volumes to the desired size, one at a time and while members keep running; never
- * shrinks them. Then updates the StatefulSet, which would otherwise create volumes of the old size.
+ * Expands the volumes, then updates the StatefulSet, which would otherwise create volumes of the old
+ * size. A new storage class comes first, because it replaces the volumes, which may not be expandable.
  */
 export function planVolumes(observed: Observed): Plan | undefined {
+  if (isTemplateClassOutdated(observed)) return planClaimTemplate(observed, 'Replace');
+  return planSizes(observed) ?? planClaimTemplate(observed, 'Grow');
+}
+
+/** Expands the volumes to the desired size, one at a time and while members keep running. */
+function planSizes(observed: Observed): Plan | undefined {
   const { spec, expansionRejection, name } = observed;
+  const { size } = spec.storage;
   const undersized = undersizedClaims(observed);
-  const growing = undersized.find(isGrowing);
+  const growing = undersized.find((claim) => isGrowing(claim) && !mayRequestLess(claim, size));
   if (growing !== undefined) {
     const text = growing.growth ?? 'waiting for the storage driver to expand it';
-    const remedy = text.includes('cannot expand') ? `; ${storageRemedy(observed)}` : '';
-    return wait(`${claimName(name, growing.ordinal)}: ${text}${remedy}`);
+    const remedy = hasFailedToGrow(growing) ? `; ${STORAGE_REMEDY}` : '';
+    return wait('Grow', `${claimName(name, growing.ordinal)}: ${text}${remedy}`);
   }
   const [first] = undersized;
-  if (first === undefined) return planClaimSize(observed);
+  if (first === undefined) return undefined;
   if (expansionRejection !== undefined) {
-    const message = `cannot expand the volumes to ${spec.storage.size}: ${expansionRejection}; ${storageRemedy(observed)}`;
+    const message = `cannot expand the volumes to ${size}: ${expansionRejection}; ${STORAGE_REMEDY}`;
     return { stalled: { reason: 'Rejected', message }, requeueAfterMs: REQUEUE_IDLE_MS };
   }
-  const next = undersized.find(({ bound }) => bound);
-  if (next === undefined) return wait(`${claimName(name, first.ordinal)} is not bound yet`);
+  const next = undersized.find(isGrowing) ?? undersized.find(({ bound }) => bound);
+  if (next === undefined) return wait('Grow', `${claimName(name, first.ordinal)} is not bound yet`);
   const { ordinal, uid } = next;
-  const { size } = spec.storage;
   const message = `expanding ${claimName(name, ordinal)} to ${size}`;
   return act('Grow', message, { type: 'growClaim', ordinal, uid, size });
 }
@@ -39,21 +54,8 @@ export function planVolumes(observed: Observed): Plan | undefined {
  * the reason that there is none.
  */
 export function planExpansion(observed: Observed): Plan | undefined {
-  const next = planVolumes(observed);
-  return next?.action?.type === 'growClaim' ? next : undefined;
-}
-
-/** Returns what an administrator can do about storage settings that Kubernetes cannot satisfy. */
-export function storageRemedy({ name, status, claims }: Observed): string {
-  const immutable =
-    'storageClassName and accessMode are immutable and size cannot decrease, so fix the storage ' +
-    'class or quota, or';
-  const hasData = status.lineage !== undefined || claims.some(({ bound }) => bound);
-  return hasData
-    ? `${immutable} keep the pods and data with kubectl delete ac/${name} --cascade=orphan, and ` +
-        'create the AtomicCluster again with its previous storage settings'
-    : `${immutable} run kubectl delete ac/${name} --cascade=foreground, then delete its unbound ` +
-        `claim ${claimName(name, 0)} if there is one (it holds no data), and create the AtomicCluster again`;
+  const next = planSizes(observed);
+  return next?.action === undefined ? undefined : next;
 }
 
 /** Expands volumes first if a disk is full, because other operations may wait for its member. */
@@ -61,34 +63,27 @@ export function planFullDisks(observed: Observed): Plan | undefined {
   return observed.pods.some(({ diskFull }) => diskFull) ? planExpansion(observed) : undefined;
 }
 
-/** Returns the claims in use that are smaller than the desired size. */
-export function undersizedClaims({
-  claims,
-  spec,
-}: Pick<Observed, 'claims' | 'spec'>): readonly ClaimView[] {
-  const desired = quantityBytes(spec.storage.size);
-  return claims.filter(
-    ({ deleting, quarantinedAt, requestedBytes = desired, capacityBytes = desired, bound }) => {
-      const has = bound ? Math.min(requestedBytes, capacityBytes) : requestedBytes;
-      return !deleting && quarantinedAt === undefined && has < desired;
-    },
-  );
-}
-
 function isGrowing({ bound, requestedBytes = 0, capacityBytes }: ClaimView): boolean {
   return bound && capacityBytes !== undefined && requestedBytes > capacityBytes;
 }
 
+function hasFailedToGrow({ growth = '' }: ClaimView): boolean {
+  return growth.includes('cannot expand');
+}
+
+/** Kubernetes lets a failed expansion be retried with a smaller size. */
+function mayRequestLess(claim: ClaimView, size: string): boolean {
+  return hasFailedToGrow(claim) && (claim.requestedBytes ?? 0) > quantityBytes(size);
+}
+
 /**
- * Plans a new claim template size. The field is immutable, so the StatefulSet is deleted without
+ * Plans a new claim template. The field is immutable, so the StatefulSet is deleted without
  * its pods and recreated (presence.ts). This waits for a healthy, up-to-date cluster: the new
  * StatefulSet uses the spec's template, and no pod is replaced until it exists.
  */
-function planClaimSize(observed: Observed): Plan | undefined {
-  const { statefulSet, spec, group, pods, claims, templateHash } = observed;
-  const present = bytesOf(statefulSet?.claimSize);
-  if (statefulSet === undefined || present === undefined) return undefined;
-  if (present >= quantityBytes(spec.storage.size)) return undefined;
+export function planClaimTemplate(observed: Observed, type: OperationType): Plan | undefined {
+  const { statefulSet, group, pods, claims, templateHash } = observed;
+  if (statefulSet === undefined || !isClaimTemplateOutdated(observed)) return undefined;
   // A claim that has not been observed yet may be too small.
   const hasVolume = (ordinal: number) => claims.some((claim) => claim.ordinal === ordinal);
   const isHealthy =
@@ -99,15 +94,16 @@ function planClaimSize(observed: Observed): Plan | undefined {
   );
   if (!isHealthy || !isRolledOut || statefulSet.templateHash !== templateHash) {
     return wait(
+      type,
       'all members must participate and have known volumes before the StatefulSet is recreated',
     );
   }
-  const message = 'recreating the StatefulSet so that new volumes get the new size';
-  return act('Grow', message, { type: 'orphanPods', uid: statefulSet.uid });
+  const message = 'recreating the StatefulSet so that new volumes get the new settings';
+  return act(type, message, { type: 'orphanPods', uid: statefulSet.uid });
 }
 
-function wait(message: string): Plan {
-  return { operation: { type: 'Grow', message }, requeueAfterMs: REQUEUE_IDLE_MS };
+function wait(type: OperationType, message: string): Plan {
+  return { operation: { type, message }, requeueAfterMs: REQUEUE_IDLE_MS };
 }
 
 /**
@@ -134,6 +130,7 @@ function actionFor(observed: Observed, claim: ClaimView, replicas: number): Plan
   if (votes)
     return quarantinedAt === undefined ? undefined : { type: 'releaseClaim', ordinal, uid };
   if (ordinal < replicas || podOf(observed, ordinal) !== undefined) return undefined;
+  if (claim.blank === true) return { type: 'deleteClaim', ordinal, uid, ifBlank: true };
   if (quarantinedAt === undefined) return { type: 'quarantineClaim', ordinal, uid };
   if (claim.previousData !== undefined) return undefined;
   const ageMs = Date.parse(observed.now) - Date.parse(quarantinedAt);

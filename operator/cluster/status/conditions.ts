@@ -3,20 +3,20 @@ import type { ReasonOf } from '../../api/condition-reasons.ts';
 import { conditionOf } from '../../api/condition.ts';
 import { durationMs } from '../../api/duration.ts';
 import { quorumOf } from '../../api/voters.ts';
-import { claimName, ordinalOf, podName } from '../../api/names.ts';
+import { ordinalOf, podName } from '../../api/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
 import { conflictText, openConflict } from '../../observation/history-conflict.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, podOf } from '../../observation/membership.ts';
 import { tlsOutage } from '../../observation/pod-tls.ts';
 import { planLineage } from '../plan/presence.ts';
-import { undersizedClaims } from '../plan/volumes.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
-import { cutOffMembers, dataIntact, limitReached, stalledSyncs } from './problem-conditions.ts';
+import { cutOffMembers, dataIntact, limitReached } from './problem-conditions.ts';
 import { restored } from './restore-condition.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
+import { storageReady } from './storage-condition.ts';
 import { usersReady } from './users-condition.ts';
 
 /** Computes all conditions of a cluster that was observed successfully. */
@@ -65,6 +65,7 @@ const READY_DURING: Readonly<Record<OperationType, ReasonOf<'Ready'>>> = {
 const NEED_THE_OPERATOR: readonly ReasonOf<'Ready'>[] = [
   'Scaling',
   'Rolling',
+  'Replacing',
   'Growing',
   'Hibernated',
 ];
@@ -296,53 +297,6 @@ function membersUpToDate(observed: Observed): ConditionState {
     return no('Outdated', message);
   }
   return yes('UpToDate', `revision ${revision}`);
-}
-
-function storageReady(observed: Observed, plan: Plan): ConditionState {
-  const { no } = condition('StorageReady');
-  const sizes = volumeSizes(observed, plan);
-  // The remedy for a full disk is an expansion, so its rejection matters more.
-  if (sizes.reason === 'ExpansionRejected') return sizes;
-  const full = fullDisks(observed);
-  if (full !== undefined) return no('DiskFull', full);
-  const stalledSync = stalledSyncs(observed);
-  if (stalledSync !== undefined) return no('SyncStalled', stalledSync);
-  const { claims, pods, name } = observed;
-  const lost = claims.find(({ lost, quarantinedAt }) => lost && quarantinedAt === undefined);
-  if (lost !== undefined) {
-    return no('Lost', `the volume of ${claimName(name, lost.ordinal)}, or its node, is gone`);
-  }
-  const corrupt = pods.filter(({ corruption }) => corruption !== undefined);
-  return corrupt.length === 0 ? sizes : no('Corrupt', problemsOf(observed, corrupt).join('; '));
-}
-
-function volumeSizes(observed: Observed, { operation }: Plan): ConditionState {
-  const { yes, no, unknown } = condition('StorageReady');
-  const { claims, spec, name, expansionRejection } = observed;
-  const used = claims.filter(({ ordinal }) => ordinal < spec.replicas);
-  const undersized = undersizedClaims({ claims, spec }).map(({ ordinal }) =>
-    claimName(name, ordinal),
-  );
-  if (used.length === 0) return unknown('Unknown', 'there are no volumes yet');
-  const waiting = used.filter(({ bound }) => !bound).length;
-  if (waiting === 0 && undersized.length > 0) {
-    const { size } = spec.storage;
-    if (expansionRejection !== undefined) {
-      const message = `cannot expand ${undersized.join(', ')} to ${size}: ${expansionRejection}`;
-      return no('ExpansionRejected', message);
-    }
-    const message =
-      `${undersized.join(', ')} are smaller than ${size}: ` +
-      (operation?.message ?? 'they are expanded after all other operations');
-    return no('Growing', message);
-  }
-  if (waiting === 0) return yes('Bound', `${used.length} volumes`);
-  const { storageClassName } = spec.storage;
-  const storageClass = storageClassName === undefined ? '(default)' : `"${storageClassName}"`;
-  const message =
-    `${waiting} volumes of storage class ${storageClass} are not bound: check the ` +
-    'events of the claims';
-  return no('Pending', message);
 }
 
 function outOfResources(observed: Observed): ConditionState {

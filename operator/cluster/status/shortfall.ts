@@ -4,7 +4,7 @@ import type { GroupView, Observed } from '../../observation/observed.ts';
 import { isUsable } from '../../observation/pod-tls.ts';
 import { podName } from '../../api/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
-import { undersizedClaims } from '../plan/volumes.ts';
+import { claimsOfOtherClass, undersizedClaims } from '../../observation/claim-state.ts';
 import { fullDisks, problemsOf } from './member-problems.ts';
 import { sharedNodeText } from './spread-condition.ts';
 
@@ -114,6 +114,9 @@ function hostSpread(observed: Observed): Shortfall | undefined {
 }
 
 function volumes(observed: Observed): Shortfall | undefined {
+  if (claimsOfOtherClass(observed).length > 0) {
+    return { reason: 'Replacing', message: 'some volumes have another storage class' };
+  }
   if (undersizedClaims(observed).length === 0) return undefined;
   return {
     reason: 'Growing',

@@ -1,8 +1,12 @@
 import { quorumOf } from '../../api/voters.ts';
 import { voterOf } from '../../observation/membership.ts';
-import type { Observed } from '../../observation/observed.ts';
+import type { Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';
+import { movablePods } from '../plan/move.ts';
 import { type ConditionState, condition } from './condition-state.ts';
+
+/** What can fail together. Each is also the name of the pod's field that identifies it. */
+type Domain = 'node' | 'zone';
 
 export function spreadDegraded(observed: Observed): ConditionState {
   const { yes, unknown } = condition('SpreadDegraded');
@@ -16,47 +20,90 @@ export function spreadDegraded(observed: Observed): ConditionState {
     const message = `${podName(observed.name, ordinal)}: ${problem}`;
     return yes('Unschedulable', message);
   }
-  return nodeFailure(observed, voters - quorumOf(voters));
+  return domainFailure(observed, voters);
 }
 
-function nodeFailure(observed: Observed, tolerated: number): ConditionState {
+function domainFailure(observed: Observed, voters: number): ConditionState {
   const { yes, no } = condition('SpreadDegraded');
+  const tolerated = voters - quorumOf(voters);
   if (tolerated === 0) {
     return no('ToleranceZero', 'the group tolerates no failure, wherever its members run');
   }
-  const crowded = nodeWithMoreVoters(observed, tolerated);
-  if (crowded === undefined) {
-    return no('Spread', 'no node runs more voters than the group can lose');
+  const margin = marginText(observed, quorumOf(voters));
+  const failure = (domain: Domain, { place, names }: Crowd): string =>
+    `${margin}: the failure of ${domain} ${place} would break the quorum, because it runs ${names}`;
+  const node = crowdOf(observed, 'node', tolerated);
+  if (node !== undefined)
+    return yes('OneNode', `${failure('node', node)}; ${nodeRemedy(observed)}`);
+  const zone = crowdOf(observed, 'zone', tolerated);
+  if (zone === undefined) return no('Spread', margin);
+  if (observed.isSingleZone === true || observed.spec.disruption.spread.zones === 'Ignored') {
+    return no('SingleZone', failure('zone', zone));
   }
-  const message =
-    `the failure of node ${crowded.node} would break the quorum, because it runs ` +
-    `${crowded.names}: ${MOVE}`;
-  return yes('OneNode', message);
+  return yes('OneZone', `${failure('zone', zone)}; ${ZONE_REMEDY}`);
+}
+
+/** Describes how many nodes and zones may be lost, whichever they are. */
+function marginText(observed: Observed, quorum: number): string {
+  const pods = observed.pods.filter(
+    ({ ordinal, node }) => node !== undefined && voterOf(observed, ordinal)?.participating,
+  );
+  const count = (domain: Domain): string => {
+    const losses = toleratedLosses(pods, domain, quorum);
+    return `${losses} ${domain}${losses === 1 ? '' : 's'}`;
+  };
+  return pods.every(({ zone }) => zone !== undefined)
+    ? `${count('node')} and ${count('zone')} may be lost`
+    : `${count('node')} may be lost (the zones are not known)`;
+}
+
+function toleratedLosses(pods: readonly PodView[], domain: Domain, quorum: number): number {
+  const places = [...new Set(pods.map((pod) => pod[domain]))];
+  const sizes = places.map((place) => pods.filter((pod) => pod[domain] === place).length);
+  let left = pods.length;
+  let losses = 0;
+  for (const size of sizes.sort((a, b) => b - a)) {
+    left -= size;
+    if (left >= quorum) losses++;
+  }
+  return losses;
 }
 
 const MOVE =
   'move one member at a time to a free node by deleting its pod, and also its claim if the ' +
   'volume is bound to the node';
 
+const ZONE_REMEDY =
+  'move members so that they run in three zones, or set spec.disruption.spread.zones to Ignored';
+
+function nodeRemedy(observed: Observed): string {
+  if (movablePods(observed).length === 0) return MOVE;
+  return observed.status.moveAttempts === undefined
+    ? 'a node is free, so the operator moves one of them once all members are healthy'
+    : 'the operator has evicted a member, and retries at growing intervals if it returns to ' +
+        'that node: check the resources and the zone of the free nodes';
+}
+
 /** Explains why `spread.hosts: Required` is deferred; undefined if no voters share a node. */
 export function sharedNodeText(observed: Observed): string | undefined {
-  const shared = nodeWithMoreVoters(observed, 1);
+  const shared = crowdOf(observed, 'node', 1);
   if (shared === undefined) return undefined;
   return (
     `spec.disruption.spread.hosts: Required is not applied, because ${shared.names} share node ` +
-    `${shared.node} and might not be scheduled again: reduce spec.replicas, or ${MOVE}`
+    `${shared.place} and might not be scheduled again: reduce spec.replicas, or ${MOVE}`
   );
 }
 
-function nodeWithMoreVoters(
-  observed: Observed,
-  than: number,
-): { readonly node: string; readonly names: string } | undefined {
+/** A node or zone, and the voters in it. */
+type Crowd = { readonly place: string; readonly names: string };
+
+/** Returns a node or zone with more than `most` voters. */
+function crowdOf(observed: Observed, domain: Domain, most: number): Crowd | undefined {
   const pods = observed.pods.filter(({ ordinal }) => voterOf(observed, ordinal) !== undefined);
-  for (const { node } of pods) {
-    const onNode = pods.filter((pod) => pod.node === node);
-    if (node === undefined || onNode.length <= than) continue;
-    return { node, names: onNode.map(({ ordinal }) => podName(observed.name, ordinal)).join(', ') };
+  for (const { [domain]: place } of pods) {
+    const there = pods.filter((pod) => pod[domain] === place);
+    if (place === undefined || there.length <= most) continue;
+    return { place, names: there.map(({ ordinal }) => podName(observed.name, ordinal)).join(', ') };
   }
   return undefined;
 }

@@ -3,6 +3,8 @@ import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.
 import { quorumOf } from '../../api/voters.ts';
 import { PORTS, podName, selectorLabels } from '../../api/names.ts';
 import type { Plan } from '../plan/action.ts';
+import { moveAttemptsOf } from '../plan/move.ts';
+import { smallestVolumeSize } from '../../observation/claim-state.ts';
 import type { ConditionState } from './condition-state.ts';
 import { conditionsOf } from './conditions.ts';
 import { lastTermination, memberProblem } from './member-problems.ts';
@@ -46,6 +48,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     readyReplicas: group === undefined ? 0 : participating(group).length,
     updatedReplicas: updatedPods(observed),
     ...groupStatus(observed),
+    ...placementStatus(observed, plan),
     ...(status.version !== undefined && { version: status.version }),
     selector: Object.entries(selectorLabels(name))
       .map(([label, value]) => `${label}=${value}`)
@@ -82,6 +85,18 @@ function withoutStoppedVoters(observed: Observed): Observed {
     return runs ? voter : { ...voter, participating: false };
   });
   return { ...observed, group: { ...group, voters } };
+}
+
+function placementStatus(
+  observed: Observed,
+  plan: Plan,
+): Pick<AtomicClusterStatus, 'volumeSize' | 'moveAttempts'> {
+  const volumeSize = smallestVolumeSize(observed);
+  const moveAttempts = moveAttemptsOf(observed, plan);
+  return {
+    ...(volumeSize !== undefined && { volumeSize }),
+    ...(moveAttempts !== undefined && { moveAttempts }),
+  };
 }
 
 function usersOf({ users: view, status }: Observed): Pick<AtomicClusterStatus, 'users'> {

@@ -5,6 +5,7 @@ import {
   type MembershipAction,
   type RestoreAction,
 } from '../../cluster/plan/action.ts';
+import { newClaimSize } from '../../observation/claim-state.ts';
 import type {
   ClaimView,
   GroupView,
@@ -92,7 +93,8 @@ function applyToObject(action: ObjectAction, observed: Observed): Observed {
 function withStatefulSet(observed: Observed): Observed {
   const { templateHash, spec, pods } = observed;
   const updateRevision = pods[0]?.revision ?? PLANNED;
-  const created = { uid: PLANNED, replicas: 0, deleting: false, claimSize: spec.storage.size };
+  const claims = { claimSize: newClaimSize(observed), storageClass: spec.storage.storageClassName };
+  const created = { uid: PLANNED, replicas: 0, deleting: false, ...claims };
   return { ...observed, statefulSet: { ...created, templateHash, updateRevision } };
 }
 
@@ -142,6 +144,7 @@ function newClaim({ spec }: Observed, ordinal: number): ClaimView {
     ordinal,
     uid: `${PLANNED}-${ordinal}`,
     bound: true,
+    storageClass: spec.storage.storageClassName,
     deleting: false,
     clusterId: undefined,
     quarantinedAt: undefined,

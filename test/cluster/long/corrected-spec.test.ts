@@ -7,9 +7,10 @@ import { apply, kubectl, kubectlError, restrictedNamespace } from '../support/ku
 import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'corrected-spec';
-/** A quota applies to a whole namespace, so its test has its own. */
+/** A quota applies to a whole namespace, so each test of one has its own. */
 const QUOTA_NAMESPACE = 'corrected-quota';
-const NAMESPACES = [NAMESPACE, QUOTA_NAMESPACE];
+const STORAGE_NAMESPACE = 'corrected-storage';
+const NAMESPACES = [NAMESPACE, QUOTA_NAMESPACE, STORAGE_NAMESPACE];
 const POLICY_KINDS = 'validatingadmissionpolicybinding,validatingadmissionpolicy';
 const TIMEOUT_MS = 600_000;
 
@@ -127,28 +128,35 @@ describe('a corrected spec is applied', () => {
   );
 
   it.concurrent(
-    'after following the remedies for storage settings that cannot be changed',
+    'after a misspelt storage class and a size above the quota, and moves one member to a new class',
     async () => {
-      const cluster = new ClusterUnderTest(NAMESPACE, 'storage');
+      const cluster = new ClusterUnderTest(STORAGE_NAMESPACE, 'storage');
+      const claims = (path: string) =>
+        cluster.kubectl('get', 'pvc', `-o=jsonpath={.items[*].spec.${path}}`);
+      await cluster.kubectl('create', 'quota', 'storage', '--hard=requests.storage=10Gi');
       await cluster.apply({ replicas: 1, storage: { storageClassName: 'typo' } });
       await reports(cluster, 'Ready/False', '"typo" not found');
-      await reports(cluster, 'Ready/False', 'its unbound claim data-storage-0');
-      await cluster.kubectl('delete', 'ac/storage', '--cascade=foreground');
-      await cluster.kubectl('delete', 'pvc/data-storage-0');
-      await cluster.apply({ replicas: 1 });
+      await cluster.patch({ storage: { storageClassName: null } });
       await cluster.ready(1);
       await cluster.operation('storage-0', 'exchange', '1', '42');
-
       const before = await podUids(cluster);
-      const limits = [{ type: 'PersistentVolumeClaim', max: { storage: '10Gi' } }];
-      const metadata = { name: 'storage', namespace: NAMESPACE };
-      await apply({ apiVersion: 'v1', kind: 'LimitRange', metadata, spec: { limits } });
-      await cluster.patch({ storage: { size: '10Ti' } });
-      await reports(cluster, 'Stalled/True/Rejected', '--cascade=orphan');
-      await cluster.kubectl('delete', 'ac/storage', '--cascade=orphan');
-      await cluster.apply({ replicas: 1 });
+
+      await cluster.patch({ storage: { size: '2Ti' } });
+      await reports(cluster, 'Stalled/True/Rejected', 'exceeded quota');
+      await cluster.patch({ storage: { size: '1Gi' } });
+      await cluster.ready(1);
+      await expect(cluster.patch({ storage: { size: '1Mi' } })).rejects.toThrow('cannot shrink');
+
+      await cluster.patch({ storage: { storageClassName: 'typo' } });
+      await reports(cluster, 'Ready/False', '"typo" not found');
+      await cluster.patch({ storage: { storageClassName: 'node-bound' } });
       await cluster.ready(1);
       expect(await podUids(cluster)).toBe(before);
+      expect(await claims('storageClassName')).toBe('node-bound');
+
+      await cluster.patch({ storage: { storageClassName: 'network' } });
+      await cluster.ready(1);
+      expect(await claims('storageClassName')).toBe('network network');
       expect(await cluster.valueOf('1')).toBe('42');
     },
     TIMEOUT_MS,

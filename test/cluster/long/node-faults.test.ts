@@ -67,7 +67,7 @@ afterAll(async () => {
 
 describe('the operator', () => {
   it(
-    'moves members with network volumes off a drained node, and waits for those with node-bound volumes',
+    'moves members with network volumes off a drained node and back, and waits for those with node-bound volumes',
     async () => {
       const { node, ordinal } = await moveLeaderAwayFromLoad(roaming);
       await underLoad(roaming, 'drain the node of the leader', async () => {
@@ -78,8 +78,32 @@ describe('the operator', () => {
       });
       expect(await nodeOf(roaming, ordinal)).not.toBe(node);
       await bound.conditionIs('Ready', 'False/MembersMissing');
-      await kubectl('uncordon', node);
+      expect(await roaming.condition('SpreadDegraded')).toBe('True/OneNode');
+      await underLoad(roaming, 'uncordon the node', async () => {
+        await kubectl('uncordon', node);
+        await roaming.conditionIs('SpreadDegraded', 'False/Spread');
+        await roaming.ready(3);
+      });
+      expect(await roaming.events('EvictPod')).toEqual([expect.stringContaining('moving roaming')]);
       await bound.ready(3);
+    },
+    10 * MINUTES,
+  );
+
+  it(
+    'reports two of three voters in one zone',
+    async () => {
+      const label = (zone: string) =>
+        kubectl('label', 'node', 'n2', `topology.kubernetes.io/zone=${zone}`, '--overwrite');
+      expect(await bound.message('SpreadDegraded')).toBe('1 node and 1 zone may be lost');
+      await label('zone-n1');
+      try {
+        await bound.conditionIs('SpreadDegraded', 'True/OneZone');
+        expect(await bound.message('SpreadDegraded')).toMatch(/^1 node and 0 zones .* zone-n1/);
+      } finally {
+        await label('zone-n2');
+      }
+      await bound.conditionIs('SpreadDegraded', 'False/Spread');
     },
     10 * MINUTES,
   );
@@ -121,6 +145,26 @@ describe('the operator', () => {
       await restartNode(node);
       await bound.ready(3);
       await roaming.ready(3);
+    },
+    10 * MINUTES,
+  );
+});
+
+describe('another storage class', () => {
+  it(
+    'replaces every volume while all calls succeed',
+    async () => {
+      const { failures } = await underLoad(roaming, 'change the storage class', async () => {
+        await withOperatorKills(operator, { seed: 14, kills: 2 }, async () => {
+          await roaming.patch({ storage: { storageClassName: 'node-bound' } });
+          await roaming.ready(3);
+        });
+      });
+      expect(failures).toBe(0);
+      const classes = '-o=jsonpath={.items[*].spec.storageClassName}';
+      expect(
+        await roaming.kubectl('get', 'pvc', '-l=atomicraft.dev/cluster=roaming', classes),
+      ).toBe('node-bound node-bound node-bound');
     },
     10 * MINUTES,
   );

@@ -33,7 +33,8 @@ function known(nodes: number, key: string): Partial<ClusterObjects> {
     metadata: { name: 'v' },
     spec: { nodeAffinity: { required: { nodeSelectorTerms } } },
   };
-  return { volumes: new Map([['v', volume]]), countSchedulableNodes: () => nodes };
+  const listNodes = () => Array.from({ length: nodes }, () => ({ metadata: { name: 'n' } }));
+  return { volumes: new Map([['v', volume]]), listNodes };
 }
 
 describe('hosts: Required', () => {

@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { conditionsOf } from '../../../../../operator/cluster/status/conditions.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
+import { statusOf } from '../../../../../operator/cluster/status/status.ts';
+import { newClaimSize } from '../../../../../operator/observation/claim-state.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
   claim,
@@ -112,6 +114,40 @@ describe('volumes that are not touched', () => {
   function ofSize() {
     return statefulSet(3, { claimSize: '5Gi' });
   }
+});
+
+describe('a size that is lowered again', () => {
+  it.each([
+    ['no volume has grown', [claim(0), claim(1), claim(2)]],
+    ['one volume has grown', [sized(0, 5), claim(1), claim(2)]],
+    ['the expansion of every volume is pending', [sized(0, 5, 1), sized(1, 5, 1), sized(2, 5, 1)]],
+  ])('is allowed, and needs no action, if %s', (_, claims) => {
+    const seen = observed(3, { claims });
+    expect(statusOf(seen, plan(seen)).volumeSize).toBe('1Gi');
+    expect(plan(seen).action).toBeUndefined();
+    expect(conditionOf(seen, 'Ready')?.status).toBe('True');
+  });
+
+  it('is reported, and does not apply to new members, if all volumes have grown', () => {
+    const seen = observed(3, { claims: grown });
+    expect(statusOf(seen, plan(seen)).volumeSize).toBe('5Gi');
+    expect(newClaimSize(seen)).toBe('5Gi');
+    expect(conditionOf(seen, 'StorageReady')?.message).toContain('stay larger than 1Gi');
+  });
+
+  it('replaces a claim template, and then a claim without a volume, of the larger size', () => {
+    const claims = [claim(0), claim(1), { ...sized(2, 5), bound: false, blank: true }];
+    const before = observed(3, { claims, statefulSet: statefulSet(3, { claimSize: '5Gi' }) });
+    expect(plan(before).action?.type).toBe('orphanPods');
+    const action = { type: 'deleteClaim', ordinal: 2, ifBlank: true };
+    expect(plan(observed(3, { claims })).action).toMatchObject(action);
+  });
+
+  it('is requested instead of an expansion that has failed', () => {
+    const failed = { ...sized(1, 50, 1), growth: 'the storage driver cannot expand it' };
+    const seen = observed(3, { ...withSize('5Gi'), claims: [claim(0), failed, claim(2)] });
+    expect(plan(seen).action).toMatchObject({ type: 'growClaim', ordinal: 1, size: '5Gi' });
+  });
 });
 
 describe('the StatefulSet', () => {

@@ -1,0 +1,82 @@
+// test/model/storage-class.test.ts runs whole moves; these are the cases that its model lacks.
+import { describe, expect, it } from '@jest/globals';
+import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import type { ClaimView, Observed } from '../../../../../operator/observation/observed.ts';
+import {
+  brokenPod,
+  claim,
+  facts,
+  group,
+  observed,
+  pod,
+  spec,
+  statefulSet,
+  voter,
+} from '../../../../support/operator/observed.ts';
+
+const slow = (ordinal: number, more: Partial<ClaimView> = {}) =>
+  claim(ordinal, { storageClass: 'slow', ...more });
+const fast = (ordinal: number, more: Partial<ClaimView> = {}) =>
+  claim(ordinal, { storageClass: 'fast', ...more });
+
+function moving(more: Partial<Observed>, replicas = 3): Observed {
+  return observed(replicas, {
+    spec: spec({ replicas, storage: { storageClassName: 'fast' } }),
+    statefulSet: statefulSet(more.pods?.length ?? replicas, { storageClass: 'fast' }),
+    ...more,
+  });
+}
+
+describe('a spare pod for which no node has room', () => {
+  const pods = [pod(0), pod(1), pod(2), brokenPod(3, { node: undefined, lacksRoom: true })];
+  const blank = { bound: false, blank: true };
+  const claims = [slow(0), slow(1), slow(2), fast(3, blank)];
+  const waited = { pods, claims, facts: facts('notReady:3:pod-3') };
+
+  it('lets the first voter leave after a while, and then gives way to its replacement', () => {
+    expect(plan(moving({ pods, claims })).action).toBeUndefined();
+    expect(plan(moving(waited)).action).toMatchObject({ type: 'removePeer', ordinal: 2 });
+    const removed = { ...waited, group: group([0, 1]) };
+    expect(plan(moving(removed)).action).toMatchObject({ type: 'deleteClaim', ordinal: 2 });
+    const deleted = { ...removed, claims: claims.with(2, slow(2, { deleting: true })) };
+    expect(plan(moving(deleted)).action).toEqual({ type: 'setReplicas', replicas: 3 });
+  });
+
+  it('lets no voter leave if its claim reports a problem', () => {
+    const failing = claims.with(3, fast(3, { ...blank, problem: 'ProvisioningFailed' }));
+    expect(plan(moving({ ...waited, claims: failing })).action).toBeUndefined();
+  });
+});
+
+describe('no voter leaves', () => {
+  const claims = [slow(0), slow(1), fast(2)];
+
+  it('while another does not participate', () => {
+    expect(plan(moving({ claims })).action).toMatchObject({ type: 'removePeer', ordinal: 1 });
+    const lagging = group([0, 1, voter(2, { participating: false })]);
+    expect(plan(moving({ claims, group: lagging })).action).toBeUndefined();
+  });
+
+  it('if a restore kept older data on its volume', () => {
+    const next = plan(moving({ claims: claims.with(1, slow(1, { previousData: '/data/old' })) }));
+    expect(next.action).toBeUndefined();
+    expect(next.stalled?.message).toMatch(/data-c-1.*atomicraft.dev\/previous-data/);
+  });
+
+  it('if no ordinal is left for the spare', () => {
+    const nine = Array.from({ length: 9 }, (_, ordinal) => slow(ordinal));
+    expect(plan(moving({ claims: nine }, 9)).stalled?.message).toContain('spec.replicas below 9');
+  });
+});
+
+it('a pod whose claim has been missing for a while is recreated', () => {
+  const problem = 'it cannot be scheduled: persistentvolumeclaim "data-c-2" not found';
+  const seen = observed(3, {
+    group: group([0, 1]),
+    pods: [pod(0), pod(1), brokenPod(2, { node: undefined, problem })],
+    claims: [claim(0), claim(1)],
+  });
+  expect(plan(seen).action).toBeUndefined();
+  const later = { ...seen, facts: facts('notReady:2:pod-2') };
+  expect(plan(later).action).toMatchObject({ type: 'deletePod', ordinal: 2 });
+});

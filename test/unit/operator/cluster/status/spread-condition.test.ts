@@ -1,0 +1,33 @@
+import { expect, it } from '@jest/globals';
+import { spreadDegraded } from '../../../../../operator/cluster/status/spread-condition.ts';
+import type { Observed } from '../../../../../operator/observation/observed.ts';
+import { group, observed, pod, spec, voter } from '../../../../support/operator/observed.ts';
+
+/** Each word of `places` is a voter's node, such as `a1` for a node in zone `a`; `?` is no zone. */
+function conditionOf(places: string, more: Partial<Observed>): string {
+  const pods = places.split(' ').map((node, ordinal) => {
+    return pod(ordinal, { node, zone: node.startsWith('?') ? undefined : node.charAt(0) });
+  });
+  const { status, reason, message } = spreadDegraded(observed(pods.length, { pods, ...more }));
+  return `${status}/${reason}: ${message}`;
+}
+
+const IGNORED = { spec: spec({ disruption: { spread: { zones: 'Ignored' } } }) };
+const LAGGING = { group: group([0, 1, voter(2, { participating: false })]) };
+
+it.each<[string, Partial<Observed>, string]>([
+  ['a1 b1 c1', {}, 'False/Spread: 1 node and 1 zone may be lost'],
+  ['a1 b1 c1', LAGGING, 'False/Spread: 0 nodes and 0 zones may be lost'],
+  ['a1 a2 b1 b2 c1', {}, 'False/Spread: 2 nodes and 1 zone may be lost'],
+  ['a1 a1 b1 b1 c1', {}, 'False/Spread: 1 node and 1 zone may be lost'],
+  ['a1 a2 b1', {}, 'True/OneZone: 1 node and 0 zones may be lost: the failure of zone a'],
+  ['a1 a2 a3', {}, 'True/OneZone: 1 node and 0 zones may be lost'],
+  ['a1 a2 ?1', {}, 'True/OneZone: 1 node may be lost (the zones are not known)'],
+  ['a1 a1 b1', {}, 'True/OneNode: 0 nodes and 0 zones may be lost: the failure of node a1'],
+  ['a1 a2 a3', { isSingleZone: true }, 'False/SingleZone: 1 node and 0 zones may be lost'],
+  ['a1 a2 b1', IGNORED, 'False/SingleZone: 1 node and 0 zones may be lost'],
+  ['?1 ?2 ?3', {}, 'False/Spread: 1 node may be lost (the zones are not known)'],
+  ['a1 a2', {}, 'False/ToleranceZero'],
+])('reports voters on %s (case %#)', (places, more, expected) => {
+  expect(conditionOf(places, more)).toContain(expected);
+});
