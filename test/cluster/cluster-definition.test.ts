@@ -98,6 +98,26 @@ function createClaim(storage: unknown): Promise<ClaimObject> {
   return create(CLAIMS, { spec });
 }
 
+describe('storage.size', () => {
+  it.each([
+    [undefined, '1Mi', true],
+    ['1Gi', '1Gi', true],
+    ['1Gi', 2 ** 30, true],
+    ['1Gi', '1G', false],
+    ['2Ti', '1Gi', false],
+    ['4Ti', '3Ti', true],
+  ])('of 2Ti, with volumes of %s, may become %s: %s', async (volumeSize, size, expected) => {
+    const spec = { storage: { size: '2Ti' } };
+    const { metadata } = await create(ATOMIC_CLUSTER, { spec });
+    const status = { body: { status: { volumeSize } }, subresource: 'status' } as const;
+    await api.patch(ATOMIC_CLUSTER, metadata, status);
+    const body = { spec: { storage: { size } } };
+    const accepted = await isAccepted(api.patch(ATOMIC_CLUSTER, metadata, { body }));
+    await api.delete(ATOMIC_CLUSTER, metadata);
+    expect(accepted).toBe(expected);
+  });
+});
+
 describe('users', () => {
   const limited = (name: string, memory: string, keyspace = name) => ({
     name,

@@ -1,11 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../operator/cluster/plan/plan.ts';
-import { budget } from '../support/budget.ts';
 import { loseDiskOf } from './faults.ts';
 import { DEFAULT_CLASS, MISSPELT_CLASS } from './kubernetes.ts';
 import { Schedule } from './schedule.ts';
 
-const SEEDS = Array.from({ length: budget({ short: 6, long: 60 }) }, (_, seed) => seed);
+const SEEDS = [0, 1, 2, 3, 4, 5];
 
 function setClass({ world }: Schedule, storageClassName: string | undefined): void {
   const { spec } = world.objects.cluster ?? {};

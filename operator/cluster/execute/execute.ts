@@ -333,11 +333,11 @@ function setQuarantine(
 }
 
 async function deleteClaim(
-  { ordinal, uid, ifBlank = false }: ActionOf<'deleteClaim'>,
+  { ordinal, uid, ifBlank }: ActionOf<'deleteClaim'>,
   { api, observation }: Context,
 ): Promise<void> {
   const key = claimKey(observation, ordinal);
-  if (!ifBlank) return api.delete(CLAIMS, key, { preconditions: { uid } });
+  if (ifBlank !== true) return api.delete(CLAIMS, key, { preconditions: { uid } });
   const live = await api.get<ClaimObject>(CLAIMS, key);
   if (live === undefined || !isBlank(live))
     throw new StaleObservation('the claim was bound or deleted after the observation');

@@ -5,6 +5,7 @@ import {
   isClaimTemplateOutdated,
   isWrongNewSize,
 } from '../../observation/claim-state.ts';
+import { podOf } from '../../observation/membership.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
 import { planClaimTemplateFix } from './pod-repair.ts';
@@ -30,8 +31,14 @@ function isObsolete(observed: Observed, claim: ClaimView): boolean {
   const { blank, deleting, requestedBytes, hasNamedClass } = claim;
   // A backup tool may fill a copied claim after it is bound.
   const isCopy = claim.copiedFrom !== undefined || claim.isOriginal === false;
-  if (blank !== true || deleting || isCopy) return false;
+  if (blank !== true || deleting || isCopy || mayBindSoon(observed, claim)) return false;
   if (isWrongNewSize(observed, requestedBytes)) return true;
   const isUnset = observed.spec.storage.storageClassName === undefined;
   return isUnset ? hasNamedClass === true : hasOtherClass(observed, claim);
+}
+
+/** Problems are diagnosed only for the claims of a StatefulSet, and not for that of a restore. */
+function mayBindSoon(observed: Observed, { ordinal, problem }: ClaimView): boolean {
+  const obstacle = problem ?? podOf(observed, ordinal)?.problem;
+  return observed.statefulSet !== undefined && obstacle === undefined;
 }

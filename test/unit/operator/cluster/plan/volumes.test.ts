@@ -136,7 +136,8 @@ describe('a size that is lowered again', () => {
   });
 
   it('replaces a claim template, and then a claim without a volume, of the larger size', () => {
-    const claims = [claim(0), claim(1), { ...sized(2, 5), bound: false, blank: true }];
+    const stuck = { ...sized(2, 5), bound: false, blank: true, problem: 'ProvisioningFailed' };
+    const claims = [claim(0), claim(1), stuck];
     const before = observed(3, { claims, statefulSet: statefulSet(3, { claimSize: '5Gi' }) });
     expect(plan(before).action?.type).toBe('orphanPods');
     const action = { type: 'deleteClaim', ordinal: 2, ifBlank: true };
