@@ -62,6 +62,13 @@ function create<T extends KubernetesObject>(type: ResourceType, fields: object):
   return api.create<T>(type, { metadata, ...fields } as T);
 }
 
+async function recordVolumeSize(
+  key: KubernetesObject['metadata'],
+  volumeSize: string | undefined,
+): Promise<void> {
+  await api.patch(ATOMIC_CLUSTER, key, { body: { status: { volumeSize } }, subresource: 'status' });
+}
+
 async function isAccepted(request: Promise<unknown>): Promise<boolean> {
   try {
     await request;
@@ -109,8 +116,7 @@ describe('storage.size', () => {
   ])('of 2Ti, with volumes of %s, may become %s: %s', async (volumeSize, size, expected) => {
     const spec = { storage: { size: '2Ti' } };
     const { metadata } = await create(ATOMIC_CLUSTER, { spec });
-    const status = { body: { status: { volumeSize } }, subresource: 'status' } as const;
-    await api.patch(ATOMIC_CLUSTER, metadata, status);
+    await recordVolumeSize(metadata, volumeSize);
     const body = { spec: { storage: { size } } };
     const accepted = await isAccepted(api.patch(ATOMIC_CLUSTER, metadata, { body }));
     await api.delete(ATOMIC_CLUSTER, metadata);
@@ -261,6 +267,7 @@ describe('quantities', () => {
     ['1Gi', 1000, false],
   ])('are compared by value when a size changes from %s to %s', async (from, size, isAllowed) => {
     const { metadata } = await create(ATOMIC_CLUSTER, { spec: { storage: { size: from } } });
+    await recordVolumeSize(metadata, String(from));
     const change = api.patch(ATOMIC_CLUSTER, metadata, { body: { spec: { storage: { size } } } });
     expect(await isAccepted(change)).toBe(isAllowed);
   });

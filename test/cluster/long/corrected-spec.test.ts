@@ -4,6 +4,7 @@ import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
 import { apply, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'corrected-spec';
@@ -154,8 +155,12 @@ describe('a corrected spec is applied', () => {
       expect(await podUids(cluster)).toBe(before);
       expect(await claims('storageClassName')).toBe('node-bound');
 
-      await cluster.patch({ storage: { storageClassName: 'network' } });
-      await cluster.ready(1);
+      await startLoadPod(cluster);
+      const { failures } = await underLoad(cluster, 'move one member to a new class', async () => {
+        await cluster.patch({ storage: { storageClassName: 'network' } });
+        await cluster.ready(1);
+      });
+      expect(failures).toBe(0);
       expect(await claims('storageClassName')).toBe('network network');
       expect(await cluster.valueOf('1')).toBe('42');
     },

@@ -83,3 +83,21 @@ it(
   },
   15 * MINUTES,
 );
+
+it(
+  'changes the storage class although no node has room for a spare pod',
+  async () => {
+    const cluster = new ClusterUnderTest(NAMESPACE, 'full');
+    await cluster.apply({ replicas: 3, ...spread({ hosts: 'Required' }) });
+    await cluster.ready(3);
+    await cluster.operation('full-0', 'exchange', '1', '42');
+    await cluster.patch({ storage: { storageClassName: 'network' } });
+    await cluster.ready(3);
+    const classes = '-o=jsonpath={.items[*].spec.storageClassName}';
+    expect(await cluster.kubectl('get', 'pvc', '-l=atomicraft.dev/cluster=full', classes)).toBe(
+      'network network network',
+    );
+    expect(await cluster.valueOf('1')).toBe('42');
+  },
+  15 * MINUTES,
+);
