@@ -4,7 +4,7 @@ import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
 import { apply, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../support/load.ts';
+import { startLoadPod, withoutDowntime } from '../support/load.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'corrected-spec';
@@ -156,11 +156,10 @@ describe('a corrected spec is applied', () => {
       expect(await claims('storageClassName')).toBe('node-bound');
 
       await startLoadPod(cluster);
-      const { failures } = await underLoad(cluster, 'move one member to a new class', async () => {
+      await withoutDowntime(cluster, 'move one member to a new class', async () => {
         await cluster.patch({ storage: { storageClassName: 'network' } });
         await cluster.ready(1);
       });
-      expect(failures).toBe(0);
       expect(await claims('storageClassName')).toBe('network network');
       expect(await cluster.valueOf('1')).toBe('42');
     },

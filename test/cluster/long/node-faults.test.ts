@@ -5,7 +5,7 @@ import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
 import { withOperatorKills } from '../support/operator-killer.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../support/load.ts';
+import { startLoadPod, underLoad, withoutDowntime } from '../support/load.ts';
 import {
   crashNode,
   drain,
@@ -154,13 +154,12 @@ describe('another storage class', () => {
   it(
     'replaces every volume while all calls succeed',
     async () => {
-      const { failures } = await underLoad(roaming, 'change the storage class', async () => {
+      await withoutDowntime(roaming, 'change the storage class', async () => {
         await withOperatorKills(operator, { seed: 14, kills: 2 }, async () => {
           await roaming.patch({ storage: { storageClassName: 'node-bound' } });
           await roaming.ready(3);
         });
       });
-      expect(failures).toBe(0);
       const classes = '-o=jsonpath={.items[*].spec.storageClassName}';
       expect(
         await roaming.kubectl('get', 'pvc', '-l=atomicraft.dev/cluster=roaming', classes),

@@ -86,6 +86,7 @@ export async function underLoad(
   cluster: ClusterUnderTest,
   what: string,
   disturb: () => Promise<void>,
+  moreFlags: readonly string[] = [],
 ): Promise<Report> {
   const { namespace, name } = cluster;
   const flags = [
@@ -99,6 +100,7 @@ export async function underLoad(
     '--pace-ms=10',
     '--warm-up=0.5',
     '--duration=0',
+    ...moreFlags,
   ];
   const counted = (): Promise<string> =>
     cluster.client(LOAD_POD, 'get', LOAD_COUNTER, flags[0] ?? '', '--timeout-ms=60000');
@@ -130,6 +132,16 @@ export async function underLoad(
   expect(report.verdict).toMatchObject({ ok: true });
   expect(report.operations).toBeGreaterThan(0);
   return report;
+}
+
+/** Like `underLoad`, but resends writes as the client does by default, and lets no call fail. */
+export async function withoutDowntime(
+  cluster: ClusterUnderTest,
+  what: string,
+  disturb: () => Promise<void>,
+): Promise<void> {
+  const { failures } = await underLoad(cluster, what, disturb, ['--exactly-once']);
+  expect(failures).toBe(0);
 }
 
 function inPod(cluster: ClusterUnderTest, script: string): Promise<string> {
