@@ -93,7 +93,49 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: atomicraft-system-atomic-operator-replicas
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+        resourceNames:
+          - atomicclusters.atomicraft.dev
+          - atomicclusterrecoveries.atomicraft.dev
+          - atomicbackups.atomicraft.dev
+  validations:
+    - expression: int(object.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', '')) >= int(oldObject.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', ''))
+      message: "the installed CRD has a higher schema revision, and replacing it would drop newer fields from every object: keep it, since it also serves an older operator (Helm: --set crds.enabled=false)"
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: atomicraft-crd-downgrades
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: atomicraft-atomic-operator-replicas
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -115,25 +157,25 @@ spec:
           - statefulsets
         scope: "*"
   validations:
-    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':atomic-operator') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: atomicraft-system-atomic-operator-replicas
+  name: atomicraft-atomic-operator-replicas
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: atomicraft-system-atomic-operator-replicas
+  policyName: atomicraft-atomic-operator-replicas
   validationActions:
     - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: atomicraft-system-atomic-operator-scale
+  name: atomicraft-atomic-operator-scale
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -156,25 +198,25 @@ spec:
     - name: is-ours
       expression: oldObject.?status.?selector.orValue('').contains('atomicraft.dev/cluster=')
   validations:
-    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':atomic-operator') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: atomicraft-system-atomic-operator-scale
+  name: atomicraft-atomic-operator-scale
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: atomicraft-system-atomic-operator-scale
+  policyName: atomicraft-atomic-operator-scale
   validationActions:
     - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: atomicraft-system-atomic-operator-secrets
+  name: atomicraft-atomic-operator-secrets
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -196,7 +238,7 @@ spec:
         scope: "*"
   matchConditions:
     - name: is-the-operator
-      expression: request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':atomic-operator') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
     - expression: oldObject.type == 'atomicraft.dev/users'
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
@@ -205,11 +247,11 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: atomicraft-system-atomic-operator-secrets
+  name: atomicraft-atomic-operator-secrets
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: atomicraft-system-atomic-operator-secrets
+  policyName: atomicraft-atomic-operator-secrets
   validationActions:
     - Deny
 ---

@@ -18,12 +18,14 @@ import { EventRecorder } from './controller/event-recorder.ts';
 import { HealthServer } from './controller/health-server.ts';
 import type { KubernetesObject, ResourceType } from './controller/kubernetes-object.ts';
 import { LeaderElection } from './controller/leader-election.ts';
-import { Manager } from './controller/manager.ts';
+import { Manager, type Source } from './controller/manager.ts';
 import { createControllerMetrics, type ControllerMetrics } from './controller/metrics.ts';
 import type { Change, ObjectStore } from './controller/object-store.ts';
 import { Reflector, type ReflectorOptions } from './controller/reflector.ts';
 import { WorkQueue } from './controller/work-queue.ts';
-import type { OperatorOptions } from './flags.ts';
+import type { OperatorFlags, OperatorOptions } from './flags.ts';
+import { readOwnImage } from './own-image.ts';
+import { SchemaCheck } from './schema-check.ts';
 import { GuardCheck } from './recovery/guard-check.ts';
 import { LABELS, OPERATOR } from './api/names.ts';
 import { PODS } from './resources/resource-types.ts';
@@ -42,7 +44,7 @@ const MANAGED = `${LABELS.managedBy}=${OPERATOR}`;
  * @throws LeadershipLost, or the error of a failed component. The process must then be restarted.
  */
 export async function runOperator(
-  options: OperatorOptions,
+  flags: OperatorFlags,
   {
     logger,
     signal,
@@ -64,11 +66,14 @@ export async function runOperator(
     },
   });
   const api = connect(metrics);
-  const deps = { api, clock: systemClock, connect: connectReplica, metrics, logger };
+  const pod = { namespace: flags.podNamespace ?? flags.leaseNamespace, name: flags.podName };
+  const options = { ...flags, image: flags.image ?? (await readOwnImage(api, pod)) };
+  const schemaCheck = new SchemaCheck({ api, clock: systemClock, logger });
+  const deps = { api, clock: systemClock, connect: connectReplica, metrics, logger, schemaCheck };
   const { manager, reflectors, recorder } = assembleOperator(options, deps);
   const health = new HealthServer({
     live: reflectors,
-    ready: [manager],
+    ready: [schemaCheck, manager],
     metrics: metrics.text,
     logger,
   });
@@ -88,6 +93,7 @@ export type OperatorDependencies = Pick<ReconcilerOptions, 'hashPassword'> & {
   readonly connect: ConnectReplica;
   readonly metrics: ControllerMetrics;
   readonly logger: Logger;
+  readonly schemaCheck?: Source;
 };
 
 /** Wires up the operator's components. Nothing starts until the manager runs. */
@@ -99,7 +105,7 @@ export function assembleOperator(
   readonly reflectors: readonly Reflector<KubernetesObject>[];
   readonly recorder: EventRecorder;
 } {
-  const { api, clock, metrics, logger } = deps;
+  const { api, clock, metrics, logger, schemaCheck } = deps;
   const clusterWide = options.namespace === '';
   const share = Math.max(1, Math.floor(options.workers * NAMESPACE_SHARE));
   const queueOf = (controller: string): WorkQueue =>
@@ -129,7 +135,7 @@ export function assembleOperator(
   const components = { ...deps, ...queues, options, stores, recorder, guard, instance };
   const reflectors = reflectorsOf(components);
   const manager = new Manager({
-    sources: reflectors,
+    sources: schemaCheck === undefined ? reflectors : [schemaCheck, ...reflectors],
     workers: [
       ...controllersOf(components),
       new ClusterMetrics({ registry: metrics.registry, stores, guard }),

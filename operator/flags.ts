@@ -1,8 +1,8 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { DIGEST } from './api/atomic-cluster.ts';
-import { imageName, imageReference, type ImageName } from './resources/image.ts';
+import { IMAGE_FORMS, versionedImage } from './own-image.ts';
+import type { ImageName } from './resources/image.ts';
 
-/** The operator's command-line options. */
+/** The operator's settings. */
 export type OperatorOptions = {
   /** Namespace to watch; empty for all namespaces. */
   readonly namespace: string;
@@ -22,11 +22,14 @@ export type OperatorOptions = {
   readonly podNamespace?: string;
 };
 
+/** Without `image`, the operator uses the image of its pod. */
+export type OperatorFlags = Omit<OperatorOptions, 'image'> & { readonly image?: ImageName };
+
 const WORKERS_MAX = 256;
 const ROLLS_MAX = 10_000;
 
 /** Parses the command line. Prints help or an error and exits the process where appropriate. */
-export function parseOperatorFlags(argv: readonly string[], version: string): OperatorOptions {
+export function parseOperatorFlags(argv: readonly string[], version: string): OperatorFlags {
   const program = new Command('atomic-operator')
     .description('Manages AtomicClusters: creates, scales, updates and repairs them.')
     .version(version)
@@ -35,7 +38,11 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
         .env('WATCH_NAMESPACE')
         .default(''),
     )
-    .requiredOption('--image <repository[:tag][@digest]>', 'default image of the servers', imageOf)
+    .option(
+      '--image <repository[:tag][@digest]>',
+      "default image of the servers (default: that of the operator's pod)",
+      imageOf,
+    )
     .option('--no-leader-elect', 'run without leader election; only one process may run')
     .addOption(
       new Option('--lease-namespace <name>', 'namespace of the Lease')
@@ -74,17 +81,13 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
     .addOption(new Option('--pod-namespace <name>').env('POD_NAMESPACE').hideHelp())
     .addOption(new Option('--pod-name <name>').env('POD_NAME').default('operator').hideHelp());
   program.parse([...argv], { from: 'user' });
-  return program.opts<OperatorOptions>();
+  return program.opts<OperatorFlags>();
 }
 
 function imageOf(text: string): ImageName {
-  const image = imageName(text);
-  const { repository, tag, digest } = image;
-  const isPinned = digest === undefined ? tag !== undefined : DIGEST.test(digest);
-  if (repository !== '' && isPinned && imageReference(image) === text) return image;
-  throw new InvalidArgumentError(
-    'expected repository:tag, repository@sha256:HEX or both; it is the default server version.',
-  );
+  const image = versionedImage(text);
+  if (image !== undefined) return image;
+  throw new InvalidArgumentError(`expected ${IMAGE_FORMS}; it is the default server version.`);
 }
 
 function wholeNumber(min: number, max: number): (text: string) => number {

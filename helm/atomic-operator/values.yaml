@@ -45,9 +45,9 @@ aggregateRoles: true
 
 guardPolicies:
   # Install admission policies that require the verb approve on atomicclusterrecoveries to approve a
-  # recovery, allow only the operator to scale a cluster's StatefulSet, and keep the operator from
-  # updating or deleting other Secrets than its own. Also installs the ClusterRole
-  # atomicraft-recovery-approver. true, false, or Auto (on if watchNamespace is empty).
+  # recovery, allow only the operator to scale a cluster's StatefulSet, keep the operator from
+  # updating or deleting other Secrets than its own, and reject older CRDs. Also installs the
+  # ClusterRole atomicraft-recovery-approver. true, false, or Auto (on if watchNamespace is empty).
   enabled: Auto
   # If the release does not install the policies, the operator may lack permission to read them, and
   # then runs no recovery. Set to true if approval permissions are enforced by other means.

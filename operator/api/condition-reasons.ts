@@ -6,7 +6,8 @@ export const CONDITIONS = {
   Ready: {
     meaning:
       'A leader serves reads and writes, every member is ready and participates, and the number of ' +
-      'members, their pods and their volumes match the spec.',
+      'members, their pods and their volumes match the spec. Also True once spec.hibernate has ' +
+      'stopped all pods; Available tells whether the cluster serves.',
     reasons: {
       Running: 'The cluster matches the spec.',
       Creating: 'The group does not exist yet.',
@@ -24,7 +25,7 @@ export const CONDITIONS = {
       QuorumLost:
         'A majority of the members has been unavailable for longer than the grace period.',
       Recovering: 'An approved recovery from the loss of a majority is in progress.',
-      Hibernated: 'spec.hibernate has stopped the pods; disks and membership are kept.',
+      Hibernated: 'spec.hibernate is set; disks and membership are kept.',
       Paused: 'spec.paused is set, so changes of the spec are not applied.',
       Stalled: "The operator needs an administrator's intervention; see the Stalled condition.",
       Unknown: 'The operator could not observe the cluster.',
@@ -381,6 +382,22 @@ export const RECOVERY_CONDITIONS = {
       Rejoining: 'Reads and writes are served; the other members are rejoining as new members.',
       Aborted: 'The recovery was canceled before any reset, or is no longer needed.',
       RolledBack: 'The old lineage is active again.',
+      Failed: 'The recovery failed; the message gives the cause and the remedy.',
+    },
+  },
+  Reconciling: {
+    meaning: 'The operator is working on the recovery (kstatus).',
+    reasons: {
+      InProgress: 'The operator is creating or executing a plan.',
+      AwaitingDecision: 'The next step is up to an administrator; see the message.',
+      Finished: 'The operator takes no further action.',
+    },
+  },
+  Stalled: {
+    meaning: 'The recovery cannot do what its spec requests (kstatus).',
+    reasons: {
+      Progressing: 'Nothing has failed or been rejected.',
+      Blocked: 'The approval or the survivors were rejected; see Approved and Planned.',
       Failed: 'The recovery failed; the message gives the cause and the remedy.',
     },
   },

@@ -11,7 +11,26 @@ import {
   recoveryStatusSchema,
 } from './atomic-cluster-recovery.ts';
 import type { ResourceType } from '../controller/kubernetes-object.ts';
+import { SCHEMA } from './schema-revision.ts';
 import { strictSchema, structuralSchema } from './structural-schema.ts';
+
+export const CUSTOM_RESOURCES: readonly ResourceType[] = [
+  ATOMIC_CLUSTER,
+  ATOMIC_CLUSTER_RECOVERY,
+  ATOMIC_BACKUP,
+];
+
+/**
+ * The title of each schema is this text and the revision. Unlike an annotation, a title is replaced
+ * together with its schema, and the API server publishes it to all users.
+ */
+export const REVISION_TITLE = 'Schema revision ';
+
+/** Returns the revision in the title of a schema, or 0 if it has none. */
+export function revisionOfTitle(title = ''): number {
+  const [, digits = '0'] = new RegExp(`^${REVISION_TITLE}(\\d+)$`).exec(title) ?? [];
+  return Number(digits);
+}
 
 const NAME_LENGTH_MAX = 40;
 
@@ -46,8 +65,9 @@ const clusterRules = [
 ];
 
 /** Returns the CustomResourceDefinition of AtomicCluster, generated from its zod schemas. */
-export function atomicClusterDefinition(): object {
+export function atomicClusterDefinition(revision = SCHEMA.revision): object {
   return definitionOf({
+    revision,
     resource: ATOMIC_CLUSTER,
     names: { singular: 'atomiccluster', shortNames: ['ac'] },
     subresources: {
@@ -72,8 +92,9 @@ export function atomicClusterDefinition(): object {
   });
 }
 
-export function atomicClusterRecoveryDefinition(): object {
+export function atomicClusterRecoveryDefinition(revision = SCHEMA.revision): object {
   return definitionOf({
+    revision,
     resource: ATOMIC_CLUSTER_RECOVERY,
     names: { singular: 'atomicclusterrecovery', shortNames: ['acr'] },
     subresources: { status: {} },
@@ -92,8 +113,9 @@ export function atomicClusterRecoveryDefinition(): object {
   });
 }
 
-export function atomicBackupDefinition(): object {
+export function atomicBackupDefinition(revision = SCHEMA.revision): object {
   return definitionOf({
+    revision,
     resource: ATOMIC_BACKUP,
     names: { singular: 'atomicbackup', shortNames: ['ab'] },
     subresources: { status: {} },
@@ -112,8 +134,12 @@ export function atomicBackupDefinition(): object {
 }
 
 /** Returns all CustomResourceDefinitions of the operator. */
-export function customResourceDefinitions(): readonly object[] {
-  return [atomicClusterDefinition(), atomicClusterRecoveryDefinition(), atomicBackupDefinition()];
+export function customResourceDefinitions(revision = SCHEMA.revision): readonly object[] {
+  return [
+    atomicClusterDefinition(revision),
+    atomicClusterRecoveryDefinition(revision),
+    atomicBackupDefinition(revision),
+  ];
 }
 
 /** Returns the JSON Schema of an AtomicCluster spec for chart values. It rejects unknown fields. */
@@ -128,13 +154,14 @@ const OBJECT_FIELDS = {
 };
 
 function definitionOf(definition: {
+  readonly revision: number;
   readonly resource: ResourceType;
   readonly names: { readonly singular: string; readonly shortNames: readonly string[] };
   readonly subresources: object;
   readonly columns: readonly object[];
   readonly schema: object;
 }): object {
-  const { resource, names, subresources, columns, schema } = definition;
+  const { revision, resource, names, subresources, columns, schema } = definition;
   const { group, version, plural, kind } = resource;
   const { singular, shortNames } = names;
   return {
@@ -159,7 +186,7 @@ function definitionOf(definition: {
           storage: true,
           subresources,
           additionalPrinterColumns: columns,
-          schema: { openAPIV3Schema: schema },
+          schema: { openAPIV3Schema: { title: `${REVISION_TITLE}${revision}`, ...schema } },
         },
       ],
     },

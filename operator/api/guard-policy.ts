@@ -5,6 +5,7 @@ import {
   type RecoveryState,
 } from './atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from './atomic-cluster.ts';
+import { CUSTOM_RESOURCES, REVISION_TITLE } from './crd.ts';
 
 /** Name of the approval policy and of its binding. All operator installations share them. */
 export const APPROVALS_GUARD = 'atomicraft-recovery-approvals';
@@ -110,7 +111,7 @@ const GARBAGE_COLLECTORS = ['system:kube-controller-manager', 'system:serviceacc
  * Returns the policy that forbids deleting a recovery in progress, which would leave its cluster
  * closed or read-only.
  */
-export function deletionsGuard(): Guard {
+function deletionsGuard(): Guard {
   const { group, plural } = ATOMIC_CLUSTER_RECOVERY;
   const states = IN_PROGRESS_STATES.map((state) => `'${state}'`).join(', ');
   return guardOf('atomicraft-recovery-deletions', {
@@ -132,13 +133,59 @@ export function deletionsGuard(): Guard {
   });
 }
 
+/**
+ * Returns the policy that forbids lowering the schema revision of a CRD. The chart's own check does
+ * not run in `helm rollback`, `helm template` or `kubectl apply`.
+ */
+function downgradesGuard(): Guard {
+  const revisionOf = (object: string): string =>
+    `int(${object}.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('${REVISION_TITLE}', ''))`;
+  const rule = {
+    ...ruleOf('apiextensions.k8s.io', 'customresourcedefinitions', ['UPDATE']),
+    resourceNames: CUSTOM_RESOURCES.map(({ plural, group }) => `${plural}.${group}`),
+  };
+  return guardOf('atomicraft-crd-downgrades', {
+    failurePolicy: 'Fail',
+    matchConstraints: { ...MATCH_DEFAULTS, resourceRules: [rule] },
+    validations: [
+      {
+        expression: `${revisionOf('object')} >= ${revisionOf('oldObject')}`,
+        message:
+          'the installed CRD has a higher schema revision, and replacing it would drop newer ' +
+          'fields from every object: keep it, since it also serves an older operator (Helm: ' +
+          '--set crds.enabled=false)',
+        reason: 'Forbidden',
+      },
+    ],
+  });
+}
+
+/** Returns the policies that all installations of the operator share. */
+export function sharedGuards(): readonly Guard[] {
+  return [approvalsGuard(), deletionsGuard(), downgradesGuard()];
+}
+
 /** Identifies one installation of the operator. */
 type Installation = {
   /** Prefix of the policy names. */
   readonly prefix: string;
-  /** The user name of the operator. */
-  readonly operator: string;
+  /** Name of the operator's ServiceAccount. */
+  readonly serviceAccount: string;
 };
+
+/**
+ * Returns a CEL expression for whether the operator makes the request. Tools such as kustomize move
+ * the operator to another namespace without changing expressions, so a permission takes the place of
+ * the namespace.
+ */
+function isOperator({ serviceAccount }: Installation): string {
+  const { group, plural } = ATOMIC_CLUSTER;
+  return (
+    `request.userInfo.username.startsWith('system:serviceaccount:') && ` +
+    `request.userInfo.username.endsWith(':${serviceAccount}') && ` +
+    `authorizer.group('${group}').resource('${plural}').subresource('status').namespace(request.namespace).check('patch').allowed()`
+  );
+}
 
 /** Returns the policies that refer to the user of one installation. */
 export function installationGuards(installation: Installation): readonly Guard[] {
@@ -149,16 +196,14 @@ export function installationGuards(installation: Installation): readonly Guard[]
  * Returns the policy that confines the operator's updates and deletions of Secrets to its own type,
  * which RBAC cannot express. Labels would not do, because an update can set them.
  */
-function secretsGuard({ prefix, operator }: Installation): Guard {
-  return guardOf(`${prefix}-secrets`, {
+function secretsGuard(installation: Installation): Guard {
+  return guardOf(`${installation.prefix}-secrets`, {
     failurePolicy: 'Fail',
     matchConstraints: {
       ...MATCH_DEFAULTS,
       resourceRules: [ruleOf('', 'secrets', ['UPDATE', 'DELETE'])],
     },
-    matchConditions: [
-      { name: 'is-the-operator', expression: `request.userInfo.username == '${operator}'` },
-    ],
+    matchConditions: [{ name: 'is-the-operator', expression: isOperator(installation) }],
     validations: [
       {
         expression: `oldObject.type == '${USERS_SECRET_TYPE}'`,
@@ -174,10 +219,11 @@ function secretsGuard({ prefix, operator }: Installation): Guard {
  * because a member that is merely stopped still counts towards the quorum. They fail open: they
  * also see unrelated StatefulSets, and the mistake that they prevent loses no data.
  */
-function replicasGuards({ prefix, operator }: Installation): readonly Guard[] {
+function replicasGuards(installation: Installation): readonly Guard[] {
+  const { prefix } = installation;
   const unchanged = (absent: number): readonly object[] => [
     {
-      expression: `object.spec.?replicas.orValue(${absent}) == oldObject.spec.?replicas.orValue(${absent}) || request.userInfo.username == '${operator}'`,
+      expression: `object.spec.?replicas.orValue(${absent}) == oldObject.spec.?replicas.orValue(${absent}) || (${isOperator(installation)})`,
       message:
         'the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods',
       reason: 'Forbidden',

@@ -96,6 +96,7 @@ export class Recoveries {
 
   async reconcile(context: RecoveryContext): Promise<RecoveryOutcome> {
     const all = [...context.recoveries].sort(byAge);
+    for (const finished of all.filter(isFinished)) await recordGeneration(finished, context);
     const [current, ...others] = all.filter((one) => !isFinished(one));
     if (current === undefined) return this.#reconcileIdle(context, all);
     const found = await this.#readInventory(context, (...member) => this.#reader.read(...member));
@@ -265,6 +266,19 @@ async function recordStep(
     type: ATOMIC_CLUSTER_RECOVERY,
     object: recovery,
     status: withinLimits(status),
+    fieldManager: `${OPERATOR}-status`,
+  });
+}
+
+/** An edit of a finished recovery has no effect, but deployment tools wait until it is observed. */
+async function recordGeneration(recovery: RecoveryObject, { api }: RecoveryContext): Promise<void> {
+  const { generation: observedGeneration = 0 } = recovery.metadata;
+  if (recovery.status?.observedGeneration === observedGeneration) return;
+  const conditions = recovery.status?.conditions?.map((one) => ({ ...one, observedGeneration }));
+  await writeStatus(api, {
+    type: ATOMIC_CLUSTER_RECOVERY,
+    object: recovery,
+    status: { ...recovery.status, observedGeneration, conditions },
     fieldManager: `${OPERATOR}-status`,
   });
 }

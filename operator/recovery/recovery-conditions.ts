@@ -42,6 +42,14 @@ const EXECUTION_REASONS: ReadonlySet<ReasonOf<'Completed'>> = new Set([
   'RolledBack',
 ]);
 
+/** States that last until an administrator or the cluster changes something. */
+const AWAITING_DECISION: ReadonlySet<RecoveryState> = new Set([
+  'Inventory',
+  'Incomplete',
+  'Planned',
+  'ReadOnly',
+]);
+
 /** Returns a recovery's conditions, following the Kubernetes API conventions. */
 export function recoveryConditions(
   { status, metadata: { generation = 0 } }: RecoveryObject,
@@ -49,7 +57,8 @@ export function recoveryConditions(
   now: string,
 ): readonly Condition[] {
   const { message } = step;
-  const current = [planned(step), approved(step), completed(step)].map(({ holds, ...one }) => ({
+  const all = [planned(step), approved(step), completed(step), reconciling(step), stalled(step)];
+  const current = all.map(({ holds, ...one }) => ({
     ...one,
     status: holds ? ('True' as const) : ('False' as const),
     message,
@@ -75,4 +84,16 @@ function approved({ state, rejected }: RecoveryStep) {
 
 function completed({ state }: RecoveryStep) {
   return { type: 'Completed', holds: state === 'Completed', reason: COMPLETED[state] };
+}
+
+function reconciling({ state, finished }: RecoveryStep) {
+  const unfinished = AWAITING_DECISION.has(state) ? 'AwaitingDecision' : 'InProgress';
+  const reason: ReasonOf<'Reconciling'> = finished ? 'Finished' : unfinished;
+  return { type: 'Reconciling', holds: reason === 'InProgress', reason };
+}
+
+function stalled({ state, rejected }: RecoveryStep) {
+  const other = rejected === undefined ? 'Progressing' : 'Blocked';
+  const reason: ReasonOf<'Stalled'> = state === 'Failed' ? 'Failed' : other;
+  return { type: 'Stalled', holds: reason !== 'Progressing', reason };
 }

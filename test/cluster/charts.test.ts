@@ -9,6 +9,7 @@ import { ALLOWED_OVERRIDES } from '../support/operator/overrides.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
 import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { externalKubeconfig } from './support/cluster-access.ts';
+import { overlay } from './support/overlay.ts';
 import { CLUSTER_CHART, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 
 const GOLDEN = join(import.meta.dirname, 'golden');
@@ -96,14 +97,14 @@ function exampleSpec(name: string): object {
   return example.spec;
 }
 
-let program = 'helm';
+let programs = '';
 
 const helm = (args: readonly string[], values: object): Promise<string> =>
-  run(program, [...args, '--values=-'], { input: JSON.stringify(values) });
+  run(join(programs, 'helm'), [...args, '--values=-'], { input: JSON.stringify(values) });
 
 beforeAll(async () => {
   if (externalKubeconfig === undefined)
-    program = join(await findPrograms(['helm'], console.log), 'helm');
+    programs = await findPrograms(['helm', 'kubectl'], console.log);
 }, INSTALL_MS);
 
 describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {
@@ -160,4 +161,15 @@ it('labels every monitoring object, and keeps the labels by which the Service is
 
 it('rejects an operator without an image, and names the command that builds one', async () => {
   await expect(helm(['template', OPERATOR_CHART], {})).rejects.toThrow('npm run deploy');
+});
+
+it("the guide's kustomize overlay leaves neither the old namespace nor the old image", async () => {
+  using folder = overlay({ repository: 'mirror.example/counters', tag: 'v7' });
+  const rendered = await run(join(programs, 'kubectl'), ['kustomize', folder.path]);
+  expect(rendered).not.toMatch(/atomicraft-system|ghcr\.io|registry\.invalid/);
+  const distinct = (pattern: RegExp): readonly string[] => [...new Set(rendered.match(pattern))];
+  expect(distinct(/(?<=^ +image: ).*/gm)).toEqual(['mirror.example/counters:v7']);
+  expect(distinct(/(?<=^ +namespace: ).*/gm)).toEqual(['platform']);
+  // Moved out of kube-public, these objects would only grant all users access to the namespace.
+  expect(rendered).not.toContain('atomicraft-image');
 });

@@ -232,6 +232,12 @@ describe('the operator', () => {
   });
 });
 
+it("an operator without cluster-scoped permissions can check the CRDs' revision", async () => {
+  const path = '/openapi/v3/apis/atomicraft.dev/v1alpha1';
+  const document = await server.operatorOfOneNamespace.request({ method: 'GET', path });
+  expect(JSON.stringify(document)).toContain('Schema revision');
+});
+
 describe('deleting a recovery', () => {
   it('is rejected while it is in progress, and the error says how to finish it', async () => {
     const recovery = await createAt('ReadOnly');
@@ -270,10 +276,12 @@ describe('a Secret', () => {
     const denied = `only Secrets of the type ${USERS_SECRET_TYPE}`;
     await expect(server.operator.patch(SECRETS, key, edit)).rejects.toThrow(denied);
     await expect(server.operator.delete(SECRETS, key)).rejects.toThrow(denied);
+    await expect(server.movedOperator.patch(SECRETS, key, edit)).rejects.toThrow(denied);
     const retype = { body: { type: USERS_SECRET_TYPE } };
     await expect(server.operator.patch(SECRETS, key, retype)).rejects.toThrow(
       /immutable|only Secrets/,
     );
+    await server.namesake.patch(SECRETS, key, edit);
     await server.admin.patch(SECRETS, key, edit);
     await server.admin.delete(SECRETS, key);
   });
@@ -334,7 +342,7 @@ describe("the replica count of a cluster's StatefulSet", () => {
     'cannot be changed by other users than the operator with %s',
     async (_, method) => {
       const set = await createSet();
-      for (const api of [server.admin, server.editor]) {
+      for (const api of [server.admin, server.editor, server.namesake]) {
         await expect(method(api, set, 0)).rejects.toThrow(SCALING_DENIED);
       }
       const live = await server.admin.get<Scalable>(STATEFUL_SETS, keyOf(set));
@@ -342,10 +350,11 @@ describe("the replica count of a cluster's StatefulSet", () => {
     },
   );
 
-  it('can be changed by the operator', async () => {
-    const set = await createSet();
-    const { spec } = await setReplicas(server.operator, set, 3);
-    expect(spec['replicas']).toBe(3);
+  it('can be changed by the operator, in whichever namespace it runs', async () => {
+    for (const api of [server.operator, server.movedOperator]) {
+      const { spec } = await setReplicas(api, await createSet(), 3);
+      expect(spec['replicas']).toBe(3);
+    }
   });
 
   it('is the only guarded field: other changes, status updates and deletion are allowed', async () => {

@@ -3,8 +3,13 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { SCHEMA } from '../../operator/api/schema-revision.ts';
+import { systemClock } from '../../operator/controller/clock.ts';
+import { SchemaCheck } from '../../operator/schema-check.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
 import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
+import { eventually } from '../../scripts/local-kubernetes/wait.ts';
+import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
 import { BareApiServer } from './support/bare-api-server.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
 
@@ -175,8 +180,40 @@ describe('the CRDs', () => {
       const path = join(newerChart, file);
       writeFileSync(path, readFileSync(path, 'utf8').replace(pattern, replacement));
     };
-    edit('Chart.yaml', /^appVersion: .*$/m, 'appVersion: 99.0.0');
+    // The version of the chart stays the same, as it does between commits.
+    const revision = /(?<=Schema revision |rejectCrdDowngrade" )\d+/g;
+    edit('templates/crd.yaml', revision, String(SCHEMA.revision + 1));
     edit('templates/crd.yaml', /^( +)paused:$/m, '$1newField: { type: string }\n$&');
+  });
+
+  it('keep the operator from starting while one is older than its own', async () => {
+    const path = '/spec/versions/0/schema/openAPIV3Schema/title';
+    const setRevision = (revision: number): Promise<string> => {
+      const patch = [{ op: 'replace', path, value: `Schema revision ${String(revision)}` }];
+      const crd = 'crd/atomicbackups.atomicraft.dev';
+      return kubectl('patch', crd, '--type=json', '-p', JSON.stringify(patch));
+    };
+    const older = SCHEMA.revision - 1;
+    await setRevision(older);
+    await eventually('the older schema is published', async () => {
+      const document = await kubectl('get', '--raw=/openapi/v3/apis/atomicraft.dev/v1alpha1');
+      return document.includes(`"Schema revision ${String(older)}"`);
+    });
+    const api = server.connect();
+    const check = new SchemaCheck({ api, clock: systemClock, logger: recordingLogger() });
+    const stop = new AbortController();
+    await using resources = new AsyncDisposableStack();
+    resources.adopt(check.run(stop.signal), (running) => {
+      stop.abort();
+      return running;
+    });
+    const problem = `the CRD of AtomicBackup has schema revision ${String(older)}`;
+    await eventually('the check fails', () =>
+      Promise.resolve(check.problem()?.startsWith(problem) === true),
+    );
+    await setRevision(SCHEMA.revision);
+    await check.synced;
+    expect(check.problem()).toBeUndefined();
   });
 
   it('are adopted from another tool only with --take-ownership', async () => {
@@ -185,13 +222,38 @@ describe('the CRDs', () => {
     await helm(...args, '--take-ownership', '--force-conflicts');
   });
 
-  it('are updated by an upgrade and reverted by a rollback', async () => {
+  it('are updated by an upgrade', async () => {
     // The previous owner still shares the fields that the adoption did not change.
     await helm('upgrade', 'operator', newerChart, IMAGE, '--force-conflicts');
     expect(await hasNewField()).toBe(true);
-    await helm('rollback', 'operator', '1');
-    expect(await hasNewField()).toBe(false);
-    await helm('upgrade', 'operator', newerChart, IMAGE);
+  });
+
+  it('are not replaced by older ones with kubectl or in a rollback', async () => {
+    const denied = 'the installed CRD has a higher schema revision';
+    const current = readFileSync('deploy/crd.yaml', 'utf8');
+    const apply = (manifests: string, ...flags: readonly string[]) =>
+      command(
+        'kubectl',
+        ['apply', '--server-side', '--force-conflicts', ...flags, '-f', '-'],
+        manifests,
+      );
+    await eventually('the policy is enforced', () =>
+      apply(current, '--dry-run=server').then(
+        () => false,
+        () => true,
+      ),
+    );
+    const withoutRevision = current.replaceAll(/^ +title: Schema revision \d+\n/gm, '');
+    await expect(apply(current)).rejects.toThrow(denied);
+    await expect(apply(withoutRevision)).rejects.toThrow(denied);
+    await expect(helm('rollback', 'operator', '1')).rejects.toThrow(denied);
+    expect(await hasNewField()).toBe(true);
+  });
+
+  it('carry the version by which charts before 0.2.0 detect a downgrade', async () => {
+    const annotation = '-o=jsonpath={.metadata.annotations.atomicraft\\.dev/version}';
+    const version = await kubectl('get', 'crd/atomicclusters.atomicraft.dev', annotation);
+    expect(await helm('show', 'chart', OPERATOR_CHART)).toContain(`\nversion: ${version}`);
   });
 
   it('are not changed by a second release', async () => {

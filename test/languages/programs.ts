@@ -42,6 +42,9 @@ export const limitersInterpreter = cached(() =>
 /** Builds the application of ulule/limiter and returns its path. */
 export const ululeApplication = cached(() => buildGoModule(`${LIMITERS}/go`, 'ulule-limiter'));
 
+/** Builds the program that runs kstatus and Argo CD's Lua engine, and returns its path. */
+export const gitopsHealth = cached(() => buildGoModule('test/long/gitops', 'gitops-health'));
+
 /** Builds Envoy's rate limit service and returns its path. Its releases have no version numbers. */
 export const envoyRateLimitService = cached(() =>
   installGoProgram(

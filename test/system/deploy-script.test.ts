@@ -98,7 +98,6 @@ describe('with a registry', () => {
     expect(await deploy(programs, REGISTRY, '--manifests=out.yaml')).toMatchObject({ code: 0 });
     const manifests = readFileSync(join(programs.folder, 'out.yaml'), 'utf8');
     expect(manifests).toContain(`image: ${IMAGE}\n`);
-    expect(manifests).toContain(`--image=${IMAGE}\n`);
     expect(manifests).not.toContain('registry.invalid');
     expect(programs.calls(/ push /)).toEqual([`docker push ${IMAGE}`]);
   });

@@ -38,12 +38,28 @@ imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{/* Fails if the installed CRDs are newer: the API server drops fields that a CRD does not define. */}}
+{{/*
+Prefix of the names of cluster-scoped objects. Only operators that watch one namespace each can
+coexist, so only their names need the release's namespace, which kustomize could not replace.
+*/}}
+{{- define "operator.clusterPrefix" -}}
+{{ empty .Values.watchNamespace | ternary "atomicraft" .Release.Namespace }}-{{ .Release.Name }}
+{{- end }}
+
+{{/*
+Takes the chart's schema revision, and fails if an installed CRD has a higher one: the API server
+drops fields that a CRD does not define.
+*/}}
 {{- define "operator.rejectCrdDowngrade" -}}
-{{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "atomicclusters.atomicraft.dev" }}
-{{- $installed := dig "metadata" "annotations" "atomicraft.dev/version" .Chart.AppVersion $live }}
-{{- if gt ((semver $installed).Compare (semver .Chart.AppVersion)) 0 }}
-{{- fail (printf "the installed CRDs (%s) are newer than this chart's (%s), and replacing them would drop newer fields from every AtomicCluster: keep them with --set crds.enabled=false" $installed .Chart.AppVersion) }}
+{{- $revision := . }}
+{{- range list "atomicclusters" "atomicclusterrecoveries" "atomicbackups" }}
+  {{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (print . ".atomicraft.dev") }}
+  {{- range dig "spec" "versions" list $live }}
+    {{- $installed := dig "schema" "openAPIV3Schema" "title" "" . | trimPrefix "Schema revision " | atoi }}
+    {{- if gt $installed $revision }}
+      {{- fail (printf "the installed CRDs (schema revision %d) are newer than this chart's (%d), and replacing them would drop newer fields from every AtomicCluster: keep them with --set crds.enabled=false" $installed $revision) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- end }}
 

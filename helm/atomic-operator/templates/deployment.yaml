@@ -31,7 +31,6 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - operator
-            - --image={{ include "operator.image" . }}
             - --namespace={{ .Values.watchNamespace }}
             - --lease-name={{ .Release.Name }}
             - --workers={{ .Values.workers }}

@@ -87,6 +87,48 @@ spec:
   validationActions:
     - Deny
 ---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+        resourceNames:
+          - atomicclusters.atomicraft.dev
+          - atomicclusterrecoveries.atomicraft.dev
+          - atomicbackups.atomicraft.dev
+  validations:
+    - expression: int(object.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', '')) >= int(oldObject.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', ''))
+      message: "the installed CRD has a higher schema revision, and replacing it would drop newer fields from every object: keep it, since it also serves an older operator (Helm: --set crds.enabled=false)"
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: atomicraft-crd-downgrades
+  validationActions:
+    - Deny
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -117,7 +159,7 @@ rules:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-replicas"
+  name: "{{ include `operator.clusterPrefix` . }}-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -139,18 +181,18 @@ spec:
           - statefulsets
         scope: "*"
   validations:
-    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}'
+    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':{{ .Release.Name }}') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-replicas"
+  name: "{{ include `operator.clusterPrefix` . }}-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "{{ .Release.Namespace }}-{{ .Release.Name }}-replicas"
+  policyName: "{{ include `operator.clusterPrefix` . }}-replicas"
   validationActions:
     - Deny
   {{- with .Values.watchNamespace }}
@@ -163,7 +205,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-scale"
+  name: "{{ include `operator.clusterPrefix` . }}-scale"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -186,18 +228,18 @@ spec:
     - name: is-ours
       expression: oldObject.?status.?selector.orValue('').contains('atomicraft.dev/cluster=')
   validations:
-    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}'
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':{{ .Release.Name }}') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-scale"
+  name: "{{ include `operator.clusterPrefix` . }}-scale"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "{{ .Release.Namespace }}-{{ .Release.Name }}-scale"
+  policyName: "{{ include `operator.clusterPrefix` . }}-scale"
   validationActions:
     - Deny
   {{- with .Values.watchNamespace }}
@@ -210,7 +252,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-secrets"
+  name: "{{ include `operator.clusterPrefix` . }}-secrets"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -232,7 +274,7 @@ spec:
         scope: "*"
   matchConditions:
     - name: is-the-operator
-      expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}'
+      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':{{ .Release.Name }}') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
     - expression: oldObject.type == 'atomicraft.dev/users'
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
@@ -241,11 +283,11 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "{{ .Release.Namespace }}-{{ .Release.Name }}-secrets"
+  name: "{{ include `operator.clusterPrefix` . }}-secrets"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "{{ .Release.Namespace }}-{{ .Release.Name }}-secrets"
+  policyName: "{{ include `operator.clusterPrefix` . }}-secrets"
   validationActions:
     - Deny
   {{- with .Values.watchNamespace }}

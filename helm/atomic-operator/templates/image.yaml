@@ -1,5 +1,7 @@
 {{- if .Values.shareImageName }}
 {{- $namespace := .Values.watchNamespace | default "kube-public" }}
+{{- /* Makes kustomize omit these objects, which it would move and leave with the old image. */}}
+{{- $annotations := dict "config.kubernetes.io/local-config" "true" }}
 # The chart atomic-cluster reads this to run its test with the installed image.
 apiVersion: v1
 kind: ConfigMap
@@ -7,6 +9,7 @@ metadata:
   name: atomicraft-image
   namespace: {{ $namespace }}
   labels: {{- include "operator.labels" . | nindent 4 }}
+  annotations: {{- toYaml $annotations | nindent 4 }}
 data:
   image: {{ include "operator.image" . }}
 {{- if not .Values.watchNamespace }}
@@ -18,6 +21,7 @@ metadata:
   name: atomicraft-image
   namespace: {{ $namespace }}
   labels: {{- include "operator.labels" . | nindent 4 }}
+  annotations: {{- toYaml $annotations | nindent 4 }}
 rules:
   - apiGroups: ['']
     resources: [configmaps]
@@ -30,6 +34,7 @@ metadata:
   name: atomicraft-image
   namespace: {{ $namespace }}
   labels: {{- include "operator.labels" . | nindent 4 }}
+  annotations: {{- toYaml $annotations | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

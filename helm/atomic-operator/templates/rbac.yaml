@@ -15,6 +15,10 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
+  # The operator reads its own image, which is the default image of the servers.
+  - apiGroups: ['']
+    resources: [pods]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -55,7 +59,7 @@ roleRef:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}
+  name: {{ include "operator.clusterPrefix" . }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 rules:
   {{- include "operator.rules" . | nindent 2 }}
@@ -68,12 +72,12 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}
+  name: {{ include "operator.clusterPrefix" . }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}
+  name: {{ include "operator.clusterPrefix" . }}
 {{- end }}
 subjects:
   - kind: ServiceAccount
@@ -84,7 +88,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}-guard
+  name: {{ include "operator.clusterPrefix" . }}-guard
   labels: {{- include "operator.labels" . | nindent 4 }}
 rules:
   {{- include "operator.guardRules" . | nindent 2 }}
@@ -92,12 +96,12 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}-guard
+  name: {{ include "operator.clusterPrefix" . }}-guard
   labels: {{- include "operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}-guard
+  name: {{ include "operator.clusterPrefix" . }}-guard
 subjects:
   - kind: ServiceAccount
     name: {{ .Release.Name }}
@@ -109,7 +113,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}-view
+  name: {{ include "operator.clusterPrefix" . }}-view
   labels:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     {{- include "operator.labels" . | nindent 4 }}
@@ -121,7 +125,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Namespace }}-{{ .Release.Name }}-edit
+  name: {{ include "operator.clusterPrefix" . }}-edit
   labels:
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'

@@ -79,7 +79,10 @@ function ready(observed: Observed, plan: Plan): ConditionState {
   const { yes, no } = condition('Ready');
   const { group, spec } = observed;
   if (isHibernated(observed)) {
-    return no('Hibernated', 'spec.hibernate is set: to start the pods, set it to false');
+    // With any other status, tools that use kstatus would wait for as long as it hibernates.
+    const isSettled = observed.pods.length === 0 && (plan.operation ?? plan.stalled) === undefined;
+    const message = 'spec.hibernate is set: to start the pods, set it to false';
+    return isSettled ? yes('Hibernated', message) : no('Hibernated', message);
   }
   const blocked = blockedReadiness(observed, plan);
   if (blocked !== undefined) return blocked;

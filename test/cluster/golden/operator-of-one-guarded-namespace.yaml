@@ -29,6 +29,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 data:
   image: registry.example/atomicraft:0.2.0
 
@@ -121,6 +123,10 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
+  # The operator reads its own image, which is the default image of the servers.
+  - apiGroups: ['']
+    resources: [pods]
+    verbs: [get]
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -335,7 +341,6 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=registry.example/atomicraft:0.2.0
             - --namespace=counters
             - --lease-name=release
             - --workers=16
@@ -450,6 +455,38 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+        resourceNames:
+          - atomicclusters.atomicraft.dev
+          - atomicclusterrecoveries.atomicraft.dev
+          - atomicbackups.atomicraft.dev
+  validations:
+    - expression: int(object.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', '')) >= int(oldObject.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', ''))
+      message: "the installed CRD has a higher schema revision, and replacing it would drop newer fields from every object: keep it, since it also serves an older operator (Helm: --set crds.enabled=false)"
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "space-release-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
@@ -472,7 +509,7 @@ spec:
           - statefulsets
         scope: "*"
   validations:
-    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:space:release'
+    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
@@ -503,7 +540,7 @@ spec:
     - name: is-ours
       expression: oldObject.?status.?selector.orValue('').contains('atomicraft.dev/cluster=')
   validations:
-    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:space:release'
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
@@ -533,7 +570,7 @@ spec:
         scope: "*"
   matchConditions:
     - name: is-the-operator
-      expression: request.userInfo.username == 'system:serviceaccount:space:release'
+      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
     - expression: oldObject.type == 'atomicraft.dev/users'
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
@@ -560,6 +597,18 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
 spec:
   policyName: atomicraft-recovery-deletions
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: atomicraft-crd-downgrades
   validationActions:
     - Deny
 ---

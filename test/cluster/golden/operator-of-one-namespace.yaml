@@ -29,6 +29,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 data:
   image: registry.example/atomicraft:0.2.0
 
@@ -51,6 +53,10 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
+  # The operator reads its own image, which is the default image of the servers.
+  - apiGroups: ['']
+    resources: [pods]
+    verbs: [get]
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -266,7 +272,6 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=registry.example/atomicraft:0.2.0
             - --namespace=counters
             - --lease-name=release
             - --workers=16

@@ -51,6 +51,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 data:
   image: registry.example/atomicraft:2.0.0
 ---
@@ -2563,7 +2565,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: space-release
+  name: atomicraft-release
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
@@ -2658,7 +2660,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: space-release-view
+  name: atomicraft-release-view
   labels:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     app.kubernetes.io/name: atomic-operator
@@ -2677,7 +2679,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: space-release-edit
+  name: atomicraft-release-edit
   labels:
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -2698,7 +2700,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: space-release
+  name: atomicraft-release
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
@@ -2710,7 +2712,7 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: space-release
+  name: atomicraft-release
 subjects:
   - kind: ServiceAccount
     name: release
@@ -2731,6 +2733,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 rules:
   - apiGroups: ['']
     resources: [configmaps]
@@ -2755,6 +2759,10 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
+  # The operator reads its own image, which is the default image of the servers.
+  - apiGroups: ['']
+    resources: [pods]
+    verbs: [get]
 ---
 # Source: atomic-operator/templates/image.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2770,6 +2778,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2893,7 +2903,6 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=registry.example/atomicraft:2.0.0
             - --namespace=
             - --lease-name=release
             - --workers=4
@@ -3515,7 +3524,39 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "space-release-replicas"
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+        resourceNames:
+          - atomicclusters.atomicraft.dev
+          - atomicclusterrecoveries.atomicraft.dev
+          - atomicbackups.atomicraft.dev
+  validations:
+    - expression: int(object.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', '')) >= int(oldObject.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', ''))
+      message: "the installed CRD has a higher schema revision, and replacing it would drop newer fields from every object: keep it, since it also serves an older operator (Helm: --set crds.enabled=false)"
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "atomicraft-release-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -3537,7 +3578,7 @@ spec:
           - statefulsets
         scope: "*"
   validations:
-    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:space:release'
+    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
@@ -3545,7 +3586,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "space-release-scale"
+  name: "atomicraft-release-scale"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -3568,7 +3609,7 @@ spec:
     - name: is-ours
       expression: oldObject.?status.?selector.orValue('').contains('atomicraft.dev/cluster=')
   validations:
-    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:space:release'
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
@@ -3576,7 +3617,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "space-release-secrets"
+  name: "atomicraft-release-secrets"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -3598,7 +3639,7 @@ spec:
         scope: "*"
   matchConditions:
     - name: is-the-operator
-      expression: request.userInfo.username == 'system:serviceaccount:space:release'
+      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
     - expression: oldObject.type == 'atomicraft.dev/users'
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
@@ -3632,11 +3673,11 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "space-release-replicas"
+  name: atomicraft-crd-downgrades
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "space-release-replicas"
+  policyName: atomicraft-crd-downgrades
   validationActions:
     - Deny
 ---
@@ -3644,11 +3685,11 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "space-release-scale"
+  name: "atomicraft-release-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "space-release-scale"
+  policyName: "atomicraft-release-replicas"
   validationActions:
     - Deny
 ---
@@ -3656,11 +3697,23 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "space-release-secrets"
+  name: "atomicraft-release-scale"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "space-release-secrets"
+  policyName: "atomicraft-release-scale"
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "atomicraft-release-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: "atomicraft-release-secrets"
   validationActions:
     - Deny
 ---

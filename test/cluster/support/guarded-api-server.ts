@@ -15,6 +15,8 @@ import { BareApiServer } from './bare-api-server.ts';
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const GROUP = 'rbac.authorization.k8s.io';
 const RELEASE = 'atomicraft-system:atomic-operator';
+const MOVED_OPERATOR = 'system:serviceaccount:platform:atomic-operator';
+const NAMESAKE = 'system:serviceaccount:tenant:atomic-operator';
 
 /** The namespace in which all test users and the single-namespace operator have permissions. */
 export const NAMESPACE = 'demo';
@@ -71,6 +73,10 @@ export class GuardedApiServer implements AsyncDisposable {
   readonly operator: ApiClient;
   /** Has the operator's permissions in one namespace, and none for cluster-scoped objects. */
   readonly operatorOfOneNamespace: ApiClient;
+  /** An operator that was installed in another namespace than that of deploy/operator.yaml. */
+  readonly movedOperator: ApiClient;
+  /** A ServiceAccount with the operator's name that can write only StatefulSets and Secrets. */
+  readonly namesake: ApiClient;
   #bindings = 0;
 
   private constructor(server: BareApiServer) {
@@ -81,6 +87,8 @@ export class GuardedApiServer implements AsyncDisposable {
     this.approverOfOne = server.connect('approver-of-one');
     this.operator = server.connect(`system:serviceaccount:${RELEASE}`);
     this.operatorOfOneNamespace = server.connect('operator-of-one-namespace');
+    this.movedOperator = server.connect(MOVED_OPERATOR);
+    this.namesake = server.connect(NAMESAKE);
   }
 
   static async start(): Promise<GuardedApiServer> {
@@ -123,8 +131,11 @@ export class GuardedApiServer implements AsyncDisposable {
     await this.#bind('approver', NAMESPACE, approvers);
     const one = { ...RECOVERIES, verbs: ['approve'], resourceNames: ['the-one'] };
     await this.#allow('approver-of-one', NAMESPACE, [RECOVERIES, one]);
-    const name = RELEASE.replace(':', '-');
-    await this.#bind('operator-of-one-namespace', NAMESPACE, { kind: 'ClusterRole', name });
+    const operators = { kind: 'ClusterRole', name: 'atomicraft-atomic-operator' };
+    await this.#bind('operator-of-one-namespace', NAMESPACE, operators);
+    await this.#bind(MOVED_OPERATOR, NAMESPACE, operators);
+    const secrets = { apiGroups: [''], resources: ['secrets'], verbs: WRITE };
+    await this.#allow(NAMESAKE, NAMESPACE, [STATEFUL, secrets]);
   }
 
   async #put(object: KubernetesObject): Promise<void> {

@@ -2,7 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse, parseAllDocuments } from 'yaml';
-import { staleManifests } from '../../../scripts/generated-manifests.ts';
+import { SCHEMA } from '../../../operator/api/schema-revision.ts';
+import { currentSchema, staleManifests } from '../../../scripts/generated-manifests.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const GOLDEN = 'test/cluster/golden';
@@ -87,7 +88,7 @@ const rulesOf = (objects: readonly Manifest[], kind: string, name: string): read
 describe("the operator's permissions", () => {
   it('include reading nodes and volumes when it watches all namespaces', () => {
     const wide = ['core/nodes: get list watch', 'core/persistentvolumes: get list watch'];
-    expect(rulesOf(everything, 'ClusterRole', 'space-release')).toEqual(
+    expect(rulesOf(everything, 'ClusterRole', 'atomicraft-release')).toEqual(
       [...PERMISSIONS, ...wide, ...GUARD_PERMISSIONS].sort(),
     );
   });
@@ -118,7 +119,7 @@ describe("the operator's permissions", () => {
     expect([...places].sort()).toEqual(['counters', 'space']);
   });
 
-  it('for Leases are limited to its own namespace', () => {
+  it('for Leases and its own pod are limited to its own namespace', () => {
     for (const objects of [oneNamespace, everything]) {
       const roles = objects.filter(({ rules }) =>
         rules?.some(({ resources }) => resources.includes('leases')),
@@ -128,6 +129,7 @@ describe("the operator's permissions", () => {
       ]);
       expect(rulesOf(objects, 'Role', 'release-lease')).toEqual([
         'coordination.k8s.io/leases: create get patch',
+        'core/pods: get',
       ]);
     }
   });
@@ -187,18 +189,17 @@ describe('the pods of the charts', () => {
 describe('the guard policies', () => {
   const named = (objects: readonly Manifest[], kind: string): readonly string[] =>
     objects.filter((one) => one.kind === kind).map(({ metadata }) => metadata.name);
-  const OF_RECOVERIES = ['atomicraft-recovery-approvals', 'atomicraft-recovery-deletions'];
+  const SHARED = [
+    'atomicraft-recovery-approvals',
+    'atomicraft-recovery-deletions',
+    'atomicraft-crd-downgrades',
+  ];
 
   it.each([
-    ['for all namespaces', everything],
-    ['for one namespace if enabled', guarded],
-  ])('are installed %s, each with a Deny binding', (_, objects) => {
-    const names = [
-      ...OF_RECOVERIES,
-      'space-release-replicas',
-      'space-release-scale',
-      'space-release-secrets',
-    ];
+    ['for all namespaces', everything, 'atomicraft-release'],
+    ['for one namespace if enabled', guarded, 'space-release'],
+  ])('are installed %s, each with a Deny binding', (_, objects, prefix) => {
+    const names = [...SHARED, `${prefix}-replicas`, `${prefix}-scale`, `${prefix}-secrets`];
     expect(named(objects, 'ValidatingAdmissionPolicy')).toEqual(names);
     const bindings = objects.filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding');
     expect(bindings.map(({ spec }) => spec)).toMatchObject(
@@ -215,14 +216,14 @@ describe('the guard policies', () => {
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding')
       .map(({ spec }) => (spec as { readonly matchResources?: object }).matchResources);
     const counters = { namespaceSelector: { matchLabels: { [NAMESPACE_LABEL]: 'counters' } } };
-    expect(places).toEqual([undefined, undefined, counters, counters, counters]);
+    expect(places).toEqual([undefined, undefined, undefined, counters, counters, counters]);
   });
 
-  it('fail closed for approvals and Secrets, and fail open otherwise', () => {
+  it('fail closed for approvals, CRDs and Secrets, and fail open otherwise', () => {
     const failures = everything
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicy')
       .map(({ spec }) => (spec as { readonly failurePolicy: string }).failurePolicy);
-    expect(failures).toEqual(['Fail', 'Ignore', 'Ignore', 'Ignore', 'Fail']);
+    expect(failures).toEqual(['Fail', 'Ignore', 'Fail', 'Ignore', 'Ignore', 'Fail']);
   });
 
   it('are identical in the plain manifests', () => {
@@ -246,6 +247,11 @@ it('the plain manifests contain the current CRDs', () => {
       .toSorted(([one], [other]) => one.localeCompare(other));
   expect(definitions('deploy/crd.yaml')).toHaveLength(3);
   expect(definitions('deploy/operator.yaml')).toEqual(definitions('deploy/crd.yaml'));
+});
+
+it('the schema revision rises when the CRDs differ from the recorded ones, and only then', () => {
+  expect(currentSchema({ ...SCHEMA, revision: 7 })).toEqual({ ...SCHEMA, revision: 7 });
+  expect(currentSchema({ revision: 7, hash: 'other' })).toEqual({ ...SCHEMA, revision: 8 });
 });
 
 describe('a PodDisruptionBudget', () => {

@@ -44,6 +44,14 @@ it('does not report Hibernated for a group that a paused operator left running',
   expect(ready({ ...seen, spec, group: undefined })).toMatchObject({ reason: 'Hibernated' });
 });
 
+it('is Ready in hibernation only once all pods have stopped', () => {
+  const seen = observed(3, { group: undefined });
+  const stopping = { ...seen, spec: { ...seen.spec, hibernate: true } };
+  const ready = (now: Observed) => conditionsOf(now, IDLE).find(({ type }) => type === 'Ready');
+  expect(ready(stopping)).toMatchObject({ status: 'False', reason: 'Hibernated' });
+  expect(ready({ ...stopping, pods: [] })).toMatchObject({ status: 'True', reason: 'Hibernated' });
+});
+
 it('reports Recovering rather than quorum loss for a recovering group with a leader', () => {
   const operation = { type: 'Recover', message: 'c-recovery-1 is ReadOnly: all is well' } as const;
   const ready = (now: Observed) =>
