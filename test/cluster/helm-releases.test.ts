@@ -203,7 +203,8 @@ describe('the CRDs', () => {
     const check = new SchemaCheck({ api, clock: systemClock, logger: recordingLogger() });
     const stop = new AbortController();
     await using resources = new AsyncDisposableStack();
-    resources.adopt(check.run(stop.signal), (running) => {
+    const running = check.run(stop.signal);
+    resources.defer(() => {
       stop.abort();
       return running;
     });

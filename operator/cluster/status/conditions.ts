@@ -78,12 +78,7 @@ const HIBERNATE_SET = 'spec.hibernate is set';
 function ready(observed: Observed, plan: Plan): ConditionState {
   const { yes, no } = condition('Ready');
   const { group, spec } = observed;
-  if (isHibernated(observed)) {
-    // With any other status, tools that use kstatus would wait for as long as it hibernates.
-    const isSettled = observed.pods.length === 0 && (plan.operation ?? plan.stalled) === undefined;
-    const message = 'spec.hibernate is set: to start the pods, set it to false';
-    return isSettled ? yes('Hibernated', message) : no('Hibernated', message);
-  }
+  if (isHibernated(observed)) return hibernatedReadiness(observed, plan);
   const blocked = blockedReadiness(observed, plan);
   if (blocked !== undefined) return blocked;
   if (group === undefined) {
@@ -100,6 +95,14 @@ function ready(observed: Observed, plan: Plan): ConditionState {
   }
   const message = `${group.voters.length} members are participating`;
   return yes(spec.paused ? 'Paused' : 'Running', message);
+}
+
+/** Returns Ready=True once the pods have stopped; tools that use kstatus wait for any other status. */
+function hibernatedReadiness({ pods }: Observed, { operation, stalled }: Plan): ConditionState {
+  const { yes, no } = condition('Ready');
+  const isSettled = pods.length === 0 && operation === undefined && stalled === undefined;
+  const message = 'spec.hibernate is set: to start the pods, set it to false';
+  return isSettled ? yes('Hibernated', message) : no('Hibernated', message);
 }
 
 /** Returns Ready=False if the cluster needs an administrator. */
