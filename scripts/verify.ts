@@ -1,7 +1,9 @@
 // Runs all static checks without changing any source file. Prints one line per check, and the
 // output of each check that fails.
 import { spawn } from 'node:child_process';
+import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { basename } from 'node:path';
 import { styleText } from 'node:util';
 
 type Check = { readonly name: string; readonly command: readonly [string, ...string[]] };
@@ -20,6 +22,10 @@ const CHECKS: readonly Check[] = [
   { name: 'unused code', command: ['knip', '--no-progress'] },
   { name: 'vocabulary', command: ['node', 'scripts/check-vocabulary.ts'] },
   { name: 'protocol files', command: ['buf', 'lint', 'proto'] },
+  ...globSync('test/fixtures/releases/*').map((release): Check => ({
+    name: `protocol of version ${basename(release)}`,
+    command: ['buf', 'breaking', 'proto', `--against=${release}/proto.binpb`],
+  })),
   { name: 'generated code', command: ['node', 'scripts/generate.ts', '--check'] },
 ];
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { parse } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 import { ATOMIC_BACKUP } from '../../operator/api/atomic-backup.ts';
 import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
@@ -26,6 +26,7 @@ import { CLAIMS } from '../../operator/resources/resource-types.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { FakeMembers } from '../support/operator/fake-members.ts';
 import { RunningOperator } from '../support/operator/running-operator.ts';
+import { fixturesOf, releasedVersions } from '../support/releases/fixtures.ts';
 import { BareApiServer } from './support/bare-api-server.ts';
 
 const MINUTES = 60_000;
@@ -122,6 +123,35 @@ describe('storage.size', () => {
     await api.delete(ATOMIC_CLUSTER, metadata);
     expect(accepted).toBe(expected);
   });
+});
+
+describe.each(releasedVersions())('the objects of version %s', (version) => {
+  const types = [ATOMIC_CLUSTER, ATOMIC_BACKUP, ATOMIC_CLUSTER_RECOVERY];
+  const objectSchema = z.object({
+    apiVersion: z.string(),
+    kind: z.string(),
+    metadata: z.object({ name: z.string() }),
+    spec: z.record(z.string(), z.unknown()),
+  });
+  const released = parseAllDocuments(readFileSync(fixturesOf(version).objects, 'utf8')).map(
+    (document) => objectSchema.parse(document.toJS()),
+  );
+
+  it.each(released)('are stored without pruning: $metadata.name', async (object) => {
+    const type = types.find(({ kind }) => kind === object.kind) ?? ATOMIC_CLUSTER;
+    const { apiVersion, spec } = object;
+    const stored = await create(type, { apiVersion, spec });
+    await api.delete(type, stored.metadata);
+    expect(stored).toMatchObject({ apiVersion, spec });
+  });
+
+  it.each(released.filter(({ kind }) => kind === ATOMIC_CLUSTER.kind))(
+    'are accepted by the operator and the chart: $metadata.name',
+    async ({ spec }) => {
+      expect(await verdictsOn(spec)).toEqual(unanimous(true));
+      expect(atomicClusterSpecSchema.parse(spec)).toMatchObject(spec);
+    },
+  );
 });
 
 describe('users', () => {

@@ -1,0 +1,66 @@
+// Runs this version on the data of every release. If a test fails, fix the code and not the fixture.
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { cpSync, readFileSync } from 'node:fs';
+import { runProgram } from '../support/cluster-process.ts';
+import { writeWithRequestIds } from '../support/releases/calls.ts';
+import { FixtureServer, KEYSPACES, PARTS, RATE } from '../support/releases/fixture-server.ts';
+import { fixturesOf, linesOf, releasedVersions } from '../support/releases/fixtures.ts';
+
+const PLACES = KEYSPACES.flatMap((keyspace) => PARTS.map((part) => ({ keyspace, part })));
+
+async function restore(source: string, dataPath: string): Promise<void> {
+  const args = ['admin', 'restore', source, `--data-path=${dataPath}`, '--restore-id=test'];
+  expect(await runProgram('server/cli/main.ts', args)).toMatchObject({ code: 0 });
+}
+
+describe.each(releasedVersions())('version %s', (version) => {
+  const fixtures = fixturesOf(version);
+
+  describe.each(['data directory', 'backup'])('a server on its %s', (source) => {
+    let server: FixtureServer;
+
+    beforeAll(async () => {
+      server = new FixtureServer();
+      if (source === 'backup') await restore(`--from=${fixtures.backup}`, server.dataPath);
+      else cpSync(fixtures.data, server.dataPath, { recursive: true });
+      await server.start();
+    });
+
+    afterAll(() => server[Symbol.asyncDispose]());
+
+    // The later tests change the data.
+    it('has the same counters, TTLs and reservations', async () => {
+      expect(await server.contents()).toEqual(JSON.parse(readFileSync(fixtures.contents, 'utf8')));
+    });
+
+    it('has all its Redis commands', async () => {
+      const commands = await server.redisCommands();
+      expect(linesOf(fixtures.redisCommands).filter((one) => !commands.includes(one))).toEqual([]);
+    });
+
+    describe.each(PLACES)('with the writes of the $part in $keyspace', ({ keyspace, part }) => {
+      it('returns the first results for repeated request IDs', async () => {
+        const client = server.client(keyspace);
+        expect(await writeWithRequestIds(client, part)).toEqual([50n, 30n, 20n]);
+        expect(await client.get(`${part}:paid`)).toBe(30n);
+      });
+
+      it('does not apply a resent write of a session again', async () => {
+        const sessionId = Number(await server.client(keyspace).get(`${part}:session-id`));
+        expect(await server.addInSession(keyspace, sessionId, `${part}:in-session`)).toBe(1n);
+      });
+
+      it('continues a rate', async () => {
+        const result = await server.client(keyspace).throttle(`${part}:rate`, RATE);
+        expect(result).toMatchObject({ applied: true, remaining: 3n });
+      });
+
+      it('settles an open reservation', async () => {
+        const client = server.client(keyspace);
+        expect(await client.settle(`${part}-open`, [100n, 0n])).toBe(true);
+        expect(await client.get(`${part}:tokens`)).toBe(350n);
+        expect(await client.get(`${part}:jobs`)).toBe(1n);
+      });
+    });
+  });
+});

@@ -1,0 +1,84 @@
+// The calls that fill the fixtures. test/integration/released-data.test.ts repeats some of them on
+// the data of every release, so add calls and change none.
+import type { AtomicClient } from '../../../client/index.ts';
+import { DAY_MS, RATE, type FixtureServer } from './fixture-server.ts';
+
+const ttlMs = 30 * DAY_MS;
+
+/** Creates every kind of state in a keyspace, under keys that start with `part`. */
+export async function fill(server: FixtureServer, keyspace: string, part: string): Promise<void> {
+  const client = server.client(keyspace);
+  await writeCounters(client, part);
+  await writeReservations(client, part);
+  await server.redis(keyspace, ...redisWrites(part));
+  const sessionId = await server.registerSession(keyspace);
+  await client.exchange(`${part}:session-id`, sessionId);
+  await server.addInSession(keyspace, sessionId, `${part}:in-session`);
+  await client.close();
+}
+
+/** Makes two writes with request IDs, and returns their results. */
+export async function writeWithRequestIds(client: AtomicClient, part: string) {
+  const { value } = await client.add(`${part}:paid`, 50n, { requestId: `${part}-payment` });
+  const { results } = await client.transaction(
+    [
+      { type: 'add', key: `${part}:paid`, delta: -20n, min: 0n },
+      { type: 'add', key: `${part}:spent`, delta: 20n, ttlMs },
+    ],
+    { requestId: `${part}-purchase` },
+  );
+  return [value, ...results.map((result) => result.value)];
+}
+
+async function writeCounters(client: AtomicClient, part: string): Promise<void> {
+  await client.add(7n, 1n);
+  await client.exchange(`${part}:lowest`, -(2n ** 63n));
+  await client.create(`${part}:größte`, 2n ** 63n - 1n, { ttlMs });
+  await client.add(`${part}:saturated`, 15n, { min: 0n, max: 10n, saturate: true });
+  await client.compareExchange(`${part}:swapped`, { expectedValue: 0n, newValue: 3n });
+  await client.expire(`${part}:swapped`, 2 * ttlMs);
+  await client.add(`${part}:expired`, 1n, { ttlMs: 1 });
+  await client.add(`${part}:deleted`, 4n);
+  await client.delete(`${part}:deleted`, { expectedValue: 4n });
+  await client.throttle(`${part}:rate`, { ...RATE, cost: 6 });
+  await writeWithRequestIds(client, part);
+  // The request ID puts this rejected transaction in the log.
+  await client.transaction(
+    [
+      { type: 'add', key: `${part}:undone`, delta: 1n },
+      { type: 'get', key: 7n },
+      { type: 'add', key: `${part}:saturated`, delta: 1n, max: 10n },
+    ],
+    { requestId: `${part}-rejected` },
+  );
+}
+
+async function writeReservations(client: AtomicClient, part: string): Promise<void> {
+  const tokens = { key: `${part}:tokens`, amount: 400n, max: 10_000n };
+  const jobs = { key: `${part}:jobs`, amount: 1n, max: 5n, ttlMs };
+  await client.reserve([tokens], { id: `${part}-settled`, ttlMs });
+  await client.settle(`${part}-settled`, 250n);
+  await client.reserve([tokens, jobs], { id: `${part}-open`, ttlMs });
+  await client.reserve([jobs], { id: `${part}-kept`, ttlMs, keepOnExpiry: true });
+  await client.extend(`${part}-kept`, 2 * ttlMs);
+  await client.reserve([tokens], { id: `${part}-expired`, ttlMs: 1 });
+}
+
+function redisWrites(part: string): string[][] {
+  const script = "redis.call('INCRBY', KEYS[1], 5) return redis.call('PEXPIRE', KEYS[1], ARGV[1])";
+  const commands = [
+    `SET ${part}:old-name 8 PXAT ${Date.now() + ttlMs}`,
+    `RENAME ${part}:old-name ${part}:renamed`,
+    `PEXPIRE ${part}:renamed ${2 * ttlMs} GT`,
+    `MSETNX ${part}:first 1 ${part}:second 2`,
+    `WATCH ${part}:first`,
+    'MULTI',
+    `INCR ${part}:first`,
+    `DECR ${part}:second`,
+    'EXEC',
+  ];
+  return [
+    ...commands.map((command) => command.split(' ')),
+    ['EVAL', script, '1', `${part}:scripted`, String(ttlMs)],
+  ];
+}

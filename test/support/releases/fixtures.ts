@@ -1,0 +1,31 @@
+// Each release has a folder with what it wrote and accepted, which every later version must accept.
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const FOLDER = 'test/fixtures/releases';
+
+/** Returns the versions that have fixtures. */
+export function releasedVersions(): string[] {
+  return readdirSync(FOLDER);
+}
+
+export function fixturesOf(version: string) {
+  const path = (name: string): string => join(FOLDER, version, name);
+  return {
+    /** The data directory of a server that was killed. */
+    data: path('data'),
+    backup: path('backup'),
+    /** The `contents` of the server that wrote both. */
+    contents: path('contents.json'),
+    /** The baseline of `buf breaking`; see scripts/verify.ts. */
+    proto: path('proto.binpb'),
+    redisCommands: path('redis-commands.txt'),
+    crdFields: path('crd-fields.txt'),
+    /** Objects of our kinds. This is the only file that is written by hand. */
+    objects: path('objects.yaml'),
+  };
+}
+
+export function linesOf(file: string): string[] {
+  return readFileSync(file, 'utf8').trimEnd().split('\n');
+}

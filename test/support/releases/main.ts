@@ -1,0 +1,110 @@
+// Writes the fixtures of the version in package.json. Never run it for a version that is released.
+//
+//   npm run -s x -- node test/support/releases/main.ts
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
+import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
+import { LogIndex } from '../../../server/raft/index.ts';
+import { nodeFileSystem } from '../../../server/raft/storage/fs/node-file-system.ts';
+import { readStoredEntries } from '../../../server/raft/storage/read-data.ts';
+import { packageVersion } from '../../../server/version.ts';
+import { fill } from './calls.ts';
+import { crdFields } from './crd-fields.ts';
+import { FixtureServer, KEYSPACES } from './fixture-server.ts';
+import { fixturesOf } from './fixtures.ts';
+
+/** A verdict holds the state hash, which a later version must reach when it replays the log. */
+const FREQUENT_VERDICTS = ['--import', join(import.meta.dirname, '../frequent-self-checks.ts')];
+
+const COMMAND_TYPES: Record<Command['type'], true> = {
+  writes: true,
+  evaluated: true,
+  registerSession: true,
+  closeSession: true,
+  checkpoint: true,
+  verdict: true,
+  configure: true,
+  tick: true,
+  deleteKeyspace: true,
+};
+
+const fixtures = fixturesOf(packageVersion());
+
+async function writeData(): Promise<void> {
+  await using server = new FixtureServer(FREQUENT_VERDICTS);
+  const { cluster } = server;
+  await server.start();
+  const admin = server.admin();
+  await server.client('removed').add('key');
+  for (const keyspace of KEYSPACES) await fill(server, keyspace, 'snapshot');
+  await admin.snapshot(server.process.peer);
+
+  // The log gets a second term, and other settings.
+  await cluster.kill(server.process);
+  await server.limitShop(2 ** 21);
+  cluster.restart(server.process);
+  await cluster.serving(server.process);
+  for (const keyspace of KEYSPACES) await fill(server, keyspace, 'log');
+  await admin.deleteKeyspace('removed');
+
+  await cluster.until('a verdict follows the last write', async () => {
+    const types = await loggedTypes(server);
+    return types.lastIndexOf('verdict') > types.lastIndexOf('deleteKeyspace');
+  });
+  checkComplete(await loggedTypes(server));
+  writeFileSync(fixtures.contents, `${JSON.stringify(await server.contents(), undefined, 2)}\n`);
+  writeLines(fixtures.redisCommands, (await server.redisCommands()).sort());
+  await cluster.kill(server.process);
+  cpSync(server.dataPath, fixtures.data, { recursive: true });
+
+  // The backup comes last, because it makes the server take a snapshot.
+  cluster.restart(server.process);
+  await cluster.serving(server.process);
+  await writeBackup(server);
+}
+
+async function writeBackup({ cluster, secretFile }: FixtureServer): Promise<void> {
+  const flags = [`--conf=${cluster.conf}`, `--auth-secret-file=${secretFile}`];
+  const end = await cluster.atomic('admin', 'backup', ...flags, `--to=${fixtures.backup}`);
+  if (end.code !== 0) throw new Error(`the backup failed: ${end.stderr}`);
+}
+
+/** Returns the types of the commands after the snapshot, each followed by those of its operations. */
+async function loggedTypes(server: FixtureServer): Promise<string[]> {
+  const { snapshotIndex, committedIndex } = await server.admin().getStatus(server.process.peer);
+  const range = { from: LogIndex(snapshotIndex + 1), to: LogIndex(committedIndex) };
+  const types: string[] = [];
+  for await (const entries of readStoredEntries(nodeFileSystem, server.dataPath, range)) {
+    for (const entry of entries) {
+      if (entry.kind !== 'data') continue;
+      const command = decodeCommand(entry.data);
+      const batches = 'batches' in command ? command.batches : [];
+      const operations = batches.flatMap(({ rows }) => decodeRows(rows));
+      types.push(command.type, ...operations.map(({ type }) => type));
+    }
+  }
+  return types;
+}
+
+function checkComplete(logged: readonly string[]): void {
+  const writes = Object.entries(OPERATIONS).filter(([, { layout }]) => !layout.isRead);
+  const types = [...Object.keys(COMMAND_TYPES), ...writes.map(([type]) => type)];
+  const missing = types.filter((type) => !logged.includes(type));
+  if (missing.length === 0) return;
+  throw new Error(`the log lacks ${missing.join(', ')}; add calls to calls.ts`);
+}
+
+function writeLines(file: string, lines: readonly string[]): void {
+  writeFileSync(file, `${lines.join('\n')}\n`);
+}
+
+mkdirSync(dirname(fixtures.data), { recursive: true });
+for (const folder of [fixtures.data, fixtures.backup]) {
+  rmSync(folder, { recursive: true, force: true });
+}
+await writeData();
+writeLines(fixtures.crdFields, crdFields());
+await run('buf', ['build', 'proto', '--exclude-source-info', `--output=${fixtures.proto}`]);

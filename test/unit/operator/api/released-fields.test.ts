@@ -1,0 +1,12 @@
+// test/cluster/cluster-definition.test.ts gives the objects of each release to a real API server.
+import { expect, it } from '@jest/globals';
+import { crdFields } from '../../../support/releases/crd-fields.ts';
+import { fixturesOf, linesOf, releasedVersions } from '../../../support/releases/fixtures.ts';
+
+it.each(releasedVersions())(
+  'keeps the fields, defaults and enum values of version %s',
+  (version) => {
+    const current = new Set(crdFields());
+    expect(linesOf(fixturesOf(version).crdFields).filter((line) => !current.has(line))).toEqual([]);
+  },
+);
