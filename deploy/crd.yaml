@@ -68,6 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
+          title: Schema revision 2
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -77,6 +78,9 @@ spec:
               message: "default and kubernetes are names of built-in Kubernetes objects: choose another name"
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: 'the name becomes part of host names: at most 40 lower-case letters, digits and "-", beginning with a letter'
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || quantity(string(self.spec.storage.size)).compareTo(quantity(string(oldSelf.spec.storage.size))) >= 0 || quantity(string(self.spec.storage.size)).compareTo(quantity(oldSelf.status.volumeSize)) >= 0"
+              message: "a volume cannot shrink: set the size to at least status.volumeSize, or restore a backup into a new cluster with smaller volumes"
+              fieldPath: .spec.storage.size
           properties:
             apiVersion:
               type: string
@@ -110,7 +114,7 @@ spec:
                   type: object
                   properties:
                     repository:
-                      description: "Image name without a tag. Default: the operator's own image."
+                      description: Image name without a tag. If unset, a new cluster gets the operator's repository, and an existing one keeps its repository until it is updated to the operator's version.
                       type: string
                       minLength: 1
                       maxLength: 255
@@ -155,17 +159,14 @@ spec:
                   type: object
                   properties:
                     size:
-                      description: Size of each member's volume, such as 10Gi. Can only be increased.
-                      x-kubernetes-validations:
-                        - rule: quantity(string(self)).compareTo(quantity(string(oldSelf))) >= 0
-                          message: "a volume cannot shrink: keep the size, or create a new cluster with smaller volumes"
+                      description: Size of each member's volume, such as 10Gi. Volumes cannot shrink, so it can be decreased only as far as status.volumeSize.
                       default: 1Gi
                       minimum: 1
                       maxLength: 64
                       pattern: ^[+]?(0*[1-9][0-9]*[.]?[0-9]*|0*[.]0*[1-9][0-9]*)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
                       x-kubernetes-int-or-string: true
                     storageClassName:
-                      description: "Storage class of the volumes. Default: the default storage class. Immutable."
+                      description: Storage class of the volumes. Members on another class are replaced one at a time. If unset, new volumes get the default storage class, and existing ones are kept.
                       type: string
                       minLength: 1
                       maxLength: 253
@@ -227,9 +228,6 @@ spec:
                         - Replace
                         - Manual
                   description: Persistent volumes of the members.
-                  x-kubernetes-validations:
-                    - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                      message: "storageClassName is immutable: create a new cluster to change it"
                 raft:
                   default:
                     electionTimeout: 1s
@@ -350,7 +348,7 @@ spec:
                       properties:
                         hosts:
                           default: Preferred
-                          description: "Required: one member per node; further members stay Pending and do not vote. On a running cluster it takes effect once the voters can run on different nodes. Preferred: members share a node only if the scheduler finds no better place."
+                          description: "Required: one member per node; further members stay Pending and do not vote. On a running cluster it takes effect once the voters can run on different nodes. Preferred: members share a node only if the scheduler finds no better place, and one of them moves when a node becomes free."
                           type: string
                           enum:
                             - Preferred
@@ -358,7 +356,7 @@ spec:
                             - Ignored
                         zones:
                           default: Preferred
-                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible."
+                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible. Ignored: SpreadDegraded does not report a shared zone either."
                           type: string
                           enum:
                             - Preferred
@@ -374,6 +372,36 @@ spec:
                     resources:
                       description: Resources of the server container.
                       default: {}
+                      type: object
+                      properties:
+                        requests:
+                          type: object
+                          additionalProperties:
+                            minimum: 0
+                            maxLength: 64
+                            pattern: ^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                            x-kubernetes-preserve-unknown-fields: true
+                            not:
+                              minimum: 1
+                              maximum: 0
+                              minLength: 1
+                              maxLength: 0
+                          description: "Resource requests, such as cpu: 500m, memory: 256Mi."
+                        limits:
+                          type: object
+                          additionalProperties:
+                            minimum: 0
+                            maxLength: 64
+                            pattern: ^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                            x-kubernetes-preserve-unknown-fields: true
+                            not:
+                              minimum: 1
+                              maximum: 0
+                              minLength: 1
+                              maxLength: 0
+                          description: Resource limits.
+                    jobResources:
+                      description: "Resources of the Jobs that back up, restore and read volumes; a transfer needs 256Mi of memory. Default: small requests, and the server's limits."
                       type: object
                       properties:
                         requests:
@@ -450,7 +478,7 @@ spec:
                       default: false
                       description: Omit runAsUser, runAsGroup and fsGroup (otherwise 65532), so that a platform such as OpenShift can assign them.
                       type: boolean
-                  description: Pod settings in addition to those that the operator sets.
+                  description: Settings of the pods of members and Jobs, in addition to those that the operator sets.
                 podTemplate:
                   type: object
                   properties:
@@ -1432,6 +1460,16 @@ spec:
                       enum:
                         - Enabled
                         - Disabled
+                    labels:
+                      description: Additional labels of the ServiceMonitor, by which Prometheus selects it.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                          message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
                 disasterRecovery:
                   description: Handling of the loss of a majority.
                   default:
@@ -1771,6 +1809,13 @@ spec:
                 faultTolerance:
                   description: Number of additional voter failures that the group can tolerate.
                   type: integer
+                volumeSize:
+                  description: Size of the smallest volume in use; the lower limit of spec.storage.size.
+                  type: string
+                  maxLength: 64
+                moveAttempts:
+                  description: Evictions after which voters still share a node; each delays the next one.
+                  type: integer
                 configurationIndex:
                   description: Log index of the current configuration.
                   type: integer
@@ -1778,6 +1823,10 @@ spec:
                   description: Last version that was fully rolled out; used if spec.version is unset.
                   type: string
                   maxLength: 128
+                imageRepository:
+                  description: Repository that belongs to version; used if spec.image.repository is unset.
+                  type: string
+                  maxLength: 255
                 imageDigest:
                   description: Image digest that belongs to version, if the image is pinned by one.
                   type: string
@@ -2267,6 +2316,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
+          title: Schema revision 2
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2676,6 +2726,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
+          title: Schema revision 2
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

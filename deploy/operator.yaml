@@ -38,6 +38,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 data:
   image: registry.invalid/atomicraft:0.2.0
 ---
@@ -115,6 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
+          title: Schema revision 2
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -124,6 +127,9 @@ spec:
               message: "default and kubernetes are names of built-in Kubernetes objects: choose another name"
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: 'the name becomes part of host names: at most 40 lower-case letters, digits and "-", beginning with a letter'
+            - rule: "!has(oldSelf.status) || !has(oldSelf.status.volumeSize) || quantity(string(self.spec.storage.size)).compareTo(quantity(string(oldSelf.spec.storage.size))) >= 0 || quantity(string(self.spec.storage.size)).compareTo(quantity(oldSelf.status.volumeSize)) >= 0"
+              message: "a volume cannot shrink: set the size to at least status.volumeSize, or restore a backup into a new cluster with smaller volumes"
+              fieldPath: .spec.storage.size
           properties:
             apiVersion:
               type: string
@@ -157,7 +163,7 @@ spec:
                   type: object
                   properties:
                     repository:
-                      description: "Image name without a tag. Default: the operator's own image."
+                      description: Image name without a tag. If unset, a new cluster gets the operator's repository, and an existing one keeps its repository until it is updated to the operator's version.
                       type: string
                       minLength: 1
                       maxLength: 255
@@ -202,17 +208,14 @@ spec:
                   type: object
                   properties:
                     size:
-                      description: Size of each member's volume, such as 10Gi. Can only be increased.
-                      x-kubernetes-validations:
-                        - rule: quantity(string(self)).compareTo(quantity(string(oldSelf))) >= 0
-                          message: "a volume cannot shrink: keep the size, or create a new cluster with smaller volumes"
+                      description: Size of each member's volume, such as 10Gi. Volumes cannot shrink, so it can be decreased only as far as status.volumeSize.
                       default: 1Gi
                       minimum: 1
                       maxLength: 64
                       pattern: ^[+]?(0*[1-9][0-9]*[.]?[0-9]*|0*[.]0*[1-9][0-9]*)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
                       x-kubernetes-int-or-string: true
                     storageClassName:
-                      description: "Storage class of the volumes. Default: the default storage class. Immutable."
+                      description: Storage class of the volumes. Members on another class are replaced one at a time. If unset, new volumes get the default storage class, and existing ones are kept.
                       type: string
                       minLength: 1
                       maxLength: 253
@@ -274,9 +277,6 @@ spec:
                         - Replace
                         - Manual
                   description: Persistent volumes of the members.
-                  x-kubernetes-validations:
-                    - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                      message: "storageClassName is immutable: create a new cluster to change it"
                 raft:
                   default:
                     electionTimeout: 1s
@@ -397,7 +397,7 @@ spec:
                       properties:
                         hosts:
                           default: Preferred
-                          description: "Required: one member per node; further members stay Pending and do not vote. On a running cluster it takes effect once the voters can run on different nodes. Preferred: members share a node only if the scheduler finds no better place."
+                          description: "Required: one member per node; further members stay Pending and do not vote. On a running cluster it takes effect once the voters can run on different nodes. Preferred: members share a node only if the scheduler finds no better place, and one of them moves when a node becomes free."
                           type: string
                           enum:
                             - Preferred
@@ -405,7 +405,7 @@ spec:
                             - Ignored
                         zones:
                           default: Preferred
-                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible."
+                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible. Ignored: SpreadDegraded does not report a shared zone either."
                           type: string
                           enum:
                             - Preferred
@@ -421,6 +421,36 @@ spec:
                     resources:
                       description: Resources of the server container.
                       default: {}
+                      type: object
+                      properties:
+                        requests:
+                          type: object
+                          additionalProperties:
+                            minimum: 0
+                            maxLength: 64
+                            pattern: ^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                            x-kubernetes-preserve-unknown-fields: true
+                            not:
+                              minimum: 1
+                              maximum: 0
+                              minLength: 1
+                              maxLength: 0
+                          description: "Resource requests, such as cpu: 500m, memory: 256Mi."
+                        limits:
+                          type: object
+                          additionalProperties:
+                            minimum: 0
+                            maxLength: 64
+                            pattern: ^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                            x-kubernetes-preserve-unknown-fields: true
+                            not:
+                              minimum: 1
+                              maximum: 0
+                              minLength: 1
+                              maxLength: 0
+                          description: Resource limits.
+                    jobResources:
+                      description: "Resources of the Jobs that back up, restore and read volumes; a transfer needs 256Mi of memory. Default: small requests, and the server's limits."
                       type: object
                       properties:
                         requests:
@@ -497,7 +527,7 @@ spec:
                       default: false
                       description: Omit runAsUser, runAsGroup and fsGroup (otherwise 65532), so that a platform such as OpenShift can assign them.
                       type: boolean
-                  description: Pod settings in addition to those that the operator sets.
+                  description: Settings of the pods of members and Jobs, in addition to those that the operator sets.
                 podTemplate:
                   type: object
                   properties:
@@ -1479,6 +1509,16 @@ spec:
                       enum:
                         - Enabled
                         - Disabled
+                    labels:
+                      description: Additional labels of the ServiceMonitor, by which Prometheus selects it.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                          message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
                 disasterRecovery:
                   description: Handling of the loss of a majority.
                   default:
@@ -1818,6 +1858,13 @@ spec:
                 faultTolerance:
                   description: Number of additional voter failures that the group can tolerate.
                   type: integer
+                volumeSize:
+                  description: Size of the smallest volume in use; the lower limit of spec.storage.size.
+                  type: string
+                  maxLength: 64
+                moveAttempts:
+                  description: Evictions after which voters still share a node; each delays the next one.
+                  type: integer
                 configurationIndex:
                   description: Log index of the current configuration.
                   type: integer
@@ -1825,6 +1872,10 @@ spec:
                   description: Last version that was fully rolled out; used if spec.version is unset.
                   type: string
                   maxLength: 128
+                imageRepository:
+                  description: Repository that belongs to version; used if spec.image.repository is unset.
+                  type: string
+                  maxLength: 255
                 imageDigest:
                   description: Image digest that belongs to version, if the image is pinned by one.
                   type: string
@@ -2318,6 +2369,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
+          title: Schema revision 2
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2731,6 +2783,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
+          title: Schema revision 2
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -3028,7 +3081,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: atomicraft-system-atomic-operator
+  name: atomicraft-atomic-operator
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: atomic-operator
@@ -3123,7 +3176,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: atomicraft-system-atomic-operator-view
+  name: atomicraft-atomic-operator-view
   labels:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     app.kubernetes.io/name: atomic-operator
@@ -3142,7 +3195,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: atomicraft-system-atomic-operator-edit
+  name: atomicraft-atomic-operator-edit
   labels:
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -3163,7 +3216,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: atomicraft-system-atomic-operator
+  name: atomicraft-atomic-operator
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: atomic-operator
@@ -3175,7 +3228,7 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: atomicraft-system-atomic-operator
+  name: atomicraft-atomic-operator
 subjects:
   - kind: ServiceAccount
     name: atomic-operator
@@ -3196,6 +3249,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 rules:
   - apiGroups: ['']
     resources: [configmaps]
@@ -3220,6 +3275,10 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
+  # The operator reads its own image, which is the default image of the servers.
+  - apiGroups: ['']
+    resources: [pods]
+    verbs: [get]
 ---
 # Source: atomic-operator/templates/image.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3235,6 +3294,8 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.2.0
+  annotations:
+    config.kubernetes.io/local-config: "true"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -3275,12 +3336,12 @@ metadata:
   name: atomic-operator-metrics
   namespace: atomicraft-system
   labels:
-    app.kubernetes.io/name: atomic-operator
-    app.kubernetes.io/instance: atomic-operator
-    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/instance: atomic-operator
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/version: 0.2.0
     helm.sh/chart: atomic-operator-0.2.0
 spec:
   selector:
@@ -3316,18 +3377,24 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: atomic-operator
-        app.kubernetes.io/instance: atomic-operator
-        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: atomicraft
+        app.kubernetes.io/instance: atomic-operator
         app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: atomic-operator
+        app.kubernetes.io/part-of: atomicraft
+        app.kubernetes.io/version: 0.2.0
         helm.sh/chart: atomic-operator-0.2.0
       annotations:
-        prometheus.io/scrape: 'true'
-        prometheus.io/port: '8081'
+        prometheus.io/port: "8081"
+        prometheus.io/scrape: "true"
     spec:
       serviceAccountName: atomic-operator
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -3336,19 +3403,12 @@ spec:
             matchLabels:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: atomic-operator
-      securityContext:
-        runAsGroup: 65532
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
       containers:
         - name: operator
           image: registry.invalid/atomicraft:0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=registry.invalid/atomicraft:0.2.0
             - --namespace=
             - --lease-name=atomic-operator
             - --workers=16
@@ -3463,7 +3523,39 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "atomicraft-system-atomic-operator-replicas"
+  name: atomicraft-crd-downgrades
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - apiextensions.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - customresourcedefinitions
+        scope: "*"
+        resourceNames:
+          - atomicclusters.atomicraft.dev
+          - atomicclusterrecoveries.atomicraft.dev
+          - atomicbackups.atomicraft.dev
+  validations:
+    - expression: int(object.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', '')) >= int(oldObject.spec.versions[0].schema.openAPIV3Schema.?title.orValue('0').replace('Schema revision ', ''))
+      message: "the installed CRD has a higher schema revision, and replacing it would drop newer fields from every object: keep it, since it also serves an older operator (Helm: --set crds.enabled=false)"
+      reason: Forbidden
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "atomicraft-atomic-operator-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -3485,7 +3577,7 @@ spec:
           - statefulsets
         scope: "*"
   validations:
-    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+    - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':atomic-operator') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
@@ -3493,7 +3585,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "atomicraft-system-atomic-operator-scale"
+  name: "atomicraft-atomic-operator-scale"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -3516,7 +3608,7 @@ spec:
     - name: is-ours
       expression: oldObject.?status.?selector.orValue('').contains('atomicraft.dev/cluster=')
   validations:
-    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || (request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':atomic-operator') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed())
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
 ---
@@ -3524,7 +3616,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "atomicraft-system-atomic-operator-secrets"
+  name: "atomicraft-atomic-operator-secrets"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
@@ -3546,7 +3638,7 @@ spec:
         scope: "*"
   matchConditions:
     - name: is-the-operator
-      expression: request.userInfo.username == 'system:serviceaccount:atomicraft-system:atomic-operator'
+      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':atomic-operator') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
     - expression: oldObject.type == 'atomicraft.dev/users'
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
@@ -3580,11 +3672,11 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "atomicraft-system-atomic-operator-replicas"
+  name: atomicraft-crd-downgrades
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "atomicraft-system-atomic-operator-replicas"
+  policyName: atomicraft-crd-downgrades
   validationActions:
     - Deny
 ---
@@ -3592,11 +3684,11 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "atomicraft-system-atomic-operator-scale"
+  name: "atomicraft-atomic-operator-replicas"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "atomicraft-system-atomic-operator-scale"
+  policyName: "atomicraft-atomic-operator-replicas"
   validationActions:
     - Deny
 ---
@@ -3604,10 +3696,22 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "atomicraft-system-atomic-operator-secrets"
+  name: "atomicraft-atomic-operator-scale"
   labels:
     app.kubernetes.io/part-of: atomicraft
 spec:
-  policyName: "atomicraft-system-atomic-operator-secrets"
+  policyName: "atomicraft-atomic-operator-scale"
+  validationActions:
+    - Deny
+---
+# Source: atomic-operator/templates/guard-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "atomicraft-atomic-operator-secrets"
+  labels:
+    app.kubernetes.io/part-of: atomicraft
+spec:
+  policyName: "atomicraft-atomic-operator-secrets"
   validationActions:
     - Deny

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 1,
-  hash: '25a03b93ecbc023df7de1fd1fd2e048cbe6f1863d75ea922cfbc12dedf0d2b33',
+  revision: 2,
+  hash: 'a7a1b58892de0074c53b1f3988151d72e8aecaa630018c0853e3ae5cdf3d0ce9',
 };
