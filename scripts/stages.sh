@@ -109,10 +109,10 @@ stop_jobs() {
   exit 130
 }
 
-# start_simulations CPU_MINUTES
+# start_simulations FLAG...
 start_simulations() {
-  start_job simulation npm run --silent simulate -- --cpu-minutes "$1"
-  start_job recovery-simulation npm run --silent simulate -- --cpu-minutes "$1" --recovery
+  start_job simulation npm run --silent simulate -- "$@"
+  start_job recovery-simulation npm run --silent simulate -- "$@" --recovery
 }
 
 finish_simulations() {

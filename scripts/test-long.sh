@@ -10,8 +10,8 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(jest cluster local simulation mutants faults fuzz)
-readonly SIMULATION_CPU_MINUTES=4
+readonly STAGES=(coverage jest cluster local simulation mutants faults fuzz)
+readonly SIMULATION_FLAGS=(--seeds 1..100)
 
 start_mutants() {
   start_job mutants npm run --silent mutants
@@ -28,15 +28,19 @@ install_envoy() {
   }
 }
 
+stage_coverage() {
+  npm run --silent coverage
+}
+
 stage_jest() {
   install_test_tools && install_language_tools && install_envoy &&
     scripts/install-packages.sh default-jdk-headless=javac maven=mvn &&
     run_tests long npm test --silent -- test/long/
 }
 
-# The cluster tests mostly wait, so the searches that are limited by CPU time run at the same time.
+# The cluster tests mostly wait, so the simulations and the mutants run at the same time.
 stage_cluster() {
-  if is_selected simulation; then start_simulations "$SIMULATION_CPU_MINUTES"; fi
+  if is_selected simulation; then start_simulations "${SIMULATION_FLAGS[@]}"; fi
   if is_selected mutants; then start_mutants; fi
   install_language_tools && install_s3_server &&
     run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
@@ -48,7 +52,7 @@ stage_local() {
 }
 
 stage_simulation() {
-  start_simulations "$SIMULATION_CPU_MINUTES"
+  start_simulations "${SIMULATION_FLAGS[@]}"
   finish_simulations
 }
 

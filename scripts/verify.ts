@@ -15,7 +15,6 @@ const CODE = ['client', 'operator', 'proto', 'scripts', 'server', 'test'];
 const CHECKS: readonly Check[] = [
   { name: 'lint', command: ['eslint', '.'] },
   { name: 'types', command: ['tsc', '-p', '.'] },
-  { name: 'packages', command: ['node', 'scripts/check-packages.ts'] },
   { name: 'purity of the core', command: ['tsc', '-p', 'server/raft/core'] },
   { name: 'format', command: ['prettier', '--check', '--log-level=warn', '.'] },
   { name: 'layers', command: ['depcruise', ...CODE] },

@@ -61,6 +61,21 @@ async function withServers(
   }
 }
 
+describe.each([
+  { folder: '.', project: root, profile: 'esm-only' },
+  { folder: 'client', project: client, profile: 'strict' },
+  // Module resolution older than Node 16 cannot find the subpath `./core`.
+  { folder: 'server/library', project: raft, profile: 'node16' },
+])('the tarball of $folder', ({ project, profile }) => {
+  it('has a manifest that publint accepts', async () => {
+    await project.run('publint', 'run', '--strict', project.tarball());
+  });
+
+  it(`has types that resolve in the profile ${profile} of attw`, async () => {
+    await project.run('attw', '--profile', profile, '--no-definitely-typed', project.tarball());
+  });
+});
+
 describe('the installed packages', () => {
   it('add their programs, but no `node` that would replace the Node of npm scripts', () => {
     expect(root.bins()).toEqual(expect.arrayContaining(PROGRAMS));

@@ -1,11 +1,11 @@
 import { afterAll, describe, expect } from '@jest/globals';
-import { buildImageFiles } from '../../scripts/image-files.ts';
-import { requires } from '../support/requires.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { buildAndLoadImage } from './support/dockerfile-image.ts';
-import { helm, OPERATOR_CHART } from './support/helm.ts';
-import { installCrds } from './support/install.ts';
-import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
+import { buildImageFiles } from '../../../scripts/image-files.ts';
+import { requires } from '../../support/requires.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { buildAndLoadImage } from '../support/dockerfile-image.ts';
+import { helm, OPERATOR_CHART } from '../support/helm.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 
 const NAMESPACE = 'image-test';
 const RELEASE = 'atomic-operator';
