@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(coverage jest cluster local simulation mutants faults fuzz)
+readonly STAGES=(cluster local simulation mutants coverage jest faults fuzz)
 readonly SIMULATION_FLAGS=(--seeds 1..100)
 
 start_mutants() {
