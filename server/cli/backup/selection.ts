@@ -36,10 +36,8 @@ export type DestinationContent = { readonly text: string; readonly newest?: stri
  */
 export async function findBackup(location: BackupFolder): Promise<FoundBackup> {
   const { files } = await location.list();
-  if (files.includes(MANIFEST_FILE)) {
-    return { folder: location, manifest: await verifyBackup(location), warnings: [] };
-  }
   const entries = await listEntries(location);
+  if (files.includes(MANIFEST_FILE)) return onlyBackup(location, entries);
   const backups = entries.filter(isComplete);
   const [newest, ...rivals] = latestAmong(backups);
   if (newest !== undefined && rivals.length > 0) throw ambiguous(location, [newest, ...rivals]);
@@ -89,6 +87,20 @@ export async function describeContent(
     if (files.includes(MANIFEST_FILE)) return { text: `the backup ${folder.location}` };
   }
   return undefined;
+}
+
+/** A backup whose folder has since become a destination must not hide the backups in it. */
+async function onlyBackup(
+  folder: BackupFolder,
+  entries: readonly CatalogEntry[],
+): Promise<FoundBackup> {
+  const other = entries.findLast(({ state }) => state !== 'incomplete');
+  if (other === undefined) return { folder, manifest: await verifyBackup(folder), warnings: [] };
+  throw new BackupError(
+    'Ambiguous',
+    `${folder.location} is a backup, but also holds others, such as ${other.folder.location}; ` +
+      `move its own ${MANIFEST_FILE} and data files to another location`,
+  );
 }
 
 /** Returns the problem of an unreadable manifest that may be that of the newest backup, if any. */

@@ -107,6 +107,14 @@ describe('the newest backup', () => {
     await expectFailure('Corrupt', child);
   });
 
+  it('is not a backup whose folder has become the destination', async () => {
+    await saveBackup(sampleSource(), await destination.openWriter());
+    expect(await newest()).toBe(destination.location);
+    await backUp(await restore('b', destination, '100'), 20);
+    const message = expect.stringContaining(destination.child('b').location);
+    await expect(newest()).rejects.toMatchObject({ reason: 'Ambiguous', message });
+  });
+
   it('is found despite a corrupt manifest of an ancestor', async () => {
     const parent = await backUp(FIRST, 10, 1);
     const child = await backUp(await restore('b'), 20, 2);
