@@ -153,16 +153,31 @@ async function restore(run: RestoreRun): Promise<StagedBackup | EmptyOutcome> {
   const request = previous ?? (await stage(run));
   if ('empty' in request) return request;
   const { source, raised, warnings = [] } = request;
-  const ignored = isDeepStrictEqual(raised?.rules, run.raising?.rules)
-    ? []
-    : ['the raises were changed after the data was staged, and the change has no effect'];
   return {
     location: raised?.source ?? source,
     manifest: request,
     raised: raised && { counters: raised.counters, location: source },
-    warnings: [...ignored, ...warnings, ...warningsOf(request)],
+    warnings: [...changedRaises(request, run), ...warnings, ...warningsOf(request)],
     isRepeated: previous !== undefined,
   };
+}
+
+/**
+ * Returns a warning if a server has already started with other raises than those requested.
+ *
+ * @throws BackupError if they differ before that, because it would serve without the requested ones.
+ */
+function changedRaises({ raised }: RestoreRequest, { flags, raising }: RestoreRun): string[] {
+  if (isDeepStrictEqual(raised?.rules, raising?.rules)) return [];
+  if (!existsSync(join(flags.dataPath, RESTORE_REQUEST_FILE))) {
+    return ['the raises were changed after a server had started, and the change has no effect'];
+  }
+  const staged = raised === undefined ? 'no raises' : `the raises ${JSON.stringify(raised.rules)}`;
+  throw new BackupError(
+    'TargetNotEmpty',
+    `${flags.dataPath} was already prepared with ${staged}, so nothing was changed; undo the ` +
+      'change of the raises, or choose a new directory',
+  );
 }
 
 /** Returns the directory's restore if it has the requested ID. */

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { restoreCommand } from '../../../server/cli/commands/restore.ts';
@@ -47,6 +47,23 @@ describe('atomic admin restore', () => {
       expect(await readFile(join(dataPath, 'restore.json'))).toEqual(request);
     },
   );
+
+  it('rejects raises that were added after the staging, until a server has started', async () => {
+    const flags = [FROM, '--cluster-id=c'];
+    const rules = '--raise=[{"keyspace":"default","prefix":"","amount":5}]';
+    const raised = [...flags, rules, `--into=${join(folder, 'backups')}`];
+    await restore(...flags);
+    expect(await restore(...raised)).toMatchObject({
+      reason: 'TargetNotEmpty',
+      message: expect.stringContaining('prepared with no raises'),
+    });
+    expect(await restore(...flags)).toMatchObject({ ok: true });
+    await writeFile(join(dataPath, 'identity.json'), '');
+    await rename(join(dataPath, 'restore.json'), join(dataPath, 'restored.json'));
+    expect(await restore(...raised)).toMatchObject({
+      warnings: expect.arrayContaining([expect.stringContaining('has no effect')]),
+    });
+  });
 
   it('replaces the files of an attempt that was killed', async () => {
     await restore(FROM);
