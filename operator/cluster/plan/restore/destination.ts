@@ -2,6 +2,7 @@
 import type { BackupLocation, DestinationCheck } from '../../../api/backup-spec.ts';
 import type { Observed } from '../../../observation/observed.ts';
 import {
+  locationAccess,
   locationRejection,
   locationText,
   reportedLocation,
@@ -114,7 +115,10 @@ function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string
   return [`to restore the newest backup, ${restore}`, ignoreChoice(observed)];
 }
 
-/** A `restoreFrom` that was left in a manifest may select an older state than the destination has. */
+/**
+ * A `restoreFrom` that was left in a manifest may select an older state than the destination has. So
+ * may a location above the destination, because a restore searches only two levels of folders.
+ */
 function isRestoreSource(
   { spec, restore }: Restoring,
   destination: BackupLocation,
@@ -122,11 +126,14 @@ function isRestoreSource(
 ): boolean {
   const source = spec.bootstrap?.restoreFrom?.location ?? restore.backup?.location;
   if (source === undefined || newest === undefined) return false;
-  return isSameStorage(source, destination) && reportedLocation(source, newest) !== undefined;
+  return isWithin(source, destination) && reportedLocation(source, newest) !== undefined;
 }
 
-function isSameStorage(a: BackupLocation, b: BackupLocation): boolean {
-  return a.s3?.endpoint === b.s3?.endpoint && a.volume?.claimName === b.volume?.claimName;
+function isWithin(inner: BackupLocation, outer: BackupLocation): boolean {
+  if (inner.s3?.endpoint !== outer.s3?.endpoint) return false;
+  if (inner.volume?.claimName !== outer.volume?.claimName) return false;
+  const { argument } = locationAccess(inner, { readOnly: true });
+  return reportedLocation(outer, argument) !== undefined;
 }
 
 /** The same bucket name at another endpoint is another destination. */

@@ -167,6 +167,14 @@ describe('a new cluster whose destination holds backups', () => {
     expect(restored()?.message).toContain('raised 2');
   });
 
+  it('stalls if restoreFrom is a folder above the destination', async () => {
+    run.jobs.newest = 's3://backups/counters/new/earlier/newest';
+    const destination = inBucket('counters/new');
+    apply({ restoreFrom: { location: inBucket('counters') } }, { backup: { destination } });
+    await run.untilStalled();
+    expect(restored()?.reason).toBe('BackupsExist');
+  });
+
   it.each(['counters/earlier/older', 'counters/earl', 'unrelated'])(
     'follows a restoreFrom of %s only on request',
     async (path) => {
