@@ -216,7 +216,10 @@ const EXECUTORS: Executors = {
     return api.delete(JOBS, { namespace, name }, options);
   },
   recordRestore: ({ restore }, { api, observation, owner }) => {
-    const status = { restore: restore === undefined ? null : withinLimits(restore) };
+    const live = observation.status.restore;
+    // The check stays, because a new one would find the raised backup of the abandoned attempt.
+    const cleared = live?.check && replacementPatch({ check: live.check }, live);
+    const status = { restore: restore === undefined ? (cleared ?? null) : withinLimits(restore) };
     const body = { metadata: { uid: owner.uid }, status };
     return api.patch(ATOMIC_CLUSTER, keyOf(observation), { body, subresource: 'status' });
   },

@@ -56,7 +56,7 @@ export type RestoreAction =
   | { readonly type: 'createClaim'; readonly ordinal: number; readonly staging: string }
   | { readonly type: 'startRestoreJob'; readonly job: string; readonly task: RestoreTask }
   | { readonly type: 'deleteRestoreJob'; readonly job: string; readonly uid: string }
-  /** Merges fields into `status.restore`, or removes it. */
+  /** Merges fields into `status.restore`, or removes all but `check`. */
   | { readonly type: 'recordRestore'; readonly restore: RestoreStatus | undefined }
   /** Makes a claim this cluster's. With `isSeed`, also records that it holds the restored data. */
   | {

@@ -22,7 +22,6 @@ const JOB_FAILURES: readonly RestoreFailure[] = [
   'Ambiguous',
   'BackupsExist',
   'TargetNotEmpty',
-  'Ambiguous',
   'Failed',
 ];
 

@@ -130,10 +130,13 @@ describe('a new cluster whose destination holds backups', () => {
   const isRecorded = () => run.kubernetes.cluster(0)?.status?.restore?.source !== undefined;
 
   /** Runs a restore up to its last step, which Kubernetes does not complete before `edit`. */
-  async function editAfterStaging(edit: () => void): Promise<void> {
+  async function editAfterStaging(
+    edit: () => void,
+    source: Spec['bootstrap'] = { policy },
+  ): Promise<void> {
     run.kubernetes.beforeRequest = ({ verb, type }) =>
       verb === 'patch' && type.plural === CLAIMS.plural ? UNAVAILABLE : undefined;
-    apply({ policy, raises: raisesBy(5) });
+    apply({ ...source, raises: raisesBy(5) });
     await run.until(isRecorded);
     edit();
     run.kubernetes.beforeRequest = () => undefined;
@@ -147,6 +150,19 @@ describe('a new cluster whose destination holds backups', () => {
     });
     expect(JSON.parse(run.jobs.raised)).toEqual(raisesBy(9));
     expect(restored()?.status).toBe('True');
+  });
+
+  it('does not stall on its own raised backup if a restoreFrom is staged again', async () => {
+    const restoreFrom = { location: inBucket('old') };
+    run.jobs.newest = undefined;
+    await editAfterStaging(
+      () => {
+        run.jobs.newest = `s3://backups/counters/${uid()}/raised`;
+        apply({ restoreFrom, raises: raisesBy(9) });
+      },
+      { restoreFrom },
+    );
+    expect(JSON.parse(run.jobs.raised)).toEqual(raisesBy(9));
   });
 
   it.each([
