@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import { movablePods } from '../cluster/plan/move.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { type KubernetesObject, referenceTo } from '../controller/kubernetes-object.ts';
-import { isClaimTemplateOutdated } from '../observation/claim-state.ts';
+import { claimsOfOtherClass, isClaimTemplateOutdated } from '../observation/claim-state.ts';
 import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
@@ -82,7 +83,7 @@ export class PodDiagnosis {
   ): Promise<PodRejection | undefined> {
     const revision = observation.statefulSet?.updateRevision;
     const [missing] = missingPods(observation);
-    const ordinal = missing ?? outdatedPods(observation)[0]?.ordinal;
+    const ordinal = missing ?? ordinalToRestart(observation);
     if (revision === undefined || ordinal === undefined) return undefined;
     const message = await this.#cached(`revision ${revision} ${missing ?? 'complete'}`, () =>
       this.#dryRun(observation, statefulSet.spec?.template ?? {}, ordinal),
@@ -156,6 +157,12 @@ export class PodDiagnosis {
     this.#current.set(subject, result);
     return result.message;
   }
+}
+
+/** Returns a member that needs a new pod: for its template, its storage class or a free node. */
+function ordinalToRestart(observation: Observation): number | undefined {
+  const members = [outdatedPods, claimsOfOtherClass, movablePods].map((of) => of(observation));
+  return members.find((some) => some.length > 0)?.[0]?.ordinal;
 }
 
 function hasDesiredClaimMetadata(

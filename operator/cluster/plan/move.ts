@@ -5,6 +5,7 @@ import { isAtRest } from '../../observation/placement.ts';
 import { activeProblem, DATA_PROBLEMS } from '../../observation/problems.ts';
 import { outdatedPods } from '../../observation/template-state.ts';
 import type { Plan } from './action.ts';
+import { restartObstacle } from './new-pods.ts';
 import { act } from './waiting.ts';
 
 /** How long the group must have been at rest, and a node free, before the first attempt. */
@@ -29,7 +30,7 @@ export function planMove(observed: Observed): Plan | undefined {
 }
 
 /** Returns the pods that the operator would move. */
-export function movablePods({ spec, pods }: Observed): readonly PodView[] {
+export function movablePods({ spec, pods }: Pick<Observed, 'spec' | 'pods'>): readonly PodView[] {
   const isAllowed =
     spec.disruption.spread.hosts !== 'Ignored' &&
     spec.updateStrategy.type !== 'OnDelete' &&
@@ -49,5 +50,6 @@ function mayRestartVoter(observed: Observed): boolean {
   const areIntact = observed.pods.every(
     (pod) => pod.diskFull !== true && activeProblem(pod, DATA_PROBLEMS) === undefined,
   );
-  return areIntact && isAtRest(observed) && outdatedPods(observed).length === 0;
+  const canReturn = outdatedPods(observed).length === 0 && restartObstacle(observed) === undefined;
+  return areIntact && canReturn && isAtRest(observed);
 }

@@ -19,11 +19,12 @@ import {
 } from '../../observation/membership.ts';
 import type { ClaimView, GroupView, Observed } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
+import { restartObstacle } from './new-pods.ts';
 import { CONFIRMATION_MS } from './replacement.ts';
 import { notSettled } from './roll.ts';
 import { planDeletedClaim, planKeepingData, planLeaving, planScale } from './scale.ts';
 import { planClaimTemplate } from './volumes.ts';
-import { act, REQUEUE_IDLE_MS, waiting } from './waiting.ts';
+import { act, gate, REQUEUE_IDLE_MS, waiting } from './waiting.ts';
 
 /** Returns the next step towards `spec.storage.storageClassName`, including any scaling. */
 export function planStorageClass(observed: Observed): Plan | undefined {
@@ -71,10 +72,17 @@ function planNextVoter(
     planPreviousData(observed, next) ??
     notSettled(observed, statefulSet?.updateRevision ?? '', 'Replace') ??
     planClaimTemplate(observed, 'Replace') ??
+    planRestartObstacle(observed) ??
     (next === spare || isClassUsable(observed)
       ? planLeaving(observed, group, { leaving: [next.ordinal], fence })
       : planSpare(observed))
   );
+}
+
+function planRestartObstacle(observed: Observed): Plan | undefined {
+  const obstacle = restartObstacle(observed);
+  if (obstacle === undefined) return undefined;
+  return gate('Replace', `no member is replaced while ${obstacle}`);
 }
 
 /** Returns whether the claim belongs to no member, and a new one can be expected to replace it. */

@@ -3,6 +3,7 @@ import { voterOf } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';
 import { movablePods } from '../plan/move.ts';
+import { restartObstacle } from '../plan/new-pods.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 
 /** What can fail together. Each is also the name of the pod's field that identifies it. */
@@ -78,6 +79,8 @@ const ZONE_REMEDY =
 
 function nodeRemedy(observed: Observed): string {
   if (movablePods(observed).length === 0) return MOVE;
+  const obstacle = restartObstacle(observed);
+  if (obstacle !== undefined) return `a node is free, but no member is moved while ${obstacle}`;
   return observed.status.moveAttempts === undefined
     ? 'a node is free, so the operator moves one of them once all members are healthy'
     : 'the operator has evicted a member, and retries at growing intervals if it returns to ' +

@@ -5,7 +5,7 @@ import type { Observed } from '../../../../operator/observation/observed.ts';
 import { PodDiagnosis } from '../../../../operator/reconciler/pod-diagnosis.ts';
 import { CORE_EVENTS, PODS } from '../../../../operator/resources/resource-types.ts';
 import { FakeApiServer } from '../../../support/kubernetes/fake-api-server.ts';
-import { observed, pod } from '../../../support/operator/observed.ts';
+import { claim, observed, pod, spec } from '../../../support/operator/observed.ts';
 
 const PRIORITY = 'pods "c-0" is forbidden: no PriorityClass with name typo was found';
 const QUOTA = 'pods "c-0" is forbidden: exceeded quota: memory';
@@ -65,6 +65,21 @@ describe('PodDiagnosis', () => {
   ])('explains a pod that is missing because of its %s', async (cause, message) => {
     rejection = message;
     expect((await diagnose({ pods: [pod(0), pod(1)] })).podRejection).toEqual({ cause, message });
+  });
+
+  it.each<[string, Partial<Observed>]>([
+    ['a free node', { pods: [pod(0), pod(1, { hasFreeNode: true }), pod(2)] }],
+    [
+      'another storage class',
+      {
+        spec: spec({ storage: { storageClassName: 'fast' } }),
+        claims: [claim(0, { storageClass: 'slow' })],
+      },
+    ],
+  ])('finds the rejection of a pod before its member moves to %s', async (_, difference) => {
+    rejection = PRIORITY;
+    const { podRejection } = await diagnose(difference);
+    expect(podRejection).toEqual({ cause: 'template', message: PRIORITY });
   });
 
   it('quotes the warning of a pod whose containers are not created', async () => {

@@ -28,6 +28,14 @@ describe('of two voters on one node', () => {
     ['a pod is unready', { pods: PODS.with(2, pod(2, { ready: false })) }],
     ['a pod is terminating', { pods: PODS.with(2, pod(2, { deleting: true })) }],
     ['a server repairs its files', { pods: PODS.with(2, pod(2, { detected })) }],
+    ['its new pod would be rejected', { podRejection: { cause: 'template', message: 'policy' } }],
+    [
+      'its new pod would have no certificate',
+      {
+        spec: spec({ tls: { secretName: 'members' } }),
+        certificate: { reason: 'SecretMissing', message: '' },
+      },
+    ],
     ['hosts is Ignored', { spec: spec({ disruption: { spread: { hosts: 'Ignored' } } }) }],
     ['restarts are manual', { spec: spec({ updateStrategy: { type: 'OnDelete' } }) }],
     [

@@ -57,6 +57,21 @@ describe('no voter leaves', () => {
     expect(plan(moving({ claims, group: lagging })).action).toBeUndefined();
   });
 
+  it.each<[string, Partial<Observed>]>([
+    ['would be rejected', { podRejection: { cause: 'template', message: 'policy' } }],
+    [
+      'would have no usable certificate',
+      {
+        spec: spec({ storage: { storageClassName: 'fast' }, tls: { secretName: 'members' } }),
+        certificate: { reason: 'CertificateInvalid', message: '' },
+      },
+    ],
+  ])('while its new pod %s', (obstacle, difference) => {
+    const next = plan(moving({ claims, ...difference }));
+    expect(next.action).toBeUndefined();
+    expect(next.operation?.message).toContain(obstacle);
+  });
+
   it('if a restore kept older data on its volume', () => {
     const next = plan(moving({ claims: claims.with(1, slow(1, { previousData: '/data/old' })) }));
     expect(next.action).toBeUndefined();
