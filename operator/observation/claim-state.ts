@@ -27,10 +27,14 @@ export function newClaimSize(observed: Storage): string {
   return quantityBytes(smallest) > quantityBytes(size) ? smallest : size;
 }
 
-/** Returns whether a claim has another class than the spec names. Any class suits an unset one. */
-export function hasOtherClass({ spec }: Storage, { storageClass }: ClaimView): boolean {
+/**
+ * Returns whether a claim has another class than the spec names. Any class suits an unset one. So
+ * does one that a policy has substituted, because a new claim would get it too.
+ */
+export function hasOtherClass({ spec }: Storage, { storageClass, namedClass }: ClaimView): boolean {
   const desired = spec.storage.storageClassName;
-  return desired !== undefined && storageClass !== undefined && storageClass !== desired;
+  if (desired === undefined || storageClass === undefined) return false;
+  return storageClass !== desired && namedClass !== desired;
 }
 
 /** Returns the bound claims of the desired members that have another class than the spec names. */

@@ -50,7 +50,9 @@ function claimTemplateOf({
   spec,
 }: StatefulSetObject): Pick<StatefulSetView, 'claimSize' | 'storageClass'> {
   const template = spec?.volumeClaimTemplates?.[0];
-  return { claimSize: sizeOf(template), storageClass: template?.spec?.storageClassName };
+  // A policy that sets another class in the template would do so again in a new StatefulSet.
+  const storageClass = template?.metadata?.annotations?.[ANNOTATIONS.storageClass];
+  return { claimSize: sizeOf(template), storageClass };
 }
 
 /** Returns the Kubernetes part of a pod's view, or undefined if the pod is not a member's. */
@@ -118,13 +120,10 @@ export function claimView(
   };
 }
 
-function classOf({
-  metadata,
-  spec,
-}: ClaimObject): Pick<ClaimView, 'storageClass' | 'hasNamedClass'> {
+function classOf({ metadata, spec }: ClaimObject): Pick<ClaimView, 'storageClass' | 'namedClass'> {
   return {
     storageClass: spec?.storageClassName ?? '',
-    hasNamedClass: metadata.annotations?.[ANNOTATIONS.storageClass] !== undefined,
+    namedClass: metadata.annotations?.[ANNOTATIONS.storageClass],
   };
 }
 

@@ -138,7 +138,7 @@ export type StatefulSetView = {
   readonly updateRevision: string | undefined;
   /** Size in the volume claim template, as a Kubernetes quantity. */
   readonly claimSize: string | undefined;
-  /** Storage class in the volume claim template; undefined for the default class. */
+  /** The class that the spec named when the claim template was created, if it named one. */
   readonly storageClass?: string | undefined;
   readonly deleting: boolean;
 };
@@ -224,8 +224,8 @@ export type ClaimView = {
   readonly blank?: boolean;
   /** The claim's storage class; empty if it has none. */
   readonly storageClass?: string | undefined;
-  /** True if that class comes from the spec, and not from the default of Kubernetes. */
-  readonly hasNamedClass?: boolean;
+  /** The class that the spec named when the claim was created. A policy may have set another. */
+  readonly namedClass?: string | undefined;
   readonly deleting: boolean;
   /** ID of the cluster whose data the volume holds, from the operator's annotation. */
   readonly clusterId: string | undefined;

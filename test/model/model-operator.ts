@@ -226,11 +226,7 @@ export class ModelOperator {
     const { requestedBytes, capacityBytes } = claim;
     const sizes = { requestedBytes, capacityBytes, growth: undefined };
     const { storageClass = DEFAULT_CLASS } = claim;
-    const request = {
-      blank: !bound,
-      storageClass,
-      hasNamedClass: claim.storageClass !== undefined,
-    };
+    const request = { blank: !bound, storageClass, namedClass: claim.storageClass };
     return { ordinal, uid, bound, deleting, clusterId, quarantinedAt, lost, ...sizes, ...request };
   }
 

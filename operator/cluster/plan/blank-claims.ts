@@ -28,13 +28,13 @@ export function planBlankClaims(observed: Observed): Plan | undefined {
 }
 
 function isObsolete(observed: Observed, claim: ClaimView): boolean {
-  const { blank, deleting, requestedBytes, hasNamedClass } = claim;
+  const { blank, deleting, requestedBytes, namedClass } = claim;
   // A backup tool may fill a copied claim after it is bound.
   const isCopy = claim.copiedFrom !== undefined || claim.isOriginal === false;
   if (blank !== true || deleting || isCopy || mayBindSoon(observed, claim)) return false;
   if (isWrongNewSize(observed, requestedBytes)) return true;
   const isUnset = observed.spec.storage.storageClassName === undefined;
-  return isUnset ? hasNamedClass === true : hasOtherClass(observed, claim);
+  return isUnset ? namedClass !== undefined : hasOtherClass(observed, claim);
 }
 
 /** Problems are diagnosed only for the claims of a StatefulSet, and not for that of a restore. */

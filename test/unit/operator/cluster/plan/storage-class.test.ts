@@ -1,7 +1,9 @@
 // test/model/storage-class.test.ts runs whole moves; these are the cases that its model lacks.
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import { claimView, statefulSetView } from '../../../../../operator/observation/kubernetes-view.ts';
 import type { ClaimView, Observed } from '../../../../../operator/observation/observed.ts';
+import { newClaimMetadata } from '../../../../../operator/resources/custom-metadata.ts';
 import {
   brokenPod,
   claim,
@@ -83,6 +85,28 @@ describe('no voter leaves', () => {
     expect(plan(moving({ claims: nine }, 9)).stalled?.message).toContain('spec.replicas below 9');
   });
 });
+
+it.each(['fast', undefined])(
+  'nothing is replaced if a policy substitutes its own class for %s',
+  (storageClassName) => {
+    const substituted = {
+      metadata: { name: 'data-c-0', ...newClaimMetadata('c', { storageClassName }) },
+      spec: { storageClassName: 'approved' },
+    };
+    const cluster = { metadata: { name: 'c' } };
+    const set = { ...cluster, spec: { volumeClaimTemplates: [substituted] } };
+    const unread = { volumes: undefined, nodes: undefined, nodesByName: undefined };
+    const objects = { cluster, statefulSet: set, pods: [], claims: [], ...unread };
+    const { storageClass, namedClass } = claimView(objects, substituted) ?? {};
+    const seen = observed(3, {
+      spec: spec({ storage: { storageClassName } }),
+      statefulSet: statefulSet(3, { storageClass: statefulSetView(set)?.storageClass }),
+      claims: [0, 1, 2].map((ordinal) => claim(ordinal, { storageClass, namedClass })),
+    });
+    expect(storageClass).toBe('approved');
+    expect(plan(seen)).toEqual(plan(observed(3)));
+  },
+);
 
 it('a pod whose claim has been missing for a while is recreated', () => {
   const problem = 'it cannot be scheduled: persistentvolumeclaim "data-c-2" not found';
