@@ -10,7 +10,7 @@ import {
   voterOf,
   votersNeededFirst,
 } from './membership.ts';
-import { awaitsRenewal, tlsOutage } from './pod-tls.ts';
+import { tlsOutage } from './pod-tls.ts';
 import { isAtRest } from './placement.ts';
 import { isInConflict } from './problems.ts';
 import { isTemplatePending, missingPods } from './template-state.ts';
@@ -76,8 +76,7 @@ function groupFacts(observed: Observed): readonly string[] {
   const { group, fence, spec } = observed;
   if (group === undefined) {
     // Members that the operator cannot contact without a valid certificate are not lost.
-    const isLockedOut = awaitsRenewal(observed) && tlsOutage(observed) !== undefined;
-    if (spec.hibernate || isLockedOut) return [];
+    if (spec.hibernate || tlsOutage(observed) !== undefined) return [];
     return [
       'noLeader',
       ...(areAllResponding(observed) ? ['noLeaderOfAll'] : []),

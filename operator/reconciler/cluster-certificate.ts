@@ -119,17 +119,26 @@ export class ClusterCertificate {
     const limits = members.map((member) => this.#limitOf(member));
     const [limit] = limits;
     if (limit === undefined || !limits.every((one) => one && hasExpired(one))) return view;
-    const remedy =
-      this.#problem === undefined
-        ? view.message
-        : `put a renewed certificate into the Secret; ${view.message}`;
+    const renewal = this.#missingRenewal(members);
+    const remedy = renewal ?? view.message;
     const message = `the members' certificate or its CA expired on ${limit.validTo}, so new TLS connections fail: ${remedy}`;
     const isRequired = members.every(({ pod }) => currentTls(pod.spec)?.mode === 'require');
     return {
-      reason: this.#problem === undefined ? view.reason : 'CertificateExpired',
+      reason: renewal === undefined ? view.reason : 'CertificateExpired',
       message,
       outage: isRequired ? message : undefined,
     };
+  }
+
+  /** Returns what an administrator must do, or undefined if the members will load a valid certificate. */
+  #missingRenewal(members: readonly Member[]): string | undefined {
+    const mounted = members.flatMap(({ pod }) => currentTls(pod.spec)?.secretName ?? []);
+    const former = mounted.find((name) => name !== this.#secretName);
+    // A member that restarted with the other Secret could not connect to the rest.
+    if (former !== undefined) {
+      return `put a renewed certificate into the Secret ${former}, which they use until they can be restarted`;
+    }
+    return this.#problem && `put a renewed certificate into the Secret; ${this.#problem.message}`;
   }
 
   /** Returns the first to expire of a member's chain. One that is down would load the Secret's. */

@@ -173,6 +173,15 @@ describe('the expiry of the certificate', () => {
     expect(certificate.view?.outage).toBeUndefined();
   });
 
+  it('is not ended by a valid certificate in a Secret that the members do not mount', async () => {
+    shown = await certify([MEMBERS], -MINUTE_MS);
+    await certify([MEMBERS]);
+    await certificate.read(api, 'renamed', nowMs);
+    await certificate.compare(pods, replicas);
+    expect(certificate.view?.reason).toBe('CertificateExpired');
+    expect(certificate.view?.outage).toContain('into the Secret members,');
+  });
+
   it('is no outage while the members keep a valid certificate', async () => {
     shown = await certify([MEMBERS]);
     await certify([MEMBERS], -MINUTE_MS);
