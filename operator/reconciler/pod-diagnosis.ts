@@ -91,7 +91,15 @@ export class PodDiagnosis {
     if (message !== undefined && !exceedsQuota(message)) return { cause: 'template', message };
     if (missing === undefined) return undefined;
     if (message !== undefined) return { cause: 'quota', message };
-    const rejection = await this.#claimRejection(observation, missing);
+    return this.#diagnoseMissingClaim(observation, statefulSet, missing);
+  }
+
+  async #diagnoseMissingClaim(
+    observation: Observation,
+    statefulSet: StatefulSetObject,
+    ordinal: number,
+  ): Promise<PodRejection | undefined> {
+    const rejection = await this.#claimRejection(observation, ordinal);
     const isOutdated =
       isClaimTemplateOutdated(observation) || !hasDesiredClaimMetadata(observation, statefulSet);
     return rejection && { ...rejection, isClaimTemplateOutdated: isOutdated };
