@@ -10,7 +10,8 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(cluster local simulation mutants coverage jest faults fuzz)
+readonly STAGES=(cluster local simulation mutants coverage jest expiry faults fuzz)
+readonly EXPIRY_TEST=test/long/reservation-expiry.test.ts
 readonly SIMULATION_FLAGS=(--seeds 1..100)
 
 start_mutants() {
@@ -35,7 +36,12 @@ stage_coverage() {
 stage_jest() {
   install_test_tools && install_language_tools && install_envoy &&
     scripts/install-packages.sh default-jdk-headless=javac maven=mvn &&
-    run_tests long npm test --silent -- test/long/
+    run_tests long npm test --silent -- test/long/ --testPathIgnorePatterns "$EXPIRY_TEST"
+}
+
+# This test permits no election at the default timeout, so no other test may compete for the CPU.
+stage_expiry() {
+  run_tests long npm test --silent -- "$EXPIRY_TEST"
 }
 
 # The cluster tests mostly wait, so the simulations and the mutants run at the same time.

@@ -47,7 +47,7 @@ operator's Jobs (operator/resources/job-pod.ts). YAML with labels, annotations, 
 {{- $_ := set $container "imagePullPolicy" (dig "image" "pullPolicy" "IfNotPresent" $values) }}
 {{- $env := list }}
 {{- range dig "env" list $server }}
-  {{- if not (dig "valueFrom" "resourceFieldRef" "" .) }}{{ $env = append $env . }}{{ end }}
+  {{- if not (or (regexMatch "^(ATOMIC|AWS)_" .name) (dig "valueFrom" "resourceFieldRef" "" .)) }}{{ $env = append $env . }}{{ end }}
 {{- end }}
 {{- dict "labels" $labels "annotations" $annotations "spec" $spec "container" $container "env" $env | toYaml }}
 {{- end }}

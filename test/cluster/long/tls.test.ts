@@ -11,7 +11,8 @@ const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
 const MEMBERS = `*.counters-peer.${NAMESPACE}.svc`;
 
-const authority = await TestAuthority.create('test cluster CA');
+// The status names the first expiry in the chain, so the CA must outlive the certificates.
+const authority = await TestAuthority.create('test cluster CA', 48 * 60 * MINUTES);
 const cluster = new ClusterUnderTest(NAMESPACE);
 const operator = new OperatorProcess('tls');
 
@@ -58,7 +59,8 @@ describe('enabling TLS on a running AtomicCluster', () => {
       await cluster.conditionIs('TLSReady', 'False/SecretMissing');
       await applyCertificate('members', ['elsewhere.tls.test']);
       await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
-      await cluster.ready(3);
+      await cluster.conditionIs('Ready', 'False/TLSNotReady');
+      await cluster.conditionIs('Available', 'True/Leader');
       expect(await podInstances()).toEqual(before);
     },
     10 * MINUTES,
