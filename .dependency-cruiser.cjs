@@ -224,7 +224,7 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL, '^proto/session/(?!stream)'],
+      allowed: [RAFT_API, BACKUP, COUNTERS, GENERATED, MODEL, '^proto/session/(?!stream)'],
     }),
     layer({
       name: 'resp',
@@ -272,7 +272,7 @@ module.exports = {
         BACKUP,
         GENERATED,
         '^proto/model/(commit-position|error|host-port|keyspace|lineage-path|logger|memory-budget|printable|problem|shortened)\\.ts$',
-        '^proto/security/users-file\\.ts$',
+        '^proto/security/(certificate-expiry|tls-identity|users-file)\\.ts$',
         '^server/(version|node-version|log-output|log-transport|process-output)\\.ts$',
         CLIENT,
         'node_modules/',

@@ -36,7 +36,13 @@ it('raises every key of a table with many chunks exactly once', () => {
 
 it('keeps TTLs, and skips expired keys and those of throttle', () => {
   const log = new StateLog().configure();
-  const throttle = { type: 'throttle', key: 'rate', count: 1n, periodMs: 60_000, cost: 1n } as const;
+  const throttle = {
+    type: 'throttle',
+    key: 'rate',
+    count: 1n,
+    periodMs: 60_000,
+    cost: 1n,
+  } as const;
   log.write([increment('live', 1_000), increment('expired', 10), throttle]);
   log.nowMs = 500;
   log.tick({ from: 0, to: 1 });
