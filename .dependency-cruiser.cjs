@@ -224,7 +224,14 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, BACKUP, COUNTERS, GENERATED, MODEL, '^proto/session/(?!stream)'],
+      allowed: [
+        RAFT_API,
+        '^proto/backup/raise\\.ts$',
+        COUNTERS,
+        GENERATED,
+        MODEL,
+        '^proto/session/(?!stream)',
+      ],
     }),
     layer({
       name: 'resp',
