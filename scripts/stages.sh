@@ -71,25 +71,40 @@ run_tests() {
   JEST_RESULTS_FILE=$report "$@"
 }
 
+# start_tests NAME SUITES COMMAND...
+# Like run_tests, but as the background job NAME.
+start_tests() {
+  local stage=$1 suites=$2
+  shift 2
+  is_started "$stage" || run_tests "$suites" start_job "$stage" "$@"
+}
+
 is_selected() {
   [[ " ${selected[*]} " == *" $1 "* ]]
 }
 
+is_started() {
+  [ -e "$REPORTS/$1.pid" ]
+}
+
 # start_job NAME COMMAND...
-# Starts a command in the background at idle priority, unless the job NAME has been started before.
+# Starts a command in the background, unless the job NAME has been started before.
 start_job() {
-  local log=$REPORTS/$1.log pid_file=$REPORTS/$1.pid
+  local name=$1
   shift
-  if [ -e "$pid_file" ]; then return 0; fi
-  if command -v setsid >/dev/null && command -v chrt >/dev/null; then
-    # With autogroup scheduling, priorities only apply within a session, so lower the session's too.
-    setsid bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' -- "$@" \
-      >"$log" 2>&1 </dev/null &
-    background_groups+=("-$!")
-  else
-    nice -n 19 "$@" >"$log" 2>&1 </dev/null &
-  fi
-  echo $! >"$pid_file"
+  if is_started "$name"; then return 0; fi
+  setsid "$@" >"$REPORTS/$name.log" 2>&1 </dev/null &
+  background_groups+=("-$!")
+  echo $! >"$REPORTS/$name.pid"
+}
+
+# start_idle_job NAME COMMAND...
+# Like start_job, but the command gets only the CPU time that no other process uses.
+start_idle_job() {
+  local name=$1
+  shift
+  # With autogroup scheduling, priorities only apply within a session, so lower the session's too.
+  start_job "$name" bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' -- "$@"
 }
 
 # finish_jobs NAME...
@@ -111,8 +126,8 @@ stop_jobs() {
 
 # start_simulations FLAG...
 start_simulations() {
-  start_job simulation npm run --silent simulate -- "$@"
-  start_job recovery-simulation npm run --silent simulate -- "$@" --recovery
+  start_idle_job simulation npm run --silent simulate -- "$@"
+  start_idle_job recovery-simulation npm run --silent simulate -- "$@" --recovery
 }
 
 finish_simulations() {

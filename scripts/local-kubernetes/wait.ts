@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-const POLL_INTERVAL_MS = 100;
+/** Most conditions run kubectl, which would occupy half a core at a shorter interval. */
+const POLL_INTERVAL_MS = 300;
 const HANG_GUARD_MS = 300_000;
 
 /**

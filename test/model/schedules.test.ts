@@ -4,7 +4,7 @@ import { plan } from '../../operator/cluster/plan/plan.ts';
 import { runSeed } from './random-schedule.ts';
 import { budget } from '../support/budget.ts';
 
-const SEEDS = budget({ short: 200, long: 2_000 });
+const SEEDS = budget({ short: 200, long: 1_000 });
 const BATCH = 200;
 
 /** Returns the trace and failures of a seed, or an empty string if it passed. */

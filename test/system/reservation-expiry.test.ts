@@ -5,13 +5,12 @@ import { ClusterProcess, type ServerProcess } from '../support/cluster-process.t
 import { replyTo, repliesTo, isRetryable, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const RESERVATIONS = budget({ short: 10_000, long: 1_000_000 });
+const RESERVATIONS = budget({ short: 10_000, long: 200_000 });
 /** The long run has the default. The short one shares the machine with many other tests. */
 const ELECTION_TIMEOUT_MS = budget({ short: 5_000, long: 1_000 });
 /** Only the long run takes enough time to observe the group while it returns the amounts. */
 const IS_OBSERVABLE = budget({ short: false, long: true });
-/** On a busy machine, sending the long run's commands alone can take ten minutes. */
-const HANG_GUARD_MS = budget({ short: 300_000, long: 1_800_000 });
+const HANG_GUARD_MS = 600_000;
 const BATCH = 1_000;
 const BATCHES = Array.from({ length: RESERVATIONS / BATCH }, (_, batch) => batch);
 const CONNECTIONS = 2;

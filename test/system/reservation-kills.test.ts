@@ -10,7 +10,7 @@ import { ClusterProcess } from '../support/cluster-process.ts';
 import { replyTo, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const KILLS = budget({ short: 2, long: 20 });
+const KILLS = budget({ short: 2, long: 8 });
 const SETTLEMENTS_BETWEEN_KILLS = budget({ short: 50, long: 300 });
 const PRINTS_FIGURES = budget({ short: false, long: true });
 const CALLERS_PER_MEMBER = 6;

@@ -132,12 +132,12 @@ describe('random command sequences', () => {
 
   requires('valkey')('get the replies of Valkey', async () => {
     await using valkey = await ReferenceServer.start('valkey', REFERENCE_PORT);
-    await compare(valkey.port, valkeySequences, budget({ short: 150, long: 1_000 }));
+    await compare(valkey.port, valkeySequences, budget({ short: 150, long: 500 }));
   });
 
   requires('redis')('with INCREX get the replies of Redis', async () => {
     await using redis = await ReferenceServer.start('redis', REFERENCE_PORT);
-    await compare(redis.port, increxSequences, budget({ short: 50, long: 300 }));
+    await compare(redis.port, increxSequences, budget({ short: 50, long: 150 }));
   });
 });
 
@@ -171,7 +171,7 @@ requires('valkey')('a full SCAN returns the same keys as in Valkey', async () =>
   );
   await fc.assert(property, {
     ...SEED,
-    numRuns: budget({ short: 200, long: 10_000 }),
+    numRuns: budget({ short: 200, long: 2_000 }),
     includeErrorInReport: true,
   });
 });

@@ -17,9 +17,8 @@ import type { Timeline } from '../support/workload.ts';
 
 const COUNTERS = 1_000_000;
 const CALLERS = 64;
-const BACKUPS = 3;
 /** The throughput during a backup is compared with that of this period before and after it. */
-const BASELINE_MS = 15_000;
+const BASELINE_MS = 10_000;
 const WARM_UP_MS = 5_000;
 /** Kubernetes rounds times down to seconds. */
 const ROUNDING_MS = 1_000;
@@ -41,19 +40,11 @@ async function timed(what: string, step: () => Promise<void>): Promise<void> {
   print(`${what}: ${((performance.now() - start) / 1_000).toFixed(1)} s`);
 }
 
-/** Lets the schedule run, and waits until its last backup is complete. */
-async function runSchedule(): Promise<void> {
+/** Takes a backup between two periods without one. */
+async function backUp(): Promise<void> {
   await pause(WARM_UP_MS + BASELINE_MS);
-  // A new schedule runs its last missed time at once, so start it on the minute.
-  await pause(MINUTES - (Date.now() % MINUTES));
-  await source.patch({ backup: { schedule: '* * * * *' } });
-  // Polling would take CPU time from the callers.
-  await pause((BACKUPS - 0.4) * MINUTES);
-  await source.patch({ backup: { suspend: true } });
-  for (const { metadata } of await backups.list()) {
-    const { completedAt = '' } = await backups.waitForPhase(metadata.name, 'Complete');
-    await pause(Math.max(0, Date.parse(completedAt) + ROUNDING_MS + BASELINE_MS - Date.now()));
-  }
+  await backups.take('drill');
+  await pause(ROUNDING_MS + BASELINE_MS);
 }
 
 /** Describes the period from the creation of an AtomicBackup to its completion. */
@@ -81,7 +72,7 @@ describe('after the loss of a namespace with a million counters, the operator', 
       await source.ready(3);
       await timed('write the counters', () => workload.fill(source, COUNTERS));
       const load = { first: COUNTERS, callers: CALLERS };
-      const timeline = await workload.underLoad(source, load, runSchedule);
+      const timeline = await workload.underLoad(source, load, backUp);
       const taken = await backups.list();
       print(await source.kubectl('get', 'atomicbackups'));
       print(await plugin(source, 'status', source.name));

@@ -30,7 +30,11 @@ const file = (name: string): string => readFileSync(`${folder}/${name}`, 'utf8')
 const currentUri = (): string => givenUri ?? file('uri');
 
 function connect(uri: string): Redis {
-  const redis = new Redis(uri, uri.startsWith('rediss:') ? { tls: { ca: file('ca.crt') } } : {});
+  const redis = new Redis(uri, {
+    ...(uri.startsWith('rediss:') && { tls: { ca: file('ca.crt') } }),
+    // A given URI is usually a wrong one, which the default would retry for more than a minute.
+    ...(givenUri !== undefined && { maxRetriesPerRequest: 2 }),
+  });
   // The client reconnects by itself; only failed calls count as errors.
   redis.on('error', () => undefined);
   return redis;

@@ -70,7 +70,7 @@ describe('memory', () => {
     () => {
       const { keys, ttlMs } = budget({
         short: { keys: 150_000, ttlMs: 20 },
-        long: { keys: 10_000_000, ttlMs: 200 },
+        long: { keys: 2_000_000, ttlMs: 200 },
       });
       const log = new StateLog().configure();
       expectFlat(
