@@ -1,4 +1,5 @@
-# Five servers on separate nodes. The cluster tolerates the loss of two. Create two Secrets first:
+# Five servers on separate nodes. The cluster tolerates the loss of two. Create the bucket and two
+# Secrets first:
 #
 #   counters-members  a certificate for *.counters-peer.NAMESPACE.svc and counters.NAMESPACE.svc;
 #                     see docs/guides/kubernetes-security.md

@@ -32,7 +32,7 @@ async function complete(tenant: string, user: string): Promise<string> {
   // From Node 24, `await using hold = ...` replaces this try and finally.
   try {
     const tokens = await callTheModel(hold.signal);
-    await hold.settle(tokens);
+    if (!(await hold.settle(tokens))) return 'the reservation had expired; nothing was charged';
     return `used ${tokens} tokens`;
   } finally {
     await hold.release();

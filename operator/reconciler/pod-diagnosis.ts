@@ -91,29 +91,22 @@ export class PodDiagnosis {
     if (message !== undefined && !exceedsQuota(message)) return { cause: 'template', message };
     if (missing === undefined) return undefined;
     if (message !== undefined) return { cause: 'quota', message };
-    return this.#diagnoseMissingClaim(observation, statefulSet, missing);
-  }
-
-  async #diagnoseMissingClaim(
-    observation: Observation,
-    statefulSet: StatefulSetObject,
-    ordinal: number,
-  ): Promise<PodRejection | undefined> {
-    const rejection = await this.#claimRejection(observation, ordinal);
-    const isOutdated =
-      isClaimTemplateOutdated(observation) || !hasDesiredClaimMetadata(observation, statefulSet);
-    return rejection && { ...rejection, isClaimTemplateOutdated: isOutdated };
+    return this.#claimRejection(observation, statefulSet, missing);
   }
 
   /** The StatefulSet controller creates a pod's claim first, and reports a failure in an event. */
   async #claimRejection(
-    { namespace, name, claims, statefulSet }: Observation,
+    observation: Observation,
+    statefulSet: StatefulSetObject,
     ordinal: number,
   ): Promise<PodRejection | undefined> {
+    const { namespace, name, claims } = observation;
     if (claims.some((claim) => claim.ordinal === ordinal)) return undefined;
-    const message = await this.#warning(namespace, statefulSet?.uid ?? '');
+    const message = await this.#warning(namespace, observation.statefulSet?.uid ?? '');
     if (message?.includes(claimName(name, ordinal)) !== true) return undefined;
-    return { cause: 'claim', message };
+    const isOutdated =
+      isClaimTemplateOutdated(observation) || !hasDesiredClaimMetadata(observation, statefulSet);
+    return { cause: 'claim', message, isClaimTemplateOutdated: isOutdated };
   }
 
   async #diagnosePod(namespace: string, pod: PodView): Promise<PodView> {

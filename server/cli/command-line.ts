@@ -44,7 +44,8 @@ function programOf(terminal: Terminal): Command {
     .version(packageVersion(), '-V, --version', 'Print the version and exit.')
     // Without aliases and "[options]", the descriptions fit into 80 columns.
     .configureHelp({
-      subcommandTerm: (command) => `${command.name()}${command.usage().replace('[options]', '')}`,
+      subcommandTerm: (command) =>
+        `${command.name()} ${command.usage().replace(/^\[options\] ?/, '')}`.trimEnd(),
     })
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');

@@ -12,6 +12,7 @@ import {
 } from '../../observation/membership.ts';
 import { activeProblem } from '../../observation/problems.ts';
 import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
+import { restartObstacle } from './new-pods.ts';
 import { obstacleOf } from './obstacles.ts';
 import { isOverdue, restartMessage } from './pod-repair.ts';
 import { gate, QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
@@ -154,9 +155,8 @@ function planNextPod(
   const idle = outdated.find(({ ordinal }) => isIdle(observed, group, ordinal));
   if (idle !== undefined) return planRestart(observed, idle, 'deletePod');
   if (waitsForNewMembers(observed)) return undefined;
-  if (observed.podRejection?.cause === 'template') {
-    return gate('Roll', 'no member is restarted while its new pod would be rejected');
-  }
+  const obstacle = restartObstacle(observed);
+  if (obstacle !== undefined) return gate('Roll', `no member is restarted while ${obstacle}`);
   return (
     notSettled(observed, revision, 'Roll') ?? planNextVoter(observed, group, outdated, revision)
   );

@@ -33,27 +33,34 @@ export async function eventsOf(
   { api }: Pick<PluginDependencies, 'api'>,
   permissions: PermissionTracker,
 ): Promise<readonly ClusterEvent[]> {
-  const { name, namespace } = metadata;
+  const { namespace } = metadata;
   const permission = { verb: 'list', resource: 'events.events.k8s.io', namespace };
   const found = await permissions.attempt(permission, () =>
     api.list<AnyEvent>(EVENTS, { namespace }),
   );
   return (found?.items ?? [])
-    .filter((event) => isAbout(event, name))
+    .filter((event) => isAbout(event, metadata))
     .map(toClusterEvent)
     .sort((a, b) => a.atMs - b.atMs)
     .slice(-SHOWN_MAX);
 }
 
-function isAbout({ regarding, type }: AnyEvent, cluster: string): boolean {
-  const { kind, name = '' } = regarding ?? {};
-  if (kind === 'AtomicCluster') return name === cluster;
-  const isOurs =
+function isAbout({ regarding, type }: AnyEvent, cluster: KubernetesObject['metadata']): boolean {
+  const { kind = '', name = '', uid } = regarding ?? {};
+  // Events outlive a deleted cluster of the same name.
+  if (kind === 'AtomicCluster') return uid === cluster.uid;
+  if (kind === 'AtomicClusterRecovery') {
+    return name.replace(/\d+$/, '') === `${cluster.name}-recovery-`;
+  }
+  return type === 'Warning' && isMemberObject(kind, name, cluster.name);
+}
+
+function isMemberObject(kind: string, name: string, cluster: string): boolean {
+  return (
     (kind === 'Pod' && ordinalOf(cluster, name) !== undefined) ||
     (kind === 'PersistentVolumeClaim' && ordinalOf(`data-${cluster}`, name) !== undefined) ||
-    (kind === 'StatefulSet' && name === cluster);
-  if (kind === 'AtomicClusterRecovery') return name.replace(/\d+$/, '') === `${cluster}-recovery-`;
-  return isOurs && type === 'Warning';
+    (kind === 'StatefulSet' && name === cluster)
+  );
 }
 
 function toClusterEvent(event: AnyEvent): ClusterEvent {

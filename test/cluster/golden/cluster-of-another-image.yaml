@@ -42,6 +42,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
+  serviceAccountName: numbers
   automountServiceAccountToken: false
   imagePullSecrets:
   - name: registry

@@ -46,6 +46,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
+  serviceAccountName: release
   automountServiceAccountToken: false
   securityContext:
     fsGroup: 65532

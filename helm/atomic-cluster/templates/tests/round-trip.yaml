@@ -28,6 +28,7 @@ metadata:
     {{- end }}
 spec:
   restartPolicy: Never
+  serviceAccountName: {{ $name }}
   automountServiceAccountToken: false
   {{- toYaml $inherited.spec | nindent 2 }}
   containers:

@@ -94,7 +94,7 @@ export function recordCheck(destination: BackupLocation, result: DestinationChec
 /** Returns how to continue without the backups in the destination. */
 export function ignoreChoice({ spec, uid }: Restoring): string {
   const goal = spec.bootstrap?.restoreFrom === undefined ? 'start empty' : 'use restoreFrom anyway';
-  return `to ${goal}, set spec.bootstrap.ignoreBackupsFor: ${uid}`;
+  return `to ${goal}, at the risk of repeating an earlier cluster's numbers, set spec.bootstrap.ignoreBackupsFor: ${uid}`;
 }
 
 function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string[] {

@@ -44,6 +44,18 @@ describe('planRoll', () => {
     expect(action).toMatchObject({ type: 'deletePod', ordinal: 1 });
   });
 
+  it.each(['SecretMissing', 'CertificateInvalid'] as const)(
+    'restarts no working member while TLSReady has the reason %s',
+    (reason) => {
+      const secured = { ...applied, spec: spec({ tls: { secretName: 'members' } }) };
+      const next = plan(observed(3, { ...secured, certificate: { reason, message: '' } }));
+      expect(next.action).toBeUndefined();
+      expect(next.operation?.message).toContain('no usable certificate');
+      const certificate = { reason: 'CertificateActive', message: '' } as const;
+      expect(plan(observed(3, { ...secured, certificate })).action?.type).toBe('evictPod');
+    },
+  );
+
   it('evicts the last follower first', () => {
     const next = plan(observed(3, applied));
     expect(next.action).toEqual({ type: 'evictPod', ordinal: 2, uid: 'pod-2' });

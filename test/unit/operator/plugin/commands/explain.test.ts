@@ -118,11 +118,17 @@ describe('explain', () => {
       regarding: { kind: 'PersistentVolumeClaim', name: 'data-c0-1' },
       reason: 'NoSpace',
     });
+    const deleted = { kind: 'AtomicCluster', name: 'c0', uid: 'of-a-deleted-cluster' };
+    putEvent('e', {
+      regarding: deleted,
+      reason: 'Obsolete',
+      deprecatedLastTimestamp: '2100-01-01T00:00:00Z',
+    });
     const events = section('Events:', await explained()).join('\n');
     expect(events).toContain('BackOff');
     expect(events).toContain('again (4 times)');
     expect(events).toContain('NoSpace');
-    expect(events).not.toMatch(/Foreign|Pulled/);
+    expect(events).not.toMatch(/Foreign|Pulled|Obsolete/);
   });
 
   it('lists missing permissions and does not guess', async () => {
