@@ -290,6 +290,10 @@ export class AtomicClient implements AsyncDisposable {
     checkNames('options', options, OPTION_NAMES.reserve);
     const { id = randomUUID(), ttlMs, keepOnExpiry, renew = false, timeoutMs, signal } = options;
     checkType('renew', renew, 'boolean');
+    // A hold has a `ttlMs` too, which is that of its counter.
+    if (!Reflect.has(options, 'ttlMs')) {
+      throw invalidArgument('ttlMs', "is required in the options; it is the reservation's TTL");
+    }
     const rows = reserveOperations({ id, ttlMs, keepOnExpiry, holds }, DIALECT);
     const amounts = holds.map(({ amount }) => amount);
     // The caller's ID may be that of an older reservation, whose TTL the signal could not count.

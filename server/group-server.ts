@@ -168,6 +168,9 @@ export async function startGroup(
     if (!(error instanceof SnapshotFormatError)) throw error;
     throw corruptFile(`the snapshot in ${dataPath}`, error.message, error);
   }
+  if (!storage.identity.current().joined) {
+    logger.info('not a member yet: waiting to be added or bootstrapped; see --initial_state');
+  }
   return {
     ...serve(node, stateMachine, { options, deps, problems }),
     problems,

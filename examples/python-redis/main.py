@@ -47,7 +47,8 @@ def complete(tenant, user):
         with suppress(RedisError):
             redis.execute_command("ATOMIC.SETTLE", reservation, 0)
         raise
-    redis.execute_command("ATOMIC.SETTLE", reservation, tokens)
+    if not redis.execute_command("ATOMIC.SETTLE", reservation, tokens):
+        return "the reservation had expired; nothing was charged"
     return f"used {tokens} tokens"
 
 

@@ -161,6 +161,11 @@ describe('invalid arguments', () => {
       'operations[0].maximum: unknown',
       (client) => client.transaction([untyped({ type: 'add', key: 'a', maximum: 1 })]),
     ],
+    ['ttlMs: is required in the options', (client) => client.reserve([], untyped({}))],
+    [
+      'holds[0].limit: is not a field of this operation; its fields are holds[0].amount',
+      (client) => client.reserve([untyped({ key: 'a', amount: 1, limit: 2 })], { ttlMs: 1_000 }),
+    ],
     ['pageSize: expected a positive', (client) => client.listPage({ pageSize: 1_001 })],
   ])('rejects the call alone: %s', async (message, call) => {
     const server = await serve();
