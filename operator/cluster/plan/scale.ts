@@ -210,6 +210,9 @@ export function planLeaving(
   if (!hasIntactQuorum(observed, { ...group, voters: remaining })) {
     return gate('ScaleDown', `waiting until a quorum of ${names(name, staying)} has intact data`);
   }
+  if (awaitsEndpoint(observed, staying)) {
+    return gate('ScaleDown', `waiting until clients can reach ${names(name, staying)}`);
+  }
   if (group.leader !== undefined && leaving.includes(group.leader)) {
     const transferees = participating(group).filter(({ ordinal }) => staying.includes(ordinal));
     const to = mostUpToDate(transferees);
@@ -221,6 +224,16 @@ export function planLeaving(
   }
   const action = membershipAction(group, staying, fence);
   return act('ScaleDown', `removing ${names(name, leaving)}`, action);
+}
+
+/**
+ * Returns whether the Service would have no endpoint with only these members. A new voter becomes
+ * ready at its next probe; one that is unready past the deadline no longer delays the change.
+ */
+function awaitsEndpoint(observed: Observed, staying: readonly number[]): boolean {
+  const pods = staying.flatMap((ordinal) => podOf(observed, ordinal) ?? []);
+  if (pods.some(({ ready }) => ready)) return false;
+  return pods.some((pod) => !isOverdue(observed, notReadyFact(pod)));
 }
 
 /**
@@ -246,10 +259,12 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
     if (step !== undefined) return step;
   }
   const message = `replacing ${names(name, [last])} with ${names(name, newMembers)}`;
+  // The only voter serves the clients until its successor can, and then leaves in a scale-down.
+  const kept = staying.length === 0 ? present : staying;
   const to = group.leader === last ? mostUpToDate(healthy) : undefined;
   const action: Action =
     to === undefined
-      ? membershipAction(group, [...staying, ...newMembers], fence)
+      ? membershipAction(group, [...kept, ...newMembers], fence)
       : { type: 'transferLeader', to };
   return act('ScaleUp', message, action);
 }

@@ -83,6 +83,17 @@ describe('a gap in the ordinals', () => {
     expect(next.action).toEqual({ type: 'changePeers', voters: [0, 1, 2], ...guard });
   });
 
+  it('keeps the only voter until clients can reach its successor', () => {
+    const before = { ...size(1), group: group([1], { leader: 1 }), pods: [fresh(0), pod(1)] };
+    expect(plan(observed(2, before)).action).toMatchObject({ type: 'addPeer', ordinal: 0 });
+
+    const both = { ...size(1), group: group([0, 1], { leader: 1 }) };
+    const waits = plan(observed(2, { ...both, pods: [pod(0, { ready: false }), pod(1)] }));
+    expect(waits.action).toBeUndefined();
+    expect(waits.operation?.message).toBe('waiting until clients can reach c-0');
+    expect(plan(observed(2, both)).action).toEqual({ type: 'transferLeader', to: 0 });
+  });
+
   it('is filled by an empty disk', () => {
     const seen = { group: group([0, 1, 3]), pods: pods(0, 1, 2, 3) };
     expect(plan(observed(4, { ...gap, ...seen })).action?.type).toBe('joinFresh');
