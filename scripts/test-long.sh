@@ -10,8 +10,9 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(cluster jest parallel local simulation mutants coverage expiry faults fuzz)
-readonly PARALLEL_TESTS=test/cluster/long/parallel/
+readonly STAGES=(local cluster jest faults coverage fuzz simulation mutants expiry)
+# Background jobs with this prefix run one at a time.
+readonly QUEUED=(flock --close "$REPORTS/queue.lock")
 readonly EXPIRY_TEST=test/long/reservation-expiry.test.ts
 readonly SIMULATION_FLAGS=(--seeds 1..40)
 
@@ -34,33 +35,56 @@ install_envoy() {
 start_jest() {
   install_test_tools && install_language_tools && install_envoy &&
     scripts/install-packages.sh default-jdk-headless=javac maven=mvn &&
-    start_tests jest long npm test --silent -- test/long/ "$@" --testPathIgnorePatterns "$EXPIRY_TEST"
+    start_tests jest long "${QUEUED[@]}" \
+      npm test --silent -- test/long/ "$@" --testPathIgnorePatterns "$EXPIRY_TEST"
 }
 
-# These tests need the whole cluster, and run one at a time. They mostly wait, so other stages run
-# at the same time.
+start_faults() {
+  install_fault_tools &&
+    start_tests faults faults "${QUEUED[@]}" npm run --silent test:faults -- --failovers 10 --minutes 2
+}
+
+start_coverage() {
+  start_job coverage "${QUEUED[@]}" npm run --silent coverage
+}
+
+start_fuzz() {
+  start_job fuzz "${QUEUED[@]}" npm run --silent fuzz -- --inputs 200000
+}
+
+# These tests start and stop the local Kubernetes cluster themselves. They come first, because they
+# install the programs that `cluster` and `jest` would otherwise both install at the same time.
+stage_local() {
+  run_tests local npm test --silent -- test/local/
+}
+
+# The cluster tests use about one core, so the other stages run at the same time. Several cluster
+# tests at once are no faster on two cores.
 stage_cluster() {
+  local name
   if is_selected jest; then start_jest --maxWorkers=1; fi
   if is_selected simulation; then start_simulations "${SIMULATION_FLAGS[@]}"; fi
-  if is_selected mutants; then start_mutants; fi
+  for name in faults coverage fuzz mutants; do
+    if is_selected "$name"; then "start_$name"; fi
+  done
   install_language_tools && install_s3_server &&
-    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/ \
-      --testPathIgnorePatterns "$PARALLEL_TESTS"
+    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
 }
 
 stage_jest() {
   start_jest && finish_jobs jest
 }
 
-# Each of these files uses only its own namespaces, or its own API server.
-stage_parallel() {
-  install_language_tools &&
-    run_tests cluster/long/parallel npm run --silent test:cluster -- "$PARALLEL_TESTS" --maxWorkers=3
+stage_faults() {
+  start_faults && finish_jobs faults
 }
 
-# These tests start and stop the local Kubernetes cluster themselves.
-stage_local() {
-  run_tests local npm test --silent -- test/local/
+stage_coverage() {
+  start_coverage && finish_jobs coverage
+}
+
+stage_fuzz() {
+  start_fuzz && finish_jobs fuzz
 }
 
 stage_simulation() {
@@ -69,25 +93,12 @@ stage_simulation() {
 }
 
 stage_mutants() {
-  start_mutants
-  finish_jobs mutants
-}
-
-stage_coverage() {
-  npm run --silent coverage
+  start_mutants && finish_jobs mutants
 }
 
 # This test permits no election at the default timeout, so no other test may compete for the CPU.
 stage_expiry() {
   run_tests long npm test --silent -- "$EXPIRY_TEST"
-}
-
-stage_faults() {
-  install_fault_tools && run_tests faults npm run --silent test:faults -- --failovers 10 --minutes 2
-}
-
-stage_fuzz() {
-  npm run --silent fuzz -- --inputs 200000
 }
 
 run_stages "$@"

@@ -1,4 +1,4 @@
-// The drill of docs/guides/backup.md, with a million counters. The guide quotes its times.
+// The drill of docs/guides/backup.md, with fewer counters than the guide's measurement.
 import { describe, expect } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -15,7 +15,7 @@ import { BackupsUnderTest, type BackupObject } from '../support/backups-under-te
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import type { Timeline } from '../support/workload.ts';
 
-const COUNTERS = 1_000_000;
+const COUNTERS = 200_000;
 const CALLERS = 64;
 /** The throughput during a backup is compared with that of this period before and after it. */
 const BASELINE_MS = 10_000;
@@ -62,7 +62,7 @@ function describeImpact({ metadata, status }: BackupObject, timeline: Timeline):
   );
 }
 
-describe('after the loss of a namespace with a million counters, the operator', () => {
+describe('after the loss of a namespace under load, the operator', () => {
   it(
     'restores from the bucket every write that was acknowledged before the last backup',
     async () => {

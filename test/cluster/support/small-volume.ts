@@ -6,6 +6,8 @@ import { processesWith, type ClusterUnderTest } from './cluster-under-test.ts';
 import { apply, kubectl } from './kubectl.ts';
 
 const NODE = 'n1';
+/** Selects the node that has the volume. */
+export const NODE_LABELS = { 'kubernetes.io/hostname': NODE };
 
 /** The volume of a cluster's first member, on a file system whose real size a test controls. */
 export class SmallVolume {

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
-import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
-import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
-import { installCrds } from '../../support/install.ts';
-import { apply, kubectlError, restrictedNamespace } from '../../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../../support/load.ts';
-import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
+import { TestAuthority } from '../../../scripts/certificate-authority.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
@@ -14,7 +14,7 @@ const MEMBERS = `*.counters-peer.${NAMESPACE}.svc`;
 // The status names the first expiry in the chain, so the CA must outlive the certificates.
 const authority = await TestAuthority.create('test cluster CA', 48 * 60 * MINUTES);
 const cluster = new ClusterUnderTest(NAMESPACE);
-const operator = new OperatorProcess('tls', confinedTo(NAMESPACE));
+const operator = new OperatorProcess('tls');
 
 /** Creates or updates a TLS Secret in cert-manager's format and returns its expiry date. */
 async function applyCertificate(name: string, names: readonly string[]): Promise<string> {

@@ -1,26 +1,23 @@
 // The backup controller against a real API server, Job controller and garbage collector. The test
 // plays the kubelet. The controller is killed after every one of its writes.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../../../operator/api/atomic-backup.ts';
-import {
-  ATOMIC_CLUSTER,
-  atomicClusterSpecSchema,
-} from '../../../../operator/api/atomic-cluster.ts';
-import { completionOf } from '../../../../operator/backup/backup-object.ts';
-import { BackupReconciler } from '../../../../operator/backup/backup-reconciler.ts';
-import type { ApiClient, KubernetesApi } from '../../../../operator/controller/api-client.ts';
-import { systemClock } from '../../../../operator/controller/clock.ts';
-import { keyText } from '../../../../operator/controller/kubernetes-object.ts';
-import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
-import { ClusterStores } from '../../../../operator/reconciler/cluster-stores.ts';
-import { ownerOf } from '../../../../operator/recovery/recovery-object.ts';
-import { CONTAINERS } from '../../../../operator/api/names.ts';
-import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../../../operator/resources/resource-types.ts';
-import { podTemplate } from '../../../../operator/resources/stateful-set.ts';
-import type { JobResult } from '../../../../proto/backup/job-result.ts';
-import { eventually } from '../../../../scripts/local-kubernetes/wait.ts';
-import { recordingLogger } from '../../../support/kubernetes/recording-logger.ts';
-import { BareApiServer } from '../../support/bare-api-server.ts';
+import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../operator/api/atomic-backup.ts';
+import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
+import { completionOf } from '../../operator/backup/backup-object.ts';
+import { BackupReconciler } from '../../operator/backup/backup-reconciler.ts';
+import type { ApiClient, KubernetesApi } from '../../operator/controller/api-client.ts';
+import { systemClock } from '../../operator/controller/clock.ts';
+import { keyText } from '../../operator/controller/kubernetes-object.ts';
+import type { PodObject } from '../../operator/observation/kubernetes-objects.ts';
+import { ClusterStores } from '../../operator/reconciler/cluster-stores.ts';
+import { ownerOf } from '../../operator/recovery/recovery-object.ts';
+import { CONTAINERS } from '../../operator/api/names.ts';
+import { JOBS, PODS, SERVICE_ACCOUNTS } from '../../operator/resources/resource-types.ts';
+import { podTemplate } from '../../operator/resources/stateful-set.ts';
+import type { JobResult } from '../../proto/backup/job-result.ts';
+import { eventually } from '../../scripts/local-kubernetes/wait.ts';
+import { recordingLogger } from '../support/kubernetes/recording-logger.ts';
+import { BareApiServer } from '../cluster/support/bare-api-server.ts';
 
 const MINUTES = 60_000;
 const NAMESPACES = { group: '', version: 'v1', plural: 'namespaces', kind: 'Namespace' };

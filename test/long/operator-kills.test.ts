@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { ApiClient } from '../../../../operator/controller/api-client.ts';
-import { createControllerMetrics } from '../../../../operator/controller/metrics.ts';
-import { BareApiServer } from '../../support/bare-api-server.ts';
-import { ClusterView } from '../../support/cluster-view.ts';
-import { KillRun, type CallName, type Stage, type Steps } from '../../support/kill-run.ts';
-import { AcceleratedTime } from '../../support/accelerated-time.ts';
+import type { ApiClient } from '../../operator/controller/api-client.ts';
+import { createControllerMetrics } from '../../operator/controller/metrics.ts';
+import { BareApiServer } from '../cluster/support/bare-api-server.ts';
+import { ClusterView } from '../cluster/support/cluster-view.ts';
+import { KillRun, type CallName, type Stage, type Steps } from '../cluster/support/kill-run.ts';
+import { AcceleratedTime } from '../cluster/support/accelerated-time.ts';
 
 const MINUTES = 60_000;
 /** Number of clusters that are tested concurrently. */

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { systemClock } from '../../../../operator/controller/clock.ts';
-import { SimulationRandom } from '../../../simulation/random.ts';
-import { BareApiServer } from '../../support/bare-api-server.ts';
-import { ClusterView } from '../../support/cluster-view.ts';
-import { ModelStage, RealStage, type Step } from '../../support/stateful-set-stages.ts';
+import { systemClock } from '../../operator/controller/clock.ts';
+import { SimulationRandom } from '../simulation/random.ts';
+import { BareApiServer } from '../cluster/support/bare-api-server.ts';
+import { ClusterView } from '../cluster/support/cluster-view.ts';
+import { ModelStage, RealStage, type Step } from '../cluster/support/stateful-set-stages.ts';
 
 const SCRIPTS = 30;
 const STEPS = 8;

@@ -1,13 +1,13 @@
 // Checks what the status says, and what Helm concludes from it, when a cluster is not healthy.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
-import { requires } from '../../../support/requires.ts';
-import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
-import { CLUSTER_CHART, helm } from '../../support/helm.ts';
-import { installCrds } from '../../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../../support/kubectl.ts';
-import { OperatorProcess } from '../../support/operator-process.ts';
-import { SmallVolume } from '../../support/small-volume.ts';
+import { requires } from '../../support/requires.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { CLUSTER_CHART, helm } from '../support/helm.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
+import { NODE_LABELS, SmallVolume } from '../support/small-volume.ts';
 
 const NAMESPACE = 'status';
 const MINUTES = 60_000;
@@ -123,7 +123,8 @@ onOwnNodes(
     // Too small for one log segment of the minimum size.
     await volume.create(128);
     try {
-      await cluster.apply({ replicas: 1 });
+      // On another node, the claim could get a new volume before it is bound to this one.
+      await cluster.apply({ replicas: 1, pod: { nodeSelector: NODE_LABELS } });
       await cluster.conditionIs('Ready', 'False/DiskFull');
       expect(await cluster.condition('StorageReady')).toBe('False/DiskFull');
 

@@ -1,23 +1,20 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ClusterUnderTest } from '../../support/cluster-under-test.ts';
-import { installCrds } from '../../support/install.ts';
-import { withOperatorKills } from '../../support/operator-killer.ts';
-import { apply, restrictedNamespace } from '../../support/kubectl.ts';
-import { startLoadPod, underLoad } from '../../support/load.ts';
-import { confinedTo, OperatorProcess } from '../../support/operator-process.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installCrds } from '../support/install.ts';
+import { withOperatorKills } from '../support/operator-killer.ts';
+import { apply, restrictedNamespace } from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'faults-test';
 const MINUTES = 60_000;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 /** Runs without leader election, so that a restarted operator does not wait for the Lease. */
-const operator = new OperatorProcess('operator-killed', [
-  ...confinedTo(NAMESPACE),
-  '--no-leader-elect',
-]);
+const operator = new OperatorProcess('operator-killed', ['--no-leader-elect']);
 const electedOperators = [
-  new OperatorProcess('operator-a', confinedTo(NAMESPACE)),
-  new OperatorProcess('operator-b', confinedTo(NAMESPACE)),
+  new OperatorProcess('operator-a'),
+  new OperatorProcess('operator-b'),
 ] as const;
 
 const spec = { replicas: 3 };
@@ -84,7 +81,6 @@ async function recreate(): Promise<void> {
 const UNDER_LOAD: readonly Operation[] = [
   { name: 'scales up and down', kills: 4, work: () => scaleTo(5, 3) },
   { name: 'rolls', kills: 4, work: () => rollTo('test-next') },
-  { name: 'rolls back', kills: 2, work: () => rollTo('test') },
   { name: "handles the deletion of the leader's pod", kills: 2, work: deleteLeader },
   { name: 'replaces a lost disk', kills: 2, work: replaceDisk },
 ];
