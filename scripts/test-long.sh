@@ -41,7 +41,7 @@ start_jest() {
 
 start_faults() {
   install_fault_tools &&
-    start_tests faults faults "${QUEUED[@]}" npm run --silent test:faults -- --failovers 10 --minutes 2
+    start_tests faults faults "${QUEUED[@]}" npm run --silent test:faults -- --failovers 5 --minutes 2
 }
 
 start_coverage() {

@@ -138,7 +138,10 @@ function rows(): Decoder {
     inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
     decode: (bytes) => {
       const operations = decodeRows(parseRows(bytes, 'client')).map(clientOperation);
-      assert.deepEqual(operations.map(problemOf).filter(Boolean), []);
+      const problems = operations.flatMap((operation) => problemOf(operation) ?? []);
+      // Rows may hold a rate that refills too slowly: the state machine responds with OVERFLOW.
+      const unexpected = problems.filter((problem) => !problem.includes('years to refill'));
+      assert.deepEqual(unexpected, []);
       assert.deepEqual(asBuffer(encodeRows(operations).bytes), asBuffer(bytes));
     },
     rejection: RowError,
