@@ -4,7 +4,6 @@ import type { RowOperation } from '../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS, isRead } from '../proto/counters/operations/table.ts';
 import {
   extendOperations,
-  reserveOperations,
   reserveResult,
   settleOperations,
 } from '../proto/counters/reservations.ts';
@@ -27,6 +26,7 @@ import {
   misplacedOption,
   objectOperation,
   requestIdOf,
+  reservationOperations,
   transactionOperations,
 } from './api/arguments.ts';
 import { settingsOf, type ConnectOptions } from './api/connect-options.ts';
@@ -290,11 +290,7 @@ export class AtomicClient implements AsyncDisposable {
     checkNames('options', options, OPTION_NAMES.reserve);
     const { id = randomUUID(), ttlMs, keepOnExpiry, renew = false, timeoutMs, signal } = options;
     checkType('renew', renew, 'boolean');
-    // A hold has a `ttlMs` too, which is that of its counter.
-    if (!Reflect.has(options, 'ttlMs')) {
-      throw invalidArgument('ttlMs', "is required in the options; it is the reservation's TTL");
-    }
-    const rows = reserveOperations({ id, ttlMs, keepOnExpiry, holds }, DIALECT);
+    const rows = reservationOperations({ id, ttlMs, keepOnExpiry, holds });
     const amounts = holds.map(({ amount }) => amount);
     // The caller's ID may be that of an older reservation, whose TTL the signal could not count.
     const mayExist = options.id !== undefined;

@@ -5,12 +5,14 @@ import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
   type Operation,
+  type RowOperation,
 } from '../../proto/counters/operation.ts';
 import {
   OPERATION_TYPES,
   layoutOf,
   type OperationType,
 } from '../../proto/counters/operations/table.ts';
+import { reserveOperations, type ReserveArguments } from '../../proto/counters/reservations.ts';
 import { positionOfPageToken, type ListQuery } from '../../proto/counters/service.ts';
 import {
   checkText,
@@ -64,6 +66,8 @@ const NAMES = new Map(
   }),
 );
 
+const HOLD_NAMES = new Set(['key', ...layoutOf('hold').clientFields.map(({ name }) => name)]);
+
 export const DIALECT = {
   nameOf: (field) => field,
   error: (message) => new AtomicError('invalidArgument', message),
@@ -95,6 +99,19 @@ export function objectOperation(given: TransactionOperation): Operation {
   const draft = { type: given.type, key: given.key };
   copy(names.fields, given, draft);
   return operationOf(draft, DIALECT);
+}
+
+/** Converts the arguments of `reserve`. */
+export function reservationOperations(given: ReserveArguments): RowOperation[] {
+  const { ttlMs, holds }: { readonly ttlMs: unknown; readonly holds: unknown } = given;
+  // The general message would be ambiguous, because a hold also has a `ttlMs`, for its counter.
+  if (ttlMs === undefined) {
+    throw invalidArgument('ttlMs', "is required in the options; it is the reservation's TTL");
+  }
+  if (Array.isArray(holds)) {
+    for (const [index, hold] of holds.entries()) checkNames(`holds[${index}]`, hold, HOLD_NAMES);
+  }
+  return reserveOperations(given, DIALECT);
 }
 
 function copy(names: readonly string[], from: Readonly<Record<string, unknown>>, to: Draft): void {

@@ -47,9 +47,6 @@ export function reserveOperations(given: ReserveArguments, dialect: Dialect): Ro
     operationOf({ type: 'reserve', key: id, parts, ttlMs, keepOnExpiry }, ofId(id, dialect)),
     ...Array.from(holds, (each, index) => {
       const path = `${dialect.nameOf('holds')}[${index}]`;
-      if (typeName(each) !== 'object') {
-        throw dialect.error(`${path}: expected an object, got ${typeName(each)}`);
-      }
       const nameOf = (field: string): string => `${path}.${dialect.nameOf(field)}`;
       return operationOf({ ...each, type: 'hold' }, { ...dialect, nameOf });
     }),

@@ -49,10 +49,9 @@ export function operationOf<Type extends RowType>(
     const value = draft[name];
     if (name === 'type' || name === 'key' || value === undefined) continue;
     const field = findField(clientFields, name);
-    if (field === undefined) throw unknownField(name, clientFields, dialect);
     const converted = isSafeInteger(field, value) ? (draft[name] = BigInt(value)) : value;
     reject(name, checkField(field, converted), dialect);
-    bits |= field.bit;
+    bits |= field?.bit ?? 0;
   }
   if ((alwaysSetBits & ~bits) !== 0) fillInDefaults(draft, dialect);
   if (ordered !== undefined && (bits & ordered.low.bit) !== 0) checkOrder(draft, ordered, dialect);
@@ -93,14 +92,8 @@ function reject(field: string, problem: string | undefined, { nameOf, error }: D
   if (problem !== undefined) throw error(`${nameOf(field)}: ${problem}`);
 }
 
-function unknownField(name: string, fields: readonly Field[], { nameOf, error }: Dialect): Error {
-  const known = fields.map((field) => nameOf(field.name)).join(', ');
-  const remedy = known === '' ? 'omit it' : `its fields are ${known}`;
-  return error(`${nameOf(name)}: is not a field of this operation; ${remedy}`);
-}
-
-function isSafeInteger(field: Field, value: unknown): value is number {
-  return field.kind === 'int64' && Number.isSafeInteger(value);
+function isSafeInteger(field: Field | undefined, value: unknown): value is number {
+  return field?.kind === 'int64' && Number.isSafeInteger(value);
 }
 
 function fillInDefaults(draft: Draft<RowType>, dialect: Dialect): void {
@@ -118,8 +111,10 @@ function fillInDefaults(draft: Draft<RowType>, dialect: Dialect): void {
   }
 }
 
-function checkField(field: Field, value: unknown): string | undefined {
-  switch (field.kind) {
+function checkField(field: Field | undefined, value: unknown): string | undefined {
+  switch (field?.kind) {
+    case undefined:
+      return 'is not a field of this operation; omit it';
     case 'int64':
       return checkInt64(value, field.min);
     case 'duration':

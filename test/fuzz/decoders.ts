@@ -1,9 +1,13 @@
 import fc from 'fast-check';
 import assert from 'node:assert/strict';
+import type { Operation } from '../../proto/counters/operation.ts';
+import { Rate } from '../../proto/counters/rate.ts';
+import { OVERFLOW } from '../../proto/counters/results.ts';
 import { RowError, decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import { clientOperation, problemOf } from '../support/client-operation.ts';
 import { MEMBER_ONLY_ROWS } from '../support/member-only-rows.ts';
+import { StateLog } from '../support/state-log.ts';
 import { OPERATIONS, sampleEntries, sampleState } from './sample-operations.ts';
 import {
   CommandError,
@@ -138,14 +142,20 @@ function rows(): Decoder {
     inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
     decode: (bytes) => {
       const operations = decodeRows(parseRows(bytes, 'client')).map(clientOperation);
-      const problems = operations.flatMap((operation) => problemOf(operation) ?? []);
-      // Rows may hold a rate that refills too slowly: the state machine responds with OVERFLOW.
-      const unexpected = problems.filter((problem) => !problem.includes('years to refill'));
-      assert.deepEqual(unexpected, []);
+      for (const operation of operations) assertValidOrRejected(operation);
       assert.deepEqual(asBuffer(encodeRows(operations).bytes), asBuffer(bytes));
     },
     rejection: RowError,
   };
+}
+
+/** The decoder accepts a rate that refills too slowly, so the state machine must reject it. */
+function assertValidOrRejected(operation: Operation): void {
+  if (operation.type === 'throttle' && !new Rate(operation).fillsInTime) {
+    assert.equal(new StateLog().configure().write([operation])[0]?.status, OVERFLOW);
+  } else {
+    assert.equal(problemOf(operation), undefined);
+  }
 }
 
 function configurations(): Decoder {

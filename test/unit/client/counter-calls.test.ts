@@ -163,9 +163,10 @@ describe('invalid arguments', () => {
     ],
     ['ttlMs: is required in the options', (client) => client.reserve([], untyped({}))],
     [
-      'holds[0].limit: is not a field of this operation; its fields are holds[0].amount',
+      'limit: unknown in holds[0]; use max',
       (client) => client.reserve([untyped({ key: 'a', amount: 1, limit: 2 })], { ttlMs: 1_000 }),
     ],
+    ['holds[0]: expected an object', (client) => client.reserve([untyped(null)], { ttlMs: 1_000 })],
     ['pageSize: expected a positive', (client) => client.listPage({ pageSize: 1_001 })],
   ])('rejects the call alone: %s', async (message, call) => {
     const server = await serve();
