@@ -72,11 +72,11 @@ run_tests() {
 }
 
 # start_tests NAME SUITES COMMAND...
-# Like run_tests, but as the background job NAME.
+# Like run_tests, but as the queued job NAME.
 start_tests() {
   local stage=$1 suites=$2
   shift 2
-  is_started "$stage" || run_tests "$suites" start_job "$stage" "$@"
+  is_started "$stage" || run_tests "$suites" start_queued_job "$stage" "$@"
 }
 
 is_selected() {
@@ -96,6 +96,14 @@ start_job() {
   setsid "$@" >"$REPORTS/$name.log" 2>&1 </dev/null &
   background_groups+=("-$!")
   echo $! >"$REPORTS/$name.pid"
+}
+
+# start_queued_job NAME COMMAND...
+# Like start_job, but only one queued job runs at a time.
+start_queued_job() {
+  local name=$1
+  shift
+  start_job "$name" flock --close "$REPORTS/queue.lock" "$@"
 }
 
 # start_idle_job NAME COMMAND...

@@ -51,6 +51,6 @@ describe(`the npm scripts on Node ${VERSION}`, () => {
   });
 
   it('npm test passes tests that run `using` declarations in-process and in child processes', async () => {
-    await npm('test', '--', '--runInBand', 'test/system/command-line.test.ts');
+    await npm('test', '--', '--runInBand', 'test/system/backup.test.ts');
   });
 });

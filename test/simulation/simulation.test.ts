@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { drawRecoverySettings } from './settings.ts';
 import { simulate } from './simulation.ts';
 
-// `npm run test:long -- simulation` runs 40 seeds of each kind.
+// `npm run test:long -- simulation` runs 25 seeds of each kind.
 const SEEDS = [1, 3];
 const RECOVERIES = [1, 2, 3];
 

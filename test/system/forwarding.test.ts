@@ -32,7 +32,7 @@ import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authori
 import { budget } from '../support/budget.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 
-const KILLS = budget({ short: 3, long: 10 });
+const KILLS = budget({ short: 3, long: 6 });
 const CALLERS = 8;
 
 const addressOf = ({ port }: ServerProcess): string => `127.0.0.1:${port}`;

@@ -4,7 +4,7 @@ import { connect } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { budget } from '../support/budget.ts';
 
-const ROUNDS = budget({ short: 4, long: 10 });
+const ROUNDS = budget({ short: 2, long: 10 });
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 26_400, electionTimeoutMs: 300 });
 

@@ -1,5 +1,6 @@
 // The drill of docs/guides/backup.md, with fewer counters than the guide's measurement.
 import { describe, expect } from '@jest/globals';
+import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   createNamespace,
@@ -64,7 +65,7 @@ function describeImpact({ metadata, status }: BackupObject, timeline: Timeline):
 
 describe('after the loss of a namespace under load, the operator', () => {
   it(
-    'restores from the bucket every write that was acknowledged before the last backup',
+    'restores from the bucket every write that was acknowledged before the backup',
     async () => {
       const destination = s3Location('shop');
       await Promise.all([source, restored].map(createNamespace));
@@ -73,11 +74,12 @@ describe('after the loss of a namespace under load, the operator', () => {
       await timed('write the counters', () => workload.fill(source, COUNTERS));
       const load = { first: COUNTERS, callers: CALLERS };
       const timeline = await workload.underLoad(source, load, backUp);
-      const taken = await backups.list();
+      const [backup] = await backups.list();
+      assert(backup !== undefined);
       print(await source.kubectl('get', 'atomicbackups'));
       print(await plugin(source, 'status', source.name));
-      for (const backup of taken) print(describeImpact(backup, timeline));
-      const promised = timeline.before(Date.parse(taken.at(-1)?.status?.startedAt ?? ''));
+      print(describeImpact(backup, timeline));
+      const promised = timeline.before(Date.parse(backup.status?.startedAt ?? ''));
 
       await timed('delete the namespace and its volumes', () => deleteNamespace(source));
 

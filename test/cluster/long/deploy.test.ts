@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { clientCommand } from '../../../scripts/local-kubernetes/clients.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
 import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
-import { countAndScale, readmeBlock, shell } from '../../support/readme-commands.ts';
+import { readmeBlock, shell } from '../../support/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
@@ -83,11 +83,10 @@ beforeAll(async () => {
 
 afterAll(() => resources.disposeAsync());
 
-onTestCluster("installs the operator, counts and scales with the README's commands", async () => {
+// test/local runs the README's commands that count and scale.
+onTestCluster("installs the operator and a cluster with the README's commands", async () => {
   const install = readmeBlock('--registry HOST/NAME').replace('HOST/NAME', deployArguments());
-  const { commands, output } = countAndScale();
-  const printed = await asUser(install + commands);
-  expect(printed.slice(-output.length)).toBe(output);
+  await asUser(install);
   expect(await operatorImage()).toContain(`${REPOSITORY}:`);
   await kubectl('wait', 'ac/counters', '--for=condition=Ready', '--timeout=5m');
   expect(await kubectl('get', 'ac/counters', '-o=jsonpath={.status.readyReplicas}')).toBe('3');

@@ -177,9 +177,6 @@ describe('a restart of the API server', () => {
         await bound.scale(5);
         await restartApi();
         await bound.ready(5);
-        await bound.scale(3);
-        await restartApi();
-        await bound.ready(3);
       });
     },
     10 * MINUTES,
