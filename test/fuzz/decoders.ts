@@ -152,6 +152,7 @@ function rows(): Decoder {
 /** The decoder accepts a rate that refills too slowly, so the state machine must reject it. */
 function assertValidOrRejected(operation: Operation): void {
   if (operation.type === 'throttle' && !new Rate(operation).fillsInTime) {
+    assert.match(problemOf(operation) ?? '', /years to refill/);
     assert.equal(new StateLog().configure().write([operation])[0]?.status, OVERFLOW);
   } else {
     assert.equal(problemOf(operation), undefined);
