@@ -15,7 +15,7 @@ export type ConnectOptions = AccessOptions & {
   readonly group?: string;
   /**
    * Newest known lineage of the group. The client rejects servers with an older or unrelated
-   * lineage. Default: the lineage of the first server that responds.
+   * lineage. Default: the lineage of the first server that knows a leader.
    */
   readonly lineage?: string;
   /** The `position` of another client, as for `advancePosition`. Default: none. */

@@ -1,6 +1,6 @@
-import type { ClientUnaryCall, Metadata } from '@grpc/grpc-js';
+import type { Metadata } from '@grpc/grpc-js';
 import { continues, resetsOf, rootOf, type Origin } from '../../proto/model/lineage-path.ts';
-import { hasOrigin, reportedOrigin, type ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
+import { reportedOrigin, type ReportedOrigin } from '../../proto/grpc/call-metadata.ts';
 
 /** Reason for rejecting a server's responses. */
 export type LineageMismatch = {
@@ -13,6 +13,11 @@ export type LineageMismatch = {
   readonly message: string;
 };
 
+type CheckOrigin = (
+  metadata: Metadata,
+  server?: { readonly hasLeader: boolean },
+) => LineageMismatch | undefined;
+
 /**
  * Tracks the newest lineage that a client has seen and rejects servers with an older or unrelated
  * one. After a recovery, the old majority may still be running, electing leaders and responding.
@@ -21,6 +26,8 @@ export class LineageGuard {
   #seen: Origin;
   /** Origin given in the client's options. Empty fields are learned from the first response. */
   readonly #required: Origin;
+  /** Whether the options have named the lineage, or a server with a leader has reported it. */
+  #isConfirmed: boolean;
   /** Number of calls started. Serves as a logical clock that orders calls and responses. */
   #calls = 0;
   /** Incarnations that reported holding the newest lineage, each with `#calls` at that time. */
@@ -35,6 +42,7 @@ export class LineageGuard {
   constructor(required: Origin) {
     this.#required = required;
     this.#seen = required;
+    this.#isConfirmed = required.lineage !== '';
   }
 
   /** Newest origin seen, which the client sends with its calls. */
@@ -54,30 +62,24 @@ export class LineageGuard {
 
   /**
    * Registers the start of a call to `address`. Returns a function that checks the response
-   * metadata.
+   * metadata. Pass it `hasLeader: false` if the server has not shown that its group has a leader.
    */
-  beginCall(address: string): (metadata: Metadata) => LineageMismatch | undefined {
+  beginCall(address: string): CheckOrigin {
     const call = ++this.#calls;
-    return (metadata) => this.#check(address, reportedOrigin(metadata), call);
+    return (metadata, { hasLeader } = { hasLeader: true }) => {
+      const reported = reportedOrigin(metadata);
+      if (hasLeader && this.#replacesUnconfirmed(reported)) this.#seen = this.#required;
+      const mismatch = this.#check(address, reported, call);
+      this.#isConfirmed ||= hasLeader && mismatch === undefined && reported.lineage !== '';
+      return mismatch;
+    };
   }
 
-  /**
-   * Registers a call that has just started. Invoke the returned function once its response arrives.
-   * Pass it the trailers of an error, which hold the origin if the server sent no headers.
-   */
-  listen(
-    call: ClientUnaryCall,
-    address: string,
-  ): (trailers?: Metadata) => LineageMismatch | undefined {
-    const check = this.beginCall(address);
-    let reported: Metadata | undefined;
-    call.on('metadata', (metadata: Metadata) => {
-      reported = metadata;
-    });
-    return (trailers) => {
-      if (trailers !== undefined && hasOrigin(trailers)) return check(trailers);
-      return reported && check(reported);
-    };
+  /** A server without a leader may be the last one of an earlier group on the same addresses. */
+  #replacesUnconfirmed(reported: Origin): boolean {
+    if (this.#isConfirmed || reported.lineage === '') return false;
+    const isRelated = continues(reported, this.#seen) || continues(this.#seen, reported);
+    return !isRelated && continues(reported, this.#required);
   }
 
   #check(address: string, reported: ReportedOrigin, call: number): LineageMismatch | undefined {

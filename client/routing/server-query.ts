@@ -110,7 +110,8 @@ export class ServerQueries implements Disposable {
     const reply = await this.#getLeader(address, isGiven);
     // The guard must not learn a lineage from a server of another group.
     if (!isGiven && !this.#isMember(address, reply)) return this.#avoid(address);
-    const mismatch = reply.metadata && checkOrigin(reply.metadata);
+    const hasLeader = reply.error === null;
+    const mismatch = reply.metadata && checkOrigin(reply.metadata, { hasLeader });
     return mismatch === undefined ? this.#resultOf(address, reply) : { type: 'mismatch', mismatch };
   }
 

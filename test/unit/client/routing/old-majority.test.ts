@@ -190,3 +190,28 @@ describe('servers that do not report their lineage', () => {
     expect(server.sessionsOpened).toBe(0);
   });
 });
+
+describe('a new client that first reaches a server without a leader', () => {
+  it('uses an unrelated lineage that has one, because the first server may be a leftover', async () => {
+    const leftover = await serve({ origin: { lineage: 'b2' }, leader: () => undefined });
+    const member = await serve({ leader: () => undefined });
+    const client = clientOf([leftover, member]);
+    const write = client.exchange(1n, 5n);
+    await until(() => client.lineage === 'b2');
+    member.origin = OLD;
+    member.leader = () => member.peerId;
+    expect(await write).toBe(0n);
+    expect(client.lineage).toBe(OLD.lineage);
+  });
+
+  it('still rejects the old majority of that server', async () => {
+    const survivor = await serve({ origin: NEW, leader: () => undefined });
+    const old = await serve({ origin: OLD, leader: () => undefined });
+    const client = clientOf([survivor, old]);
+    const why = `${old.address} has a superseded lineage`;
+    await expectRejection(() => client.get(1n, { timeoutMs: 500 }), why);
+    old.leader = () => old.peerId;
+    await expectRejection(() => client.exchange(1n, 6n, { timeoutMs: 500 }), why);
+    expect(old.sessionsOpened).toBe(0);
+  });
+});
