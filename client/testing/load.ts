@@ -10,6 +10,7 @@ import {
 } from './history.ts';
 import { Latencies, type LatencySummary } from './latencies.ts';
 import { resultOfError, runNamed, variedOperations, type NamedTarget } from './named-calls.ts';
+import { NamedKeys } from './named-keys.ts';
 import type { CompareExchangeResult } from '../api/call-types.ts';
 
 export type LoadKind = 'get' | 'exchange' | 'cas';
@@ -34,7 +35,8 @@ export type LoadOptions = {
   /**
    * Further weights, for calls on the counters named `load/ID`. `add`
    * increments. `varied` also uses bounds, TTLs, deletes and transactions. The load first deletes
-   * these counters. `client` is called for each call.
+   * these counters. After many unknown outcomes, `varied` continues on `load/ID/UUID`. `client` is
+   * called for each call.
    */
   readonly named?:
     | { readonly add: number; readonly varied: number; readonly client: () => NamedTarget }
@@ -81,6 +83,7 @@ class Load {
   readonly #client: LoadTarget;
   readonly #options: LoadOptions;
   readonly #latencies = new Latencies();
+  readonly #names: NamedKeys;
   readonly #recorder: HistoryRecorder | undefined;
   /**
    * Last observed value of each register, used as the expected value of the next compare-exchange.
@@ -99,6 +102,7 @@ class Load {
   constructor(client: LoadTarget, options: LoadOptions) {
     this.#client = client;
     this.#options = options;
+    this.#names = new NamedKeys(options.firstId, options.keys);
     this.#recorder = options.record ? new HistoryRecorder() : undefined;
   }
 
@@ -193,16 +197,26 @@ class Load {
 
   /** Runs a call on a named counter, or returns undefined if a register call is drawn instead. */
   #tryNamed(worker: number, register: number): Promise<HistoryResult | undefined> | undefined {
-    const { mix, named: { add = 0, varied = 0 } = {}, keys } = this.#options;
+    const { mix, named: { add = 0, varied = 0 } = {} } = this.#options;
     const roll = Math.random() * (add + varied + mix.get + mix.exchange + mix.cas);
     if (roll >= add + varied) return undefined;
-    const key = this.#nameOf(register);
+    const names = this.#names;
+    const key = names.nameOf(register);
+    if (names.isReadOnly(register))
+      return this.#runOnPair(worker, register, [{ type: 'get', key }]);
     if (roll < add) return this.#runNamed(worker, [{ type: 'add', key, delta: 1n }]);
-    // Transactions connect only pairs of keys, which keeps the history easy to check.
-    return this.#runNamed(
-      worker,
-      variedOperations(key, this.#nameOf(Math.min(register ^ 1, keys - 1))),
-    );
+    return this.#runOnPair(worker, register, variedOperations(key, names.partnerOf(register)));
+  }
+
+  async #runOnPair(
+    worker: number,
+    register: number,
+    operations: readonly PlainOperation[],
+  ): Promise<HistoryResult | undefined> {
+    const endCall = this.#names.beginCall(register);
+    const result = await this.#runNamed(worker, operations);
+    if (result !== undefined) endCall(result);
+    return result;
   }
 
   #runNamed(
@@ -211,10 +225,6 @@ class Load {
   ): Promise<HistoryResult> | undefined {
     const client = this.#options.named?.client();
     return client && runNamed(client, operations, { recorder: this.#recorder, process });
-  }
-
-  #nameOf(register: number): string {
-    return `load/${this.#options.firstId + BigInt(register)}`;
   }
 
   #finishCall(
@@ -278,7 +288,7 @@ class Load {
     const result = await this.#begin(id, { kind: 'get' }).then(resultOf, resultOfError);
     if (open !== undefined) this.#recorder?.return(open, result);
     if (when === 'last') {
-      await this.#runNamed(OBSERVER, [{ type: 'get', key: this.#nameOf(register) }]);
+      await this.#runNamed(OBSERVER, [{ type: 'get', key: this.#names.nameOf(register) }]);
       return;
     }
     // Retry until the initial value is known, because no operation in the history writes it.
@@ -289,7 +299,7 @@ class Load {
     this.#seen[register] = result.oldValue;
     this.#recorder?.startsWith(id, result.oldValue);
     if (result.oldValue > this.#nextValue) this.#nextValue = result.oldValue;
-    await this.#deleteNamed(this.#nameOf(register));
+    await this.#deleteNamed(this.#names.nameOf(register));
   }
 
   /** Makes a named counter absent, as the history assumes: an earlier load may have left a TTL. */
