@@ -47,7 +47,7 @@ for (const suite of values.suites.flatMap((list) => list.split(','))) {
         testFilePath.includes(`/test/${suite}/`) && numPassingTests > 0,
     ),
   );
-  if (!ran) problems.push(`suite test/${suite} did not run`);
+  if (!ran) problems.push(`suite test/${suite} has no test that passed`);
 }
 problems.push(...reports.flatMap(skippedTests));
 

@@ -126,7 +126,8 @@ onOwnNodes(
       // On another node, the claim could get a new volume before it is bound to this one.
       await cluster.apply({ replicas: 1, pod: { nodeSelector: NODE_LABELS } });
       await cluster.conditionIs('Ready', 'False/DiskFull');
-      expect(await cluster.condition('StorageReady')).toBe('False/DiskFull');
+      // The cause is unknown between the server's first exit and the kubelet's report of it.
+      await cluster.conditionIs('StorageReady', 'False/DiskFull');
 
       // Too small for the spare segment.
       await volume.resize(448);
