@@ -31,14 +31,13 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
 /** Downloads snapshot files over a separate connection, so that they do not delay heartbeats. */
 export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   readonly #target: CopyTarget;
-  readonly #client: RaftServiceClient;
+  #client: RaftServiceClient;
+  #isClosed = false;
   #isUrgent = false;
 
   constructor(target: CopyTarget) {
     this.#target = target;
-    const address = peerAddress(target.peer);
-    const options = peerChannelOptions(address, PEER_MESSAGE_BYTES_MAX);
-    this.#client = new RaftServiceClient(address, target.credentials, options);
+    this.#client = clientOf(target);
   }
 
   async list(signal: AbortSignal): Promise<readonly SnapshotFile[]> {
@@ -78,6 +77,7 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#client.close();
     this.#target.closed();
   }
@@ -86,6 +86,7 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     if (signal.aborted) return Promise.reject(cancelled());
     const { timeoutMs, clock, peer } = this.#target;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const client = this.#client;
     const call = start((error, response) => {
       if (error === null) resolve(response);
       else reject(signal.aborted ? cancelled() : raftErrorFrom(error));
@@ -94,6 +95,7 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     const cancelTimeout = clock.after(timeoutMs, () => {
       reject(new RaftError('ETIMEDOUT', `no response from ${peer} within ${timeoutMs} ms`));
       call.cancel();
+      this.#replace(client);
     });
     const cancel = (): void => {
       call.cancel();
@@ -104,6 +106,22 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
       signal.removeEventListener('abort', cancel);
     });
   }
+
+  /**
+   * A retry needs a new connection. If a Kubernetes node does not know the leader's Service yet, the
+   * first attempt hangs until the kernel gives up after two minutes, and grpc-js waits for it.
+   */
+  #replace(failed: RaftServiceClient): void {
+    if (this.#isClosed || failed !== this.#client) return;
+    failed.close();
+    this.#client = clientOf(this.#target);
+  }
+}
+
+function clientOf({ peer, credentials }: CopyTarget): RaftServiceClient {
+  const address = peerAddress(peer);
+  const options = peerChannelOptions(address, PEER_MESSAGE_BYTES_MAX);
+  return new RaftServiceClient(address, credentials, options);
 }
 
 function cancelled(): RaftError {

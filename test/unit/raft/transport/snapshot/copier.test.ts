@@ -275,6 +275,21 @@ describe('a snapshot copied over gRPC', () => {
     client.close();
   });
 
+  it('retries on a new connection if the first one never responds', async () => {
+    const peer = peerId('127.0.0.1:21105');
+    const limits = { copyTimeoutMs: 200 };
+    await using host = await TransportHost.start({ port: 21104, peer, limits });
+    await using silent = await TcpProxy.listen(21152, () => 21104);
+    silent.block('toClient');
+    const ports = [21152];
+    await using _proxy = await TcpProxy.listen(21105, () => ports.shift() ?? 21104);
+    host.receiver.copies.set('id', sourceOf({ data: patterned(100) }));
+    const client = host.transport.openCopy({ group: 'g', local: peer, peer, copyId: 'id' });
+    const files = await listSnapshotFiles({ client, clock, signal, limits: FAST });
+    expect(files).toMatchObject([{ name: 'data', size: 100 }]);
+    client.close();
+  });
+
   it('rejects concurrent reads above the limit', async () => {
     await using host = await TransportHost.start({ port: 21106, limits: { copyReadsMax: 1 } });
     const release = Promise.withResolvers<Uint8Array>();
