@@ -35,7 +35,7 @@ cp dist/kubectl-atomic "$release"
 npm run --silent build:image-files
 
 cp -R helm "$work"
-cp deploy/argocd-health.yaml deploy/crd.yaml deploy/operator.yaml "$release"
+cp deploy/argocd-health.yaml deploy/crd.yaml deploy/operator.yaml deploy/examples/production.yaml "$release"
 sed -i "s|^  repository: ''$|  repository: $REPOSITORY|" "$work/helm/atomic-operator/values.yaml"
 # The leading comment says that the file is a template.
 sed -i -e '1,/^[^#]/{/^#/d}' -e "s|$PLACEHOLDER|$REPOSITORY|g" "$release/operator.yaml"
