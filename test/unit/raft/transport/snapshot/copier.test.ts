@@ -282,11 +282,12 @@ describe('a snapshot copied over gRPC', () => {
     await using silent = await TcpProxy.listen(21152, () => 21104);
     silent.block('toClient');
     const ports = [21152];
-    await using _proxy = await TcpProxy.listen(21105, () => ports.shift() ?? 21104);
+    await using proxy = await TcpProxy.listen(21105, () => ports.shift() ?? 21104);
     host.receiver.copies.set('id', sourceOf({ data: patterned(100) }));
     const client = host.transport.openCopy({ group: 'g', local: peer, peer, copyId: 'id' });
     const files = await listSnapshotFiles({ client, clock, signal, limits: FAST });
     expect(files).toMatchObject([{ name: 'data', size: 100 }]);
+    expect(proxy.connections).toBeGreaterThan(1);
     client.close();
   });
 
