@@ -20,7 +20,7 @@ export type ConnectOptions = AccessOptions & {
   readonly lineage?: string;
   /** The `position` of another client, as for `advancePosition`. Default: none. */
   readonly position?: string | undefined;
-  /** ID of the cluster that the servers must belong to. Default: that of the first response. */
+  /** ID of the cluster that the servers must belong to. The default is chosen as for `lineage`. */
   readonly clusterId?: string;
   /** Default timeout of a call in milliseconds, including retries. Default: 10000. */
   readonly timeoutMs?: number;

@@ -18,16 +18,21 @@ type CheckOrigin = (
   server?: { readonly hasLeader: boolean },
 ) => LineageMismatch | undefined;
 
+/** Maximum number of unrelated lineages that a client considers before one is confirmed. */
+const CANDIDATES_MAX = 16;
+
 /**
  * Tracks the newest lineage that a client has seen and rejects servers with an older or unrelated
  * one. After a recovery, the old majority may still be running, electing leaders and responding.
  */
 export class LineageGuard {
   #seen: Origin;
-  /** Origin given in the client's options. Empty fields are learned from the first response. */
+  /** Origin given in the client's options. Empty fields are learned from the servers. */
   readonly #required: Origin;
   /** Whether the options have named the lineage, or a server with a leader has reported it. */
   #isConfirmed: boolean;
+  /** Until then, the newest origins reported that are unrelated to `#seen` and to each other. */
+  #candidates: readonly Origin[] = [];
   /** Number of calls started. Serves as a logical clock that orders calls and responses. */
   #calls = 0;
   /** Incarnations that reported holding the newest lineage, each with `#calls` at that time. */
@@ -68,18 +73,27 @@ export class LineageGuard {
     const call = ++this.#calls;
     return (metadata, { hasLeader } = { hasLeader: true }) => {
       const reported = reportedOrigin(metadata);
-      if (hasLeader && this.#replacesUnconfirmed(reported)) this.#seen = this.#required;
+      if (!this.#isConfirmed) this.#selectCandidate(reported);
       const mismatch = this.#check(address, reported, call);
-      this.#isConfirmed ||= hasLeader && mismatch === undefined && reported.lineage !== '';
+      if (hasLeader && mismatch === undefined && reported.lineage !== '') {
+        this.#isConfirmed = true;
+        this.#candidates = [];
+      }
       return mismatch;
     };
   }
 
-  /** A server without a leader may be the last one of an earlier group on the same addresses. */
-  #replacesUnconfirmed(reported: Origin): boolean {
-    if (this.#isConfirmed || reported.lineage === '') return false;
-    const isRelated = continues(reported, this.#seen) || continues(this.#seen, reported);
-    return !isRelated && continues(reported, this.#required);
+  /**
+   * A server without a leader may be the last one of an earlier group on the same addresses. Until
+   * a lineage is confirmed, each server is therefore compared only with the related lineages.
+   */
+  #selectCandidate(reported: Origin): void {
+    if (reported.lineage === '' || !continues(reported, this.#required)) return;
+    const known = [this.#seen, ...this.#candidates].filter(({ lineage }) => lineage !== '');
+    const related = known.find((one) => continues(reported, one) || continues(one, reported));
+    if (related === undefined && known.length >= CANDIDATES_MAX) return;
+    this.#seen = related ?? this.#required;
+    this.#candidates = known.filter((one) => one !== related);
   }
 
   #check(address: string, reported: ReportedOrigin, call: number): LineageMismatch | undefined {
@@ -108,10 +122,9 @@ export class LineageGuard {
   #enter({ lineage, clusterId }: ReportedOrigin): void {
     const { seen } = this;
     this.#seen = { lineage, clusterId: clusterId || seen.clusterId };
-    if (lineage === seen.lineage) return;
+    if (lineage === seen.lineage || seen.lineage === '') return;
     this.#holders.clear();
     this.#superseded.clear();
-    if (seen.lineage === '') return;
     this.invalidate(`the group has changed from lineage ${seen.lineage} to ${lineage}`);
   }
 
@@ -133,7 +146,9 @@ export class LineageGuard {
   #isUnreported({ lineage, clusterId }: Origin): boolean {
     const required = this.#required;
     if (required.clusterId !== '' && clusterId === '') return true;
-    return lineage === '' && (required.lineage !== '' || resetsOf(this.#seen.lineage) > 0);
+    if (lineage !== '') return false;
+    const known = [this.#seen, ...this.#candidates];
+    return required.lineage !== '' || known.some((one) => resetsOf(one.lineage) > 0);
   }
 }
 

@@ -225,3 +225,44 @@ describe('the mismatch message', () => {
     );
   });
 });
+
+describe('a client that has only reached servers without a leader', () => {
+  const respondWithoutLeader = (
+    guard: LineageGuard,
+    reported: Partial<ReportedOrigin>,
+  ): LineageMismatch | undefined =>
+    guard.beginCall('server')(metadataOf(reported), { hasLeader: false });
+
+  it('then accepts every lineage with a leader, unless one of them descends from it', () => {
+    const rule = fc.property(fc.array(path, { maxLength: 8 }), path, (leaderless, led) => {
+      const guard = new LineageGuard(NOTHING);
+      for (const one of leaderless) {
+        expect(respondWithoutLeader(guard, { lineage: one.join('') })?.type).not.toBe('foreign');
+      }
+      const isSuperseded = leaderless.some((one) => one.length > led.length && contains(one, led));
+      const mismatch = respond(guard, { lineage: led.join('') });
+      expect(mismatch?.type).toBe(isSuperseded ? 'superseded' : undefined);
+    });
+    fc.assert(rule, { numRuns: 2_000 });
+  });
+
+  it('does not forget a recovery because of a server that it rejects', () => {
+    const guard = new LineageGuard({ lineage: '', clusterId: 'one' });
+    respondWithoutLeader(guard, { lineage: 'a1.c0de', clusterId: 'one' });
+    expect(respond(guard, { lineage: 'b2' })?.type).toBe('unreported');
+    expect(respond(guard, { lineage: 'a1', clusterId: 'one' })?.type).toBe('superseded');
+  });
+
+  it('does not forget a recovery when a server reports no lineage', () => {
+    const guard = new LineageGuard(NOTHING);
+    for (const lineage of ['a1.c0de', 'b2']) respondWithoutLeader(guard, { lineage });
+    expect(respond(guard, {})?.type).toBe('unreported');
+  });
+
+  it('considers a limited number of lineages', () => {
+    const guard = new LineageGuard(NOTHING);
+    for (let root = 10; root < 26; root++) respondWithoutLeader(guard, { lineage: `c${root}` });
+    expect(respondWithoutLeader(guard, { lineage: 'd4' })?.type).toBe('foreign');
+    expect(respond(guard, { lineage: 'c10' })).toBeUndefined();
+  });
+});
