@@ -35,8 +35,8 @@ export type LoadOptions = {
   /**
    * Further weights, for calls on the counters named `load/ID`. `add`
    * increments. `varied` also uses bounds, TTLs, deletes and transactions. The load first deletes
-   * these counters. After many unknown outcomes, `varied` continues on `load/ID/UUID`. `client` is
-   * called for each call.
+   * these counters. With `varied`, many unknown outcomes move the calls to `load/ID/UUID`. `client`
+   * is called for each call.
    */
   readonly named?:
     | { readonly add: number; readonly varied: number; readonly client: () => NamedTarget }
@@ -202,10 +202,15 @@ class Load {
     if (roll >= add + varied) return undefined;
     const names = this.#names;
     const key = names.nameOf(register);
-    if (names.isReadOnly(register))
-      return this.#runOnPair(worker, register, [{ type: 'get', key }]);
-    if (roll < add) return this.#runNamed(worker, [{ type: 'add', key, delta: 1n }]);
-    return this.#runOnPair(worker, register, variedOperations(key, names.partnerOf(register)));
+    const increment = [{ type: 'add', key, delta: 1n }] as const;
+    if (varied === 0) return this.#runNamed(worker, increment);
+    const partner = names.partnerOf(register);
+    if (names.isReadOnly(register)) {
+      const reads = [...new Set([key, partner])].map((one) => ({ type: 'get', key: one }) as const);
+      return this.#runOnPair(worker, register, reads);
+    }
+    if (roll < add) return this.#runOnPair(worker, register, increment);
+    return this.#runOnPair(worker, register, variedOperations(key, partner));
   }
 
   async #runOnPair(

@@ -9,7 +9,7 @@ type Pair = { suffix: string; unknown: number };
 /**
  * The named counters of a load, in pairs. Transactions connect only the counters of one pair, which
  * keeps the history easy to check. A pair with too many unknown outcomes is only read, and the first
- * successful read, which shows its state after the fault, replaces it with two new counters.
+ * successful read of both counters, which shows their state after the fault, replaces them.
  */
 export class NamedKeys {
   readonly #firstId: bigint;
