@@ -172,7 +172,16 @@ module.exports = {
       comment:
         'The transport uses storage only through its interfaces, and does not depend on the node.',
       from: '^server/raft/transport/',
-      allowed: [CLOCK, CORE, ENCODING, MODEL, SECURITY, GENERATED, STORAGE_INTERFACES],
+      allowed: [
+        CLOCK,
+        CORE,
+        ENCODING,
+        MODEL,
+        SECURITY,
+        GENERATED,
+        STORAGE_INTERFACES,
+        '^proto/grpc/channel-pool\\.ts$',
+      ],
       packages: GRPC_PACKAGES,
     }),
     layer({

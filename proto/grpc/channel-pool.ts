@@ -5,7 +5,9 @@ import {
   type ChannelCredentials,
   type ChannelOptions,
 } from '@grpc/grpc-js';
+import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
+import { AbortableCredentials } from './abortable-credentials.ts';
 
 /** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
 export const MEMBER_QUERY_OPTIONS: ChannelOptions = {
@@ -32,6 +34,8 @@ type ClientArguments = [
 type Pooled<Clients> = {
   readonly channel: Channel;
   readonly clients: Clients;
+  /** Destroys the sockets of the connection attempts in progress. */
+  readonly attempts: AbortController;
   /** Timeout of the current connection attempt. */
   attemptTimeoutMs: number;
   /** When the channel was first observed to be connecting, in `performance.now()` milliseconds. */
@@ -66,13 +70,23 @@ export class ChannelPool<Clients> implements Disposable {
   to(address: string): Clients {
     const known = this.#pooled.get(address);
     if (known !== undefined && !isStuck(known)) return known.clients;
-    known?.channel.close();
-    const channel = new Channel(address, this.#credentials, this.#options);
-    const clients = this.#createClients(address, this.#credentials, { channelOverride: channel });
+    this.drop(address);
+    const attempts = new AbortController();
+    // There are two listeners per socket, and a name may resolve to many addresses.
+    setMaxListeners(0, attempts.signal);
+    const credentials = new AbortableCredentials(this.#credentials, attempts.signal);
+    const channel = new Channel(address, credentials, this.#options);
+    const clients = this.#createClients(address, credentials, { channelOverride: channel });
     const { first, last } = ATTEMPT_TIMEOUT_MS;
     const attemptTimeoutMs =
       known === undefined ? first : Math.min(known.attemptTimeoutMs * 2, last);
-    this.#pooled.set(address, { channel, clients, attemptTimeoutMs, connectingSince: undefined });
+    this.#pooled.set(address, {
+      channel,
+      clients,
+      attempts,
+      attemptTimeoutMs,
+      connectingSince: undefined,
+    });
     return clients;
   }
 
@@ -83,13 +97,14 @@ export class ChannelPool<Clients> implements Disposable {
 
   /** Closes the connection once its calls have ended, and stops reconnecting. */
   drop(address: string): void {
-    this.#pooled.get(address)?.channel.close();
+    const pooled = this.#pooled.get(address);
+    pooled?.channel.close();
+    pooled?.attempts.abort();
     this.#pooled.delete(address);
   }
 
   [Symbol.dispose](): void {
-    for (const { channel } of this.#pooled.values()) channel.close();
-    this.#pooled.clear();
+    for (const address of this.#pooled.keys()) this.drop(address);
   }
 }
 

@@ -3,6 +3,7 @@ import {
   RaftServiceClient,
   type ReadSnapshotFileResponse,
 } from '../../../../proto/gen/raft/v1/raft.ts';
+import { ChannelPool } from '../../../../proto/grpc/channel-pool.ts';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
@@ -31,20 +32,26 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
 /** Downloads snapshot files over a separate connection, so that they do not delay heartbeats. */
 export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   readonly #target: CopyTarget;
-  #client: RaftServiceClient;
+  readonly #address: string;
+  readonly #pool: ChannelPool<RaftServiceClient>;
   #isClosed = false;
   #isUrgent = false;
 
   constructor(target: CopyTarget) {
     this.#target = target;
-    this.#client = clientOf(target);
+    this.#address = peerAddress(target.peer);
+    this.#pool = new ChannelPool(
+      target.credentials,
+      peerChannelOptions(this.#address, PEER_MESSAGE_BYTES_MAX),
+      (...args) => new RaftServiceClient(...args),
+    );
   }
 
   async list(signal: AbortSignal): Promise<readonly SnapshotFile[]> {
     const { group, peer, copyId } = this.#target;
     const request = { group, peer, copyId };
-    const { files } = await this.#call<{ files: SnapshotFile[] }>(signal, (callback) =>
-      this.#client.listSnapshotFiles(request, metadataWith(this.#target.secret), callback),
+    const { files } = await this.#call<{ files: SnapshotFile[] }>(signal, (client, callback) =>
+      client.listSnapshotFiles(request, metadataWith(this.#target.secret), callback),
     );
     return files;
   }
@@ -58,8 +65,8 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     const request = { group, peer, copyId, name, offset, bytesMax };
     const { data, checksum, urgent } = await this.#call<ReadSnapshotFileResponse>(
       signal,
-      (callback) =>
-        this.#client.readSnapshotFile(request, metadataWith(this.#target.secret), callback),
+      (client, callback) =>
+        client.readSnapshotFile(request, metadataWith(this.#target.secret), callback),
     );
     if (crc32c(data) !== checksum || data.length > bytesMax) {
       // EAGAIN makes the copier retry: only this transfer is known to be corrupt, not the file.
@@ -78,16 +85,18 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
 
   close(): void {
     this.#isClosed = true;
-    this.#client.close();
+    this.#pool[Symbol.dispose]();
     this.#target.closed();
   }
 
-  #call<T>(signal: AbortSignal, start: (callback: Callback<T>) => ClientUnaryCall): Promise<T> {
-    if (signal.aborted) return Promise.reject(cancelled());
+  #call<T>(
+    signal: AbortSignal,
+    start: (client: RaftServiceClient, callback: Callback<T>) => ClientUnaryCall,
+  ): Promise<T> {
+    if (signal.aborted || this.#isClosed) return Promise.reject(cancelled());
     const { timeoutMs, clock, peer } = this.#target;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
-    const client = this.#client;
-    const call = start((error, response) => {
+    const call = start(this.#pool.to(this.#address), (error, response) => {
       if (error === null) resolve(response);
       else reject(signal.aborted ? cancelled() : raftErrorFrom(error));
     });
@@ -95,7 +104,8 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     const cancelTimeout = clock.after(timeoutMs, () => {
       reject(new RaftError('ETIMEDOUT', `no response from ${peer} within ${timeoutMs} ms`));
       call.cancel();
-      this.#replace(client);
+      // The connection may be dead, or may never have been established.
+      this.#pool.drop(this.#address);
     });
     const cancel = (): void => {
       call.cancel();
@@ -106,22 +116,6 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
       signal.removeEventListener('abort', cancel);
     });
   }
-
-  /**
-   * A retry needs a new connection. If a Kubernetes node does not know the leader's Service yet, the
-   * first attempt hangs until the kernel gives up after two minutes, and grpc-js waits for it.
-   */
-  #replace(failed: RaftServiceClient): void {
-    if (this.#isClosed || failed !== this.#client) return;
-    failed.close();
-    this.#client = clientOf(this.#target);
-  }
-}
-
-function clientOf({ peer, credentials }: CopyTarget): RaftServiceClient {
-  const address = peerAddress(peer);
-  const options = peerChannelOptions(address, PEER_MESSAGE_BYTES_MAX);
-  return new RaftServiceClient(address, credentials, options);
 }
 
 function cancelled(): RaftError {

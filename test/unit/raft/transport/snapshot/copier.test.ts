@@ -289,6 +289,7 @@ describe('a snapshot copied over gRPC', () => {
     expect(files).toMatchObject([{ name: 'data', size: 100 }]);
     expect(proxy.connections).toBeGreaterThan(1);
     client.close();
+    await until(() => proxy.openConnections === 0, 'both connections closed');
   });
 
   it('rejects concurrent reads above the limit', async () => {
