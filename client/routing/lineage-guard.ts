@@ -18,7 +18,19 @@ type CheckOrigin = (
   server?: { readonly hasLeader: boolean },
 ) => LineageMismatch | undefined;
 
-/** Maximum number of unrelated lineages that a client considers before one is confirmed. */
+/** What the servers have reported about the lineages with one root. */
+type Reports = {
+  /** The newest origin. */
+  seen: Origin;
+  /** Incarnations that reported holding the newest lineage, each with `#calls` at that time. */
+  readonly holders: Map<string, number>;
+  /** Like `holders`, for incarnations that reported being superseded by the newest lineage. */
+  readonly superseded: Map<string, number>;
+  /** Lineages that were rolled back. A server that is still superseded by one is out of date. */
+  readonly rolledBack: Set<string>;
+};
+
+/** Maximum number of roots that a client considers before one is confirmed. */
 const CANDIDATES_MAX = 16;
 
 /**
@@ -26,33 +38,27 @@ const CANDIDATES_MAX = 16;
  * one. After a recovery, the old majority may still be running, electing leaders and responding.
  */
 export class LineageGuard {
-  #seen: Origin;
+  #reports: Reports;
   /** Origin given in the client's options. Empty fields are learned from the servers. */
   readonly #required: Origin;
   /** Whether the options have named the lineage, or a server with a leader has reported it. */
   #isConfirmed: boolean;
-  /** Until then, the newest origins reported that are unrelated to `#seen` and to each other. */
-  #candidates: readonly Origin[] = [];
+  /** Until then, the reports about each root. */
+  readonly #candidates = new Map<string, Reports>();
   /** Number of calls started. Serves as a logical clock that orders calls and responses. */
   #calls = 0;
-  /** Incarnations that reported holding the newest lineage, each with `#calls` at that time. */
-  readonly #holders = new Map<string, number>();
-  /** Like `#holders`, for incarnations that reported being superseded by the newest lineage. */
-  readonly #superseded = new Map<string, number>();
-  /** Lineages that were rolled back. A server that is still superseded by one is out of date. */
-  readonly #rolledBack = new Set<string>();
   readonly #listeners: ((message: string) => void)[] = [];
 
   /** @param required - the expected origin, percent-encoded as in gRPC metadata. */
   constructor(required: Origin) {
     this.#required = required;
-    this.#seen = required;
+    this.#reports = noReports(required);
     this.#isConfirmed = required.lineage !== '';
   }
 
   /** Newest origin seen, which the client sends with its calls. */
   get seen(): Origin {
-    return this.#seen;
+    return this.#reports.seen;
   }
 
   /** Calls `listener` when the lineage changes, which invalidates the calls in progress. */
@@ -77,7 +83,7 @@ export class LineageGuard {
       const mismatch = this.#check(address, reported, call);
       if (hasLeader && mismatch === undefined && reported.lineage !== '') {
         this.#isConfirmed = true;
-        this.#candidates = [];
+        this.#candidates.clear();
       }
       return mismatch;
     };
@@ -85,46 +91,46 @@ export class LineageGuard {
 
   /**
    * A server without a leader may be the last one of an earlier group on the same addresses. Until
-   * a lineage is confirmed, each server is therefore compared only with the related lineages.
+   * a lineage is confirmed, each server is therefore compared only with those of the same root.
    */
   #selectCandidate(reported: Origin): void {
     if (reported.lineage === '' || !continues(reported, this.#required)) return;
-    const known = [this.#seen, ...this.#candidates].filter(({ lineage }) => lineage !== '');
-    const related = known.find((one) => continues(reported, one) || continues(one, reported));
-    if (related === undefined && known.length >= CANDIDATES_MAX) return;
-    this.#seen = related ?? this.#required;
-    this.#candidates = known.filter((one) => one !== related);
+    const root = rootOf(reported.lineage);
+    if (!this.#candidates.has(root) && this.#candidates.size >= CANDIDATES_MAX) return;
+    this.#reports = this.#candidates.get(root) ?? noReports(this.#required);
+    this.#candidates.set(root, this.#reports);
   }
 
   #check(address: string, reported: ReportedOrigin, call: number): LineageMismatch | undefined {
-    const seen = this.#seen;
+    const { seen, holders, superseded, rolledBack } = this.#reports;
     if (this.#isUnreported(reported)) {
       const message = `${address} does not report its lineage or cluster ID; expected ${originText(seen)}`;
       return { type: 'unreported', message };
     }
     if (reported.lineage === '') return undefined;
-    if (reported.superseded !== '' && this.#rolledBack.has(reported.lineage)) {
+    if (reported.superseded !== '' && rolledBack.has(reported.lineage)) {
       const message = `${address} is still superseded by ${reported.lineage}, which was rolled back`;
       return { type: 'superseded', message };
     }
     if (!continues(reported, seen)) {
       if (!this.#isRolledBack(reported, call)) return mismatchOf(address, reported, seen);
-      this.#rolledBack.add(seen.lineage);
+      rolledBack.add(seen.lineage);
     }
     this.#enter(reported);
     // The same plan may have been applied again after a rollback.
-    this.#rolledBack.delete(reported.lineage);
-    if (reported.incarnation !== '') this.#holders.set(reported.incarnation, this.#calls);
-    if (reported.superseded !== '') this.#superseded.set(reported.superseded, this.#calls);
+    rolledBack.delete(reported.lineage);
+    if (reported.incarnation !== '') holders.set(reported.incarnation, this.#calls);
+    if (reported.superseded !== '') superseded.set(reported.superseded, this.#calls);
     return undefined;
   }
 
   #enter({ lineage, clusterId }: ReportedOrigin): void {
-    const { seen } = this;
-    this.#seen = { lineage, clusterId: clusterId || seen.clusterId };
-    if (lineage === seen.lineage || seen.lineage === '') return;
-    this.#holders.clear();
-    this.#superseded.clear();
+    const { seen, holders, superseded } = this.#reports;
+    this.#reports.seen = { lineage, clusterId: clusterId || seen.clusterId };
+    if (lineage === seen.lineage) return;
+    holders.clear();
+    superseded.clear();
+    if (seen.lineage === '') return;
     this.invalidate(`the group has changed from lineage ${seen.lineage} to ${lineage}`);
   }
 
@@ -135,11 +141,12 @@ export class LineageGuard {
    * responded, trusts a member that the new lineage superseded.
    */
   #isRolledBack(reported: ReportedOrigin, call: number): boolean {
-    const hasHolders = this.#holders.size > 0;
-    const reportedAt = (hasHolders ? this.#holders : this.#superseded).get(reported.incarnation);
+    const { seen, holders, superseded } = this.#reports;
+    const hasHolders = holders.size > 0;
+    const reportedAt = (hasHolders ? holders : superseded).get(reported.incarnation);
     if (reportedAt === undefined || call <= reportedAt) return false;
     const lineage = hasHolders ? rootOf(reported.lineage) : reported.lineage;
-    return continues(this.#seen, { ...reported, lineage });
+    return continues(seen, { ...reported, lineage });
   }
 
   /** After a reset, a server that names no lineage cannot be told from the old majority. */
@@ -147,9 +154,13 @@ export class LineageGuard {
     const required = this.#required;
     if (required.clusterId !== '' && clusterId === '') return true;
     if (lineage !== '') return false;
-    const known = [this.#seen, ...this.#candidates];
-    return required.lineage !== '' || known.some((one) => resetsOf(one.lineage) > 0);
+    const known = [this.#reports, ...this.#candidates.values()];
+    return required.lineage !== '' || known.some(({ seen }) => resetsOf(seen.lineage) > 0);
   }
+}
+
+function noReports(required: Origin): Reports {
+  return { seen: required, holders: new Map(), superseded: new Map(), rolledBack: new Set() };
 }
 
 function mismatchOf(address: string, reported: Origin, seen: Origin): LineageMismatch {

@@ -233,17 +233,31 @@ describe('a client that has only reached servers without a leader', () => {
   ): LineageMismatch | undefined =>
     guard.beginCall('server')(metadataOf(reported), { hasLeader: false });
 
-  it('then accepts every lineage with a leader, unless one of them descends from it', () => {
-    const rule = fc.property(fc.array(path, { maxLength: 8 }), path, (leaderless, led) => {
+  it('treats each server as if it had reached only the servers with the same root', () => {
+    const report = fc.record({ path, disk: fc.constantFrom('', 'x', 'y'), isHeld: fc.boolean() });
+    const rule = fc.property(fc.array(report, { maxLength: 16 }), (reports) => {
       const guard = new LineageGuard(NOTHING);
-      for (const one of leaderless) {
-        expect(respondWithoutLeader(guard, { lineage: one.join('') })?.type).not.toBe('foreign');
+      const guardsByRoot = new Map<string, LineageGuard>();
+      for (const [at, { path: reported, disk, isHeld }] of reports.entries()) {
+        const [root = ''] = reported;
+        const reference = guardsByRoot.get(root) ?? new LineageGuard(NOTHING);
+        guardsByRoot.set(root, reference);
+        const role = isHeld ? 'incarnation' : 'superseded';
+        const server = { lineage: reported.join(''), [role]: disk && root + disk };
+        const check = at === reports.length - 1 ? respond : respondWithoutLeader;
+        expect(check(guard, server)).toEqual(respond(reference, server));
       }
-      const isSuperseded = leaderless.some((one) => one.length > led.length && contains(one, led));
-      const mismatch = respond(guard, { lineage: led.join('') });
-      expect(mismatch?.type).toBe(isSuperseded ? 'superseded' : undefined);
     });
     fc.assert(rule, { numRuns: 2_000 });
+  });
+
+  it('still rejects an old majority after another attempt at a recovery was rolled back', () => {
+    const guard = new LineageGuard(NOTHING);
+    respondWithoutLeader(guard, { lineage: 'a1.c0de', incarnation: 'x' });
+    for (const lineage of ['a1.beef', 'a1']) {
+      respondWithoutLeader(guard, { lineage, incarnation: 'y' });
+    }
+    expect(respond(guard, { lineage: 'a1', incarnation: 'z' })?.type).toBe('superseded');
   });
 
   it('does not forget a recovery because of a server that it rejects', () => {
