@@ -4,7 +4,8 @@ import { ChannelCredentials, type experimental } from '@grpc/grpc-js';
 /**
  * Wraps channel credentials so that `signal` destroys the sockets that still wait for the server's
  * first response. grpc-js leaves those open when their channel is closed. Established connections
- * are not affected. Like `TlsCredentials`, this class implements a private grpc-js interface.
+ * are not affected. A TCP connect in progress is destroyed if it succeeds, and otherwise ends with
+ * the kernel's timeout. Like `TlsCredentials`, this class implements a private grpc-js interface.
  */
 export class AbortableCredentials extends ChannelCredentials {
   readonly #inner: ChannelCredentials;

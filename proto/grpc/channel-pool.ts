@@ -34,7 +34,7 @@ type ClientArguments = [
 type Pooled<Clients> = {
   readonly channel: Channel;
   readonly clients: Clients;
-  /** Destroys the sockets of the connection attempts in progress. */
+  /** Destroys the sockets that wait for a first response, or that connect afterwards. */
   readonly attempts: AbortController;
   /** Timeout of the current connection attempt. */
   attemptTimeoutMs: number;

@@ -34,6 +34,8 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   readonly #target: CopyTarget;
   readonly #address: string;
   readonly #pool: ChannelPool<RaftServiceClient>;
+  /** The client of the latest call. */
+  #latest: RaftServiceClient | undefined;
   #isClosed = false;
   #isUrgent = false;
 
@@ -96,7 +98,9 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     if (signal.aborted || this.#isClosed) return Promise.reject(cancelled());
     const { timeoutMs, clock, peer } = this.#target;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
-    const call = start(this.#pool.to(this.#address), (error, response) => {
+    const client = this.#pool.to(this.#address);
+    this.#latest = client;
+    const call = start(client, (error, response) => {
       if (error === null) resolve(response);
       else reject(signal.aborted ? cancelled() : raftErrorFrom(error));
     });
@@ -104,8 +108,8 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
     const cancelTimeout = clock.after(timeoutMs, () => {
       reject(new RaftError('ETIMEDOUT', `no response from ${peer} within ${timeoutMs} ms`));
       call.cancel();
-      // The connection may be dead, or may never have been established.
-      this.#pool.drop(this.#address);
+      // The connection may be dead, but an earlier timeout may already have replaced it.
+      if (client === this.#latest) this.#pool.drop(this.#address);
     });
     const cancel = (): void => {
       call.cancel();
