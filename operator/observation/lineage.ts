@@ -64,13 +64,19 @@ function recordedLineage({ status, recovery, pods }: Observed): string | undefin
   return seen.includes(recovery.lineage) && !seen.includes(recorded) ? recovery.lineage : recorded;
 }
 
-/** Returns the newest lineage on the cluster's disks, for use when the status was lost. */
+/**
+ * Returns the newest lineage on the cluster's disks, for use when the status was lost. Requires
+ * evidence that the group has existed: a server reports its first configuration before it is on the
+ * disk, and a bootstrap that then fails is only retried if no lineage was recorded.
+ */
 function lineageOnDisks(observed: Observed): string | undefined {
   const clusterId = clusterIdOf(observed);
+  const hasExisted = observed.claims.some((claim) => claim.clusterId !== undefined);
   return newest(
     observed.pods
       .flatMap(({ report }) => report ?? [])
       .filter((report) => report.clusterId === clusterId && report.voters.length > 0)
+      .filter((report) => hasExisted || report.committedIndex > 0)
       .map(({ lineage }) => lineage),
   );
 }

@@ -1,5 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import { lineageOf } from '../../../../../operator/observation/lineage.ts';
+import type { MemberReport } from '../../../../../operator/observation/observed.ts';
 import {
   brokenPod,
   claim,
@@ -24,6 +26,20 @@ describe('planBootstrap', () => {
     expect(plan(nothingYet(seen)).action).toEqual({ type: 'recordClusterId' });
     const recorded = nothingYet({ ...seen, status: { clusterID: 'cluster' } });
     expect(plan(recorded).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
+  });
+
+  it('retries a bootstrap whose first entry never reached the disk', () => {
+    const started = { voters: [0], lastIndex: 1, committedIndex: 0 };
+    const seen = { statefulSet: statefulSet(1), status: { clusterID: 'cluster' } };
+    const observe = (more: Partial<MemberReport>, claims = [unmarked(0)]) =>
+      nothingYet({ ...seen, claims, pods: [pod(0, { report: report(0, more) })] });
+    // A recorded lineage would prevent the retry.
+    expect(lineageOf(observe(started))).toBeUndefined();
+    const restarted = observe({ ...started, voters: [], lastIndex: 0 });
+    expect(plan(restarted).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
+
+    expect(lineageOf(observe({ ...started, committedIndex: 1 }))).toBe('lineage');
+    expect(lineageOf(observe(started, [claim(0)]))).toBe('lineage');
   });
 
   it('never bootstraps an empty disk whose volume has held a group', () => {
