@@ -57,7 +57,8 @@ function outcomeOf(
   const leader = mostUpToDate(survivors);
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
-    const message = `no member has a readable, intact disk: ${statesText(names, replicas)}`;
+    const states = names.length === 0 ? 'no disk names the voters' : statesText(names, replicas);
+    const message = `no member has a readable, intact disk: ${states}`;
     return { type: 'incomplete', message, losslessAlternatives };
   }
   const others = replicas.filter(({ name }) => !survivors.some((one) => one.name === name));
