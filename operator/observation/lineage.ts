@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { resetsOf, supersedes } from '../../client/index.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
+import { wasBootstrapped } from './membership.ts';
 import type { Observed } from './observed.ts';
 
 /** Recovery states in which the new lineage can no longer be rolled back. */
@@ -71,12 +72,11 @@ function recordedLineage({ status, recovery, pods }: Observed): string | undefin
  */
 function lineageOnDisks(observed: Observed): string | undefined {
   const clusterId = clusterIdOf(observed);
-  const hasExisted = observed.claims.some((claim) => claim.clusterId !== undefined);
   return newest(
     observed.pods
       .flatMap(({ report }) => report ?? [])
       .filter((report) => report.clusterId === clusterId && report.voters.length > 0)
-      .filter((report) => hasExisted || report.committedIndex > 0)
+      .filter((report) => wasBootstrapped(observed) || report.committedIndex > 0)
       .map(({ lineage }) => lineage),
   );
 }

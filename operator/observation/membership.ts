@@ -124,3 +124,8 @@ export function podsOfClaims({ claims }: Pick<Observed, 'claims'>): number {
 export function afterLast(ordinals: readonly number[]): number {
   return Math.max(0, ...ordinals) + 1;
 }
+
+/** Returns whether a volume has held a group. The operator annotates its claim once it does. */
+export function wasBootstrapped({ claims }: Pick<Observed, 'claims'>): boolean {
+  return claims.some(({ clusterId }) => clusterId !== undefined);
+}

@@ -1,6 +1,6 @@
 import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
-import { podOf, podsOfClaims } from '../../observation/membership.ts';
+import { podOf, podsOfClaims, wasBootstrapped } from '../../observation/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { planCheckBeforeBootstrap } from './restore/destination.ts';
 import { failure, RECREATE } from './restore/steps.ts';
@@ -15,10 +15,9 @@ export function planBootstrap(observed: Observed): Plan | undefined {
   const { status, statefulSet, group, claims } = observed;
   if (group !== undefined || status.lineage !== undefined) return undefined;
   if (statefulSet === undefined) return planFirstPods(observed);
-  // A volume is annotated once it holds a group. Such a group is restarted, never bootstrapped
-  // again.
-  const wasBootstrapped = claims.some(({ clusterId }) => clusterId !== undefined);
-  if (wasBootstrapped || observed.pods.some(({ report }) => hasMembers(report))) return undefined;
+  // A group that has existed is restarted, never bootstrapped again.
+  if (wasBootstrapped(observed)) return undefined;
+  if (observed.pods.some(({ report }) => hasMembers(report))) return undefined;
   if (statefulSet.replicas < podsOfClaims(observed)) return undefined;
   const ordinals = new Set([0, ...claims.map(({ ordinal }) => ordinal)]);
   for (const ordinal of [...ordinals].sort((a, b) => a - b)) {
