@@ -79,7 +79,7 @@ module.exports = {
     forbid(
       'main-is-not-imported',
       'main.ts is an entry point.',
-      { pathNot: '^test/support/next-format-server\\.ts$' },
+      { pathNot: '^test/support/processes/next-format-server\\.ts$' },
       { path: MAIN },
     ),
     forbid(

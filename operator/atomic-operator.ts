@@ -10,7 +10,7 @@ import { BackupReconciler } from './backup/backup-reconciler.ts';
 import { ClusterMetrics } from './reconciler/cluster-metrics.ts';
 import { ClusterStores, clusterKeyOf, clusterKeyOfRecovery } from './reconciler/cluster-stores.ts';
 import { ClusterReconciler, type ReconcilerOptions } from './reconciler/reconcile.ts';
-import { connectReplica, type ConnectReplica } from './observation/replicas.ts';
+import { connectReplica, type ConnectReplica } from './observation/group/replicas.ts';
 import { ApiClient, type KubernetesApi } from './controller/api-client.ts';
 import { systemClock, type Clock } from './controller/clock.ts';
 import { Controller, type Reconcile } from './controller/controller.ts';

@@ -4,7 +4,7 @@ import { bundleProgram } from './bundle-programs.ts';
 /** Not dist/, which a build deletes while tests may be running. */
 const FOLDER = '.cache';
 
-/** Bundles the programs that tests start hundreds of times; see test/support/programs.ts. */
+/** Bundles the programs that tests start hundreds of times; see test/support/processes/programs.ts. */
 export default async function bundleProgramsForTests() {
   env['TEST_BUNDLES'] = JSON.stringify({
     'server/main.ts': await bundleProgram('atomic-server', FOLDER),

@@ -39,7 +39,7 @@ import { ServerUsers } from './config/users.ts';
 import { openRespPort } from './resp-server.ts';
 import type { RespPort } from './ports/resp/resp-port.ts';
 import { newRespStats } from './ports/resp/stats.ts';
-import { MemoryBudget } from './ports/resources/memory-budget.ts';
+import { CallerMemory } from './ports/resources/caller-memory.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
 import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { dialingTls } from './config/credentials.ts';
@@ -87,7 +87,7 @@ export class AtomicServer {
   readonly #secret: SharedSecret | undefined;
   readonly #tls: ServerTls | undefined;
   readonly #users: ServerUsers;
-  readonly #memory = new MemoryBudget();
+  readonly #memory = new CallerMemory();
   readonly #respStats = newRespStats();
   readonly #health: Health<''>;
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });

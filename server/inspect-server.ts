@@ -24,7 +24,7 @@ import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import { rejectingService } from './ports/grpc/listener/rejecting-service.ts';
 import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
 import { openSecret } from './config/secrets.ts';
-import { MemoryBudget } from './ports/resources/memory-budget.ts';
+import { CallerMemory } from './ports/resources/caller-memory.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
 import { serverTls } from './config/tls.ts';
 
@@ -40,7 +40,7 @@ export class InspectServer {
   readonly stopRequested: Promise<string>;
   readonly #options: ServerOptions;
   readonly #groups: ReadonlyMap<string, InspectedDirectory>;
-  readonly #memory = new MemoryBudget();
+  readonly #memory = new CallerMemory();
   readonly #port: GrpcPort;
   readonly #logger: Logger;
   readonly #requestStop: (reason: string) => void;

@@ -5,7 +5,7 @@ import type { GroupServer } from './group-server.ts';
 import type { Users } from './ports/access/users.ts';
 import { CONNECTION_BYTES, withinMemory } from './ports/resources/connection-memory.ts';
 import { DescriptorBudget } from './ports/resources/descriptors.ts';
-import type { MemoryBudget } from './ports/resources/memory-budget.ts';
+import type { CallerMemory } from './ports/resources/caller-memory.ts';
 import { DEFAULT_GRPC_PORT_LIMITS } from './ports/grpc/listener/port-limits.ts';
 import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { RaftError, systemClock, type Logger } from './raft/index.ts';
@@ -28,7 +28,7 @@ type RespDependencies = Pick<ServerFacts, 'version'> & {
   readonly logger: Logger;
   readonly tls: ServerTls | undefined;
   readonly stats: RespStats;
-  readonly memory: MemoryBudget;
+  readonly memory: CallerMemory;
   /** Called for each connection that a connection limit closes or rejects. */
   readonly onConnectionLimit: (reason: string) => void;
 };

@@ -13,14 +13,14 @@ import type { EventRecorder } from '../controller/event-recorder.ts';
 import { byAge, apiVersionOf, referenceTo } from '../controller/kubernetes-object.ts';
 import type { ObjectStore } from '../controller/object-store.ts';
 import { writeStatus } from '../controller/status-writer.ts';
-import { observeJob } from '../observation/job-outcome.ts';
+import { observeJob } from '../observation/jobs/job-outcome.ts';
 import {
   serverContainerOf,
   type AtomicClusterObject,
   type StatefulSetObject,
 } from '../observation/kubernetes-objects.ts';
-import { currentTls } from '../observation/pod-tls.ts';
-import { serviceAccountProblem } from '../observation/service-account.ts';
+import { currentTls } from '../observation/pods/pod-tls.ts';
+import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
 import { StaleObservation } from '../observation/observe.ts';
 import { backupJob } from '../resources/backup-job.ts';
 import { OPERATOR } from '../api/names.ts';

@@ -3,7 +3,7 @@ import type { JobResult } from '../../proto/backup/job-result.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
-import type { JobObject, ObservedJob } from '../observation/job-outcome.ts';
+import type { JobObject, ObservedJob } from '../observation/jobs/job-outcome.ts';
 import { locationText, reportedLocation } from '../resources/backup-location.ts';
 import { integrityProblemOf } from './admission.ts';
 import { completionOf } from './backup-object.ts';

@@ -9,11 +9,11 @@ import {
   podsExpected,
   voterOf,
   votersNeededFirst,
-} from './membership.ts';
-import { tlsOutage } from './pod-tls.ts';
-import { isAtRest } from './placement.ts';
-import { isInConflict } from './problems.ts';
-import { isTemplatePending, missingPods } from './template-state.ts';
+} from './group/membership.ts';
+import { tlsOutage } from './pods/pod-tls.ts';
+import { isAtRest } from './pods/placement.ts';
+import { isInConflict } from './group/problems.ts';
+import { isTemplatePending, missingPods } from './template/template-state.ts';
 
 /** After a longer gap between observations, no fact is assumed to have held during the gap. */
 const GAP_MAX_MS = 15_000;

@@ -1,6 +1,6 @@
 import { bytesOf } from '../api/quantity.ts';
 import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../api/names.ts';
-import { initProblemOf, sidecarProblemOf, waitOf } from './container-problems.ts';
+import { initProblemOf, sidecarProblemOf, waitOf } from './pods/container-problems.ts';
 import {
   containerStatusOf,
   isBlank,
@@ -14,7 +14,7 @@ import {
   type VolumeObject,
   podConditionOf,
 } from './kubernetes-objects.ts';
-import { idSchema } from './member-reports.ts';
+import { idSchema } from './group/member-reports.ts';
 import type { ClaimView, PodView, StatefulSetView } from './observed.ts';
 
 /** Time that a node may take to report the termination of a pod. */

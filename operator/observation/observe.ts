@@ -2,19 +2,19 @@ import { supersedes, type ReplicaStatus } from '../../client/index.ts';
 import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
 import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../api/names.ts';
 import type { PodTemplate } from '../resources/stateful-set.ts';
-import { desiredTemplate } from './desired-template.ts';
-import { groupView, memberReport } from './group-view.ts';
+import { desiredTemplate } from './template/desired-template.ts';
+import { groupView, memberReport } from './group/group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
-import { withoutSupersededGroup } from './lineage.ts';
-import { memoryBudgetOf } from './memory-budget.ts';
+import { withoutSupersededGroup } from './group/lineage.ts';
+import { memoryBudgetOf } from './template/memory-budget.ts';
 import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
-import { isSingleZone, placementOf } from './placement.ts';
-import { terminationsOf, withCauses, withForeignData, withOldImage } from './pod-causes.ts';
-import { desiredTls, offersTls, transportOf } from './pod-tls.ts';
-import { problemViews, type ProblemReport } from './problems.ts';
-import type { InspectedReplica, Replicas } from './replicas.ts';
-import { exposesResp } from './resp-port.ts';
+import { isSingleZone, placementOf } from './pods/placement.ts';
+import { terminationsOf, withCauses, withForeignData, withOldImage } from './pods/pod-causes.ts';
+import { desiredTls, offersTls, transportOf } from './pods/pod-tls.ts';
+import { problemViews, type ProblemReport } from './group/problems.ts';
+import type { InspectedReplica, Replicas } from './group/replicas.ts';
+import { exposesResp } from './template/resp-port.ts';
 
 /** Thrown when an object changed after it was observed. No action was taken; reconcile again. */
 export class StaleObservation extends Error {

@@ -6,8 +6,8 @@ import type { BackupSummary } from '../api/backup-spec.ts';
 import type { ReasonOf } from '../api/condition-reasons.ts';
 import type { UserStatus } from '../api/users.ts';
 import type { Transport } from '../resources/tls.ts';
-import type { CertificateView } from './pod-tls.ts';
-import type { RestoreJobView } from './restore-jobs.ts';
+import type { CertificateView } from './pods/pod-tls.ts';
+import type { RestoreJobView } from './jobs/restore-jobs.ts';
 
 /** The complete input of the planner: plain data, read at the start of the reconciliation. */
 export type Observed = {

@@ -9,8 +9,8 @@ import type { ClusterName } from '../api/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts';
-import { currentTls, memberPods, type CertificateView } from '../observation/pod-tls.ts';
-import type { Replicas } from '../observation/replicas.ts';
+import { currentTls, memberPods, type CertificateView } from '../observation/pods/pod-tls.ts';
+import type { Replicas } from '../observation/group/replicas.ts';
 
 /** Minimum interval between checks of the Secret and the members' certificates. */
 const RECHECK_MS = 60_000;

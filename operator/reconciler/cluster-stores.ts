@@ -31,8 +31,8 @@ import type {
   StatefulSetObject,
   VolumeObject,
 } from '../observation/kubernetes-objects.ts';
-import { isPodOf } from '../observation/cluster-pod.ts';
-import { terminationOf } from '../observation/pod-causes.ts';
+import { isPodOf } from '../observation/pods/cluster-pod.ts';
+import { terminationOf } from '../observation/pods/pod-causes.ts';
 
 type TypedStore = { readonly type: ResourceType; readonly store: ObjectStore<KubernetesObject> };
 

@@ -19,7 +19,7 @@ import {
   adopt,
   type OwnerDependencies,
 } from '../cluster/objects/ownership.ts';
-import { isForeignClaim } from '../observation/membership.ts';
+import { isForeignClaim } from '../observation/group/membership.ts';
 import {
   desiredObjects,
   desiredPodLabels,

@@ -3,12 +3,16 @@ import { movablePods } from '../cluster/plan/move.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { type KubernetesObject, referenceTo } from '../controller/kubernetes-object.ts';
-import { claimsOfOtherClass, isClaimTemplateOutdated } from '../observation/claim-state.ts';
+import { claimsOfOtherClass, isClaimTemplateOutdated } from '../observation/pods/claim-state.ts';
 import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
-import { isTemplatePending, missingPods, outdatedPods } from '../observation/template-state.ts';
-import { latestWarning } from '../observation/warning-events.ts';
+import {
+  isTemplatePending,
+  missingPods,
+  outdatedPods,
+} from '../observation/template/template-state.ts';
+import { latestWarning } from '../observation/pods/warning-events.ts';
 import { newClaimMetadata } from '../resources/custom-metadata.ts';
 import { claimName, peerServiceName, podName } from '../api/names.ts';
 import { PODS, STATEFUL_SETS } from '../resources/resource-types.ts';

@@ -53,11 +53,11 @@ import {
   TerminatingObject,
 } from '../cluster/objects/ownership.ts';
 import type { Fact, Observed } from '../observation/observed.ts';
-import { observeRestore } from '../observation/restore.ts';
+import { observeRestore } from '../observation/jobs/restore.ts';
 import type { GuardCheck } from '../recovery/guard-check.ts';
 import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
-import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
+import { Replicas, type ConnectReplica } from '../observation/group/replicas.ts';
 import { ClusterUsers } from '../users/cluster-users.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';

@@ -16,7 +16,7 @@ import { writeStatus } from '../controller/status-writer.ts';
 import { StaleObservation, type Observation } from '../observation/observe.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Fact, RecoveryView } from '../observation/observed.ts';
-import type { Replicas } from '../observation/replicas.ts';
+import type { Replicas } from '../observation/group/replicas.ts';
 import { OPERATOR } from '../api/names.ts';
 import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';

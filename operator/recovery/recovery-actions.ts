@@ -1,7 +1,7 @@
 import { MembershipError } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import type { Observation } from '../observation/observe.ts';
-import type { Replica } from '../observation/replicas.ts';
+import type { Replica } from '../observation/group/replicas.ts';
 import { peerId, podName } from '../api/names.ts';
 import type { CallFailure, ResetCall } from './recovery-observation.ts';
 

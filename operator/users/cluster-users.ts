@@ -1,4 +1,4 @@
-import { membersWithout } from '../observation/users-revision.ts';
+import { membersWithout } from '../observation/group/users-revision.ts';
 import type { Observed, UsersView } from '../observation/observed.ts';
 import { syncUsers, type SyncDependencies, type SyncResult } from './sync-users.ts';
 

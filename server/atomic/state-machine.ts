@@ -19,7 +19,7 @@ import { AtomicState } from './state/atomic-state.ts';
 import { RecentOutputs } from './recent-outputs.ts';
 import { executeEvaluated } from './state/batch-executor.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
-import { CommandError, decodeCommand, type Command } from './state/command.ts';
+import { EntryError, decodeCommand, type Command } from './state/command.ts';
 import { logWrites } from './service/operation-log.ts';
 import type { Proposal } from './proposal.ts';
 import {
@@ -254,7 +254,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     try {
       return decodeCommand(iterator.data());
     } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
+      if (!(error instanceof EntryError)) throw error;
       const problem = `the entry at index ${iterator.index()} cannot be applied: ${error.message}`;
       iterator.setErrorAndRollback(1, problem);
       return undefined;

@@ -34,8 +34,8 @@ Exit codes:
 `;
 
 /** A command failure that is printed as one line, without a stack trace. */
-export class CommandError extends Error {
-  override readonly name = 'CommandError';
+export class ExitError extends Error {
+  override readonly name = 'ExitError';
   readonly exitCode: number;
 
   constructor(message: string, exitCode: number) {
@@ -49,7 +49,7 @@ export function describeFailure(error: unknown): {
   readonly message: string;
   readonly exitCode: number;
 } {
-  if (error instanceof CommandError) return error;
+  if (error instanceof ExitError) return error;
   if (error instanceof MembershipError) {
     return { message: `${error.code}: ${error.message}`, exitCode: EXIT.braftFailure };
   }
@@ -82,6 +82,6 @@ export async function withCommandError<T>(name: string, run: () => Promise<T>): 
   try {
     return await run();
   } catch (error) {
-    throw new CommandError(`Fail to ${name} : ${messageOf(error)}`, EXIT.braftFailure);
+    throw new ExitError(`Fail to ${name} : ${messageOf(error)}`, EXIT.braftFailure);
   }
 }

@@ -2,7 +2,7 @@ import type { ServerOptions } from '../config/server-options.ts';
 import { RaftError, systemClock } from '../raft/index.ts';
 import { monitoringConnectionsMax } from '../ports/resources/descriptors.ts';
 import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
-import type { MemoryBudget } from '../ports/resources/memory-budget.ts';
+import type { CallerMemory } from '../ports/resources/caller-memory.ts';
 import { addHealthService, type Health } from './health-service.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
@@ -20,7 +20,7 @@ export class HealthPort {
   readonly #port: GrpcPort;
   readonly #health: Health<'' | 'startup' | 'liveness' | 'readiness'>;
 
-  private constructor(memory: MemoryBudget) {
+  private constructor(memory: CallerMemory) {
     const limits = {
       connectionsMax: monitoringConnectionsMax(),
       concurrentStreamsMax: CALLS_PER_CONNECTION_MAX,
@@ -41,7 +41,7 @@ export class HealthPort {
    */
   static async open(
     { listenAddress, healthPort }: Pick<ServerOptions, 'listenAddress' | 'healthPort'>,
-    memory: MemoryBudget,
+    memory: CallerMemory,
   ): Promise<HealthPort | undefined> {
     if (healthPort === 0) return undefined;
     const health = new HealthPort(memory);

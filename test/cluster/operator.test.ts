@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { programFile } from '../support/programs.ts';
+import { programFile } from '../support/processes/programs.ts';
 import { requires } from '../support/requires.ts';
 import { runInCluster } from './support/cluster-access.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';

@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
-import { applyData } from '../support/atomic-node.ts';
-import { SnapshotFolder } from '../support/snapshot-folder.ts';
-import { defaultOf } from '../support/default-keyspace.ts';
+import { applyData } from '../support/counters/atomic-node.ts';
+import { SnapshotFolder } from '../support/counters/snapshot-folder.ts';
+import { defaultOf } from '../support/counters/default-keyspace.ts';
 
 const FIXTURES = join(import.meta.dirname, '../fixtures/braft-data');
 const HEADER_BYTES = 24;

@@ -22,12 +22,12 @@ import { sessionRequestFrom } from '../../server/ports/grpc/counters/definition.
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { LogIndex, RaftError, systemClock } from '../../server/raft/index.ts';
-import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
+import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
-import { OTHER, peer } from '../support/atomic-node.ts';
-import { int64Values, writes, type Write } from '../support/atomic-writes.ts';
-import { LEADER_STATUS } from '../support/leader-status.ts';
-import { SnapshotFolder } from '../support/snapshot-folder.ts';
+import { OTHER, peer } from '../support/counters/atomic-node.ts';
+import { int64Values, writes, type Write } from '../support/counters/atomic-writes.ts';
+import { LEADER_STATUS } from '../support/raft/leader-status.ts';
+import { SnapshotFolder } from '../support/counters/snapshot-folder.ts';
 import { unaryCall } from '../../proto/grpc/unary-call.ts';
 
 const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });

@@ -6,7 +6,7 @@ import { DONE, MEMORY_FULL, NOT_APPLIED, resultAt } from '../../proto/counters/r
 import { encodeRows } from '../../proto/counters/row-writer.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
-import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
+import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';
 
 const { OUTCOME_NOT_PROPOSED } = api.OutcomeDetail_Outcome;
 const MINUTE = { seconds: 60n, nanos: 0 };

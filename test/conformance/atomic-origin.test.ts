@@ -9,8 +9,8 @@ import {
   OperationBatch,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
-import { writes } from '../support/atomic-writes.ts';
+import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';
+import { writes } from '../support/counters/atomic-writes.ts';
 
 const CLUSTER = 'Zürich 1';
 const DISK = 'disk-1';

@@ -2,7 +2,7 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
-import { AtomicGrpc, called } from '../support/atomic-grpc.ts';
+import { AtomicGrpc, called } from '../support/counters/atomic-grpc.ts';
 
 const HOUR = { seconds: 3_600n, nanos: 0 };
 const ZERO = { seconds: 0n, nanos: 0 };

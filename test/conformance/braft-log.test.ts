@@ -4,8 +4,8 @@ import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { LogIndex, Term } from '../../proto/model/ids.ts';
 import type { Configuration, ConfigurationRecord } from '../../server/raft/core/membership.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
-import { peer } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const textOf = (index: number, term: number): string => `${String(index)} of ${String(term)}`;
 

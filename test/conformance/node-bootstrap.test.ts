@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
 import { soleFounderLineage } from '../../server/raft/node/lineage.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
-import { peer } from '../support/core-cluster.ts';
-import type { NodeGroup } from '../support/node-group.ts';
-import { nodeGroups } from '../support/node-groups.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import type { NodeGroup } from '../support/raft/node-group.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const { prepared } = nodeGroups();
 

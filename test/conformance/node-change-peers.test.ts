@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
 import { RaftError } from '../../proto/model/error.ts';
-import { peer } from '../support/core-cluster.ts';
-import { nodeGroups } from '../support/node-groups.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 

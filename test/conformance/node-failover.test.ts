@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Member, NodeGroup } from '../support/node-group.ts';
-import { nodeGroups } from '../support/node-groups.ts';
+import type { Member, NodeGroup } from '../support/raft/node-group.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 

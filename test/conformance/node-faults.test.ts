@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { NodeGroup, type Member } from '../support/node-group.ts';
+import { NodeGroup, type Member } from '../support/raft/node-group.ts';
 
 const STEPS = 60;
 

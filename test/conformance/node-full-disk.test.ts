@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { faultTolerance } from '../../server/raft/node/fault-tolerance.ts';
-import type { Member, NodeGroup } from '../support/node-group.ts';
-import { nodeGroups } from '../support/node-groups.ts';
+import type { Member, NodeGroup } from '../support/raft/node-group.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 /** Longer than two checks of the free space. */

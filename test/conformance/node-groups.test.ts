@@ -2,11 +2,11 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '../../proto/model/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
-import { peer } from '../support/core-cluster.ts';
+import { peer } from '../support/raft/core-cluster.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { MemoryNetwork } from '../support/memory-transport.ts';
-import { RegisterMachine } from '../support/register-machine.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { MemoryNetwork } from '../support/raft/memory-transport.ts';
+import { RegisterMachine } from '../support/raft/register-machine.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 type Member = { readonly node: Node<string>; readonly machine: RegisterMachine };
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { RaftError } from '../../proto/model/error.ts';
-import { peer } from '../support/core-cluster.ts';
-import type { Member } from '../support/node-group.ts';
-import { nodeGroups } from '../support/node-groups.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import type { Member } from '../support/raft/node-group.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 const callsOf = ({ machine }: Member, kind: RegExp): string[] =>

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { peer } from '../support/core-cluster.ts';
-import { nodeGroups } from '../support/node-groups.ts';
-import { StallingProcess } from '../support/stalling-process.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
+import { StallingProcess } from '../support/raft/stalling-process.ts';
 
 const { prepared, started: bare } = nodeGroups();
 const started: typeof bare = async (voters, options) => {

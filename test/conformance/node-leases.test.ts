@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { PeerId } from '../../proto/model/ids.ts';
-import { peer } from '../support/core-cluster.ts';
-import type { Member, NodeGroup } from '../support/node-group.ts';
-import { nodeGroups } from '../support/node-groups.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import type { Member, NodeGroup } from '../support/raft/node-group.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const { prepared, started } = nodeGroups();
 const NOW = Promise.resolve();

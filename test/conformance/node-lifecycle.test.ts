@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { silentLogger } from '../../proto/model/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
-import { peer } from '../support/core-cluster.ts';
-import { nodeGroups } from '../support/node-groups.ts';
-import { RegisterMachine } from '../support/register-machine.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
+import { RegisterMachine } from '../support/raft/register-machine.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const { prepared, started } = nodeGroups();
 

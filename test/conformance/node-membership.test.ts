@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex } from '../../proto/model/ids.ts';
-import { peer } from '../support/core-cluster.ts';
-import { nodeGroups } from '../support/node-groups.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
 
 const { prepared, started } = nodeGroups();
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { Term } from '../../proto/model/ids.ts';
 import { afterPlan } from '../../proto/model/lineage-path.ts';
-import { peer } from '../support/core-cluster.ts';
-import type { Member, NodeGroup } from '../support/node-group.ts';
-import { nodeGroups } from '../support/node-groups.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import type { Member, NodeGroup } from '../support/raft/node-group.ts';
+import { nodeGroups } from '../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 const HASH = 'c0ffee02';

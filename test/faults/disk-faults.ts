@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { pauseFor } from '../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
-import type { SmallDisk } from '../support/small-disk.ts';
-import type { ServerProcess } from '../support/cluster-process.ts';
+import type { SmallDisk } from '../support/disk/small-disk.ts';
+import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import { chooseTarget, kill, namesOf } from './process-faults.ts';
 import type { FaultContext } from './fault-context.ts';
 import type { Fault } from './tally.ts';

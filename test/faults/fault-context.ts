@@ -1,6 +1,6 @@
 import type { MembershipClient } from '../../client/admin/membership-client.ts';
-import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
-import type { SmallDisk } from '../support/small-disk.ts';
+import type { ClusterProcess, ServerProcess } from '../support/processes/cluster-process.ts';
+import type { SmallDisk } from '../support/disk/small-disk.ts';
 import type { ServerNetwork } from './server-network.ts';
 import type { Tally } from './tally.ts';
 import type { ServerProcesses } from './server-processes.ts';

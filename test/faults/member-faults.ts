@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { MembershipError } from '../../client/errors/membership-error.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
-import type { ServerProcess } from '../support/cluster-process.ts';
+import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import { namesOf } from './process-faults.ts';
 import type { FaultContext } from './fault-context.ts';
 import type { Fault } from './tally.ts';

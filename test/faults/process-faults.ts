@@ -1,6 +1,6 @@
 import { pauseFor } from '../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
-import type { ServerProcess } from '../support/cluster-process.ts';
+import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import type { FaultContext } from './fault-context.ts';
 
 const PAUSE_MIN_MS = 100;

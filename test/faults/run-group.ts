@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { ReadConsistency } from '../../client/api/call-types.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { SmallDisk } from '../support/small-disk.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { SmallDisk } from '../support/disk/small-disk.ts';
 import { FaultyGroup, type FaultyGroupOptions } from './faulty-group.ts';
 import { missingCoverage, type Report } from './report.ts';
 import { ServerNetwork } from './server-network.ts';

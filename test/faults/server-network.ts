@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { run } from '../../scripts/local-kubernetes/command.ts';
 import { inNamespace } from '../../scripts/local-kubernetes/network.ts';
-import type { Hosts } from '../support/cluster-process.ts';
+import type { Hosts } from '../support/processes/cluster-process.ts';
 
 /** A network endpoint: a server number, or the clients. */
 export type Endpoint = number | 'clients';

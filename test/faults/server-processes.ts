@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
+import type { ClusterProcess, ServerProcess } from '../support/processes/cluster-process.ts';
 
 const POLL_INTERVAL_MS = 50;
 

@@ -2,7 +2,7 @@ import { credentials } from '@grpc/grpc-js';
 import type { DescMethod } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { CliServiceClient, type GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { Attacker, describeAttack, type Call } from './attacker.ts';
 import { awkwardCalls, validCalls } from './awkward-calls.ts';
 import { describedMethods } from './described-methods.ts';

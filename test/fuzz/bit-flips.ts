@@ -4,10 +4,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { LogIndex, Term } from '../../proto/model/ids.ts';
 import { afterPlan } from '../../proto/model/lineage-path.ts';
 import { RaftError } from '../../proto/model/error.ts';
-import { entryAt, peer } from '../support/core-cluster.ts';
-import { CounterMember, openMemberStorage, type ServedState } from '../support/counter-member.ts';
-import type { SimulatedDisk } from '../support/simulated-disk.ts';
-import { usedDisk } from '../support/used-disk.ts';
+import { entryAt, peer } from '../support/raft/core-cluster.ts';
+import {
+  CounterMember,
+  openMemberStorage,
+  type ServedState,
+} from '../support/counters/counter-member.ts';
+import type { SimulatedDisk } from '../support/disk/simulated-disk.ts';
+import { usedDisk } from '../support/disk/used-disk.ts';
 
 const PLAN_HASH = 'c0ffee03';
 /** Maximum number of flips per file. In smaller files every bit is flipped. */

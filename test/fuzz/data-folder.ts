@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { RaftError } from '../../proto/model/error.ts';
 import type { DiskContent } from '../../server/raft/storage/disk-content.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
-import type { SimulatedDisk } from '../support/simulated-disk.ts';
-import { usedDisk } from '../support/used-disk.ts';
+import type { SimulatedDisk } from '../support/disk/simulated-disk.ts';
+import { usedDisk } from '../support/disk/used-disk.ts';
 import type { Decoder } from './decoder.ts';
 import { mutated } from './random-bytes.ts';
 

@@ -5,12 +5,12 @@ import { Rate } from '../../proto/counters/rate.ts';
 import { OVERFLOW } from '../../proto/counters/results.ts';
 import { RowError, decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
-import { clientOperation, problemOf } from '../support/client-operation.ts';
-import { MEMBER_ONLY_ROWS } from '../support/member-only-rows.ts';
-import { StateLog } from '../support/state-log.ts';
+import { clientOperation, problemOf } from '../support/counters/client-operation.ts';
+import { MEMBER_ONLY_ROWS } from '../support/counters/member-only-rows.ts';
+import { StateLog } from '../support/counters/state-log.ts';
 import { OPERATIONS, sampleEntries, sampleState } from './sample-operations.ts';
 import {
-  CommandError,
+  EntryError,
   decodeCommand,
   encodeCloseSession,
   encodeDeleteKeyspace,
@@ -26,8 +26,8 @@ import {
 import { decodeRecords, recordOf } from '../../server/raft/encoding/record.ts';
 import { RaftError } from '../../proto/model/error.ts';
 import { decodeFrame } from '../../server/raft/transport/codec/frame-decoder.ts';
-import { entryAt, peer } from '../support/core-cluster.ts';
-import { configuration } from '../support/message-arbitraries.ts';
+import { entryAt, peer } from '../support/raft/core-cluster.ts';
+import { configuration } from '../support/raft/message-arbitraries.ts';
 import type { Decoder } from './decoder.ts';
 import { dataFolderDecoders } from './data-folder.ts';
 import { METHODS } from './methods.ts';
@@ -35,9 +35,9 @@ import { safetyCopyDecoder } from './safety-copy.ts';
 import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
-import { encodeBraftCommand } from '../support/braft-command.ts';
+import { encodeBraftCommand } from '../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
-import { inDefault } from '../support/default-keyspace.ts';
+import { inDefault } from '../support/counters/default-keyspace.ts';
 
 /** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -115,7 +115,7 @@ function logCommands(): Decoder {
       if (command.type === 'writes') sampleState().applyWrites(command.batches, 5, undefined);
       if (command.type === 'tick') sampleState().keyspaces.sweep(command.sweep);
     },
-    rejection: CommandError,
+    rejection: EntryError,
   };
 }
 

@@ -1,5 +1,5 @@
 import { updateTable } from '../simulation/report/proof-page.ts';
-import type { Column } from '../support/markdown-table.ts';
+import type { Column } from '../support/documents/markdown-table.ts';
 import { commit } from '../simulation/report/record.ts';
 import type { FlipCounts } from './bit-flips.ts';
 import type { Tally } from './decoder.ts';

@@ -3,8 +3,8 @@ import { RaftError } from '../../proto/model/error.ts';
 import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import { makeSafetyCopy, restoreSafetyCopy } from '../../server/raft/storage/safety-copy.ts';
-import { peer } from '../support/core-cluster.ts';
-import { usedDisk } from '../support/used-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { usedDisk } from '../support/disk/used-disk.ts';
 import type { Decoder } from './decoder.ts';
 import { mutated } from './random-bytes.ts';
 

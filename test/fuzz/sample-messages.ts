@@ -9,7 +9,7 @@ import {
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { encodeFrame } from '../../server/raft/transport/codec/frame-encoder.ts';
-import { anyAddressed } from '../support/message-arbitraries.ts';
+import { anyAddressed } from '../support/raft/message-arbitraries.ts';
 
 const GROUP = 'Atomic';
 /** The samples are the same in every run. Only their mutations depend on the seed. */

@@ -8,7 +8,7 @@ import {
   encodeWrites,
 } from '../../server/atomic/state/command.ts';
 import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
-import { inDefault } from '../support/default-keyspace.ts';
+import { inDefault } from '../support/counters/default-keyspace.ts';
 
 /** Every kind of operation, with every optional field. */
 export const OPERATIONS: readonly Operation[] = [

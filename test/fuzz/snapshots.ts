@@ -13,7 +13,7 @@ import { systemClock } from '../../server/raft/clock/clock.ts';
 import type { Decoder } from './decoder.ts';
 import { sampleState } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';
-import { openDefault, inDefault } from '../support/default-keyspace.ts';
+import { openDefault, inDefault } from '../support/counters/default-keyspace.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 

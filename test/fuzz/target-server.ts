@@ -10,10 +10,10 @@ import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { bulk } from '../../server/ports/resp/protocol/reply.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
-import { peerId } from '../support/transport-host.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
+import { peerId } from '../support/raft/transport-host.ts';
+import { TcpProxy } from '../support/network/tcp-proxy.ts';
 import { evaluateIn } from './inspector.ts';
 import { checkProcess } from './verdict.ts';
 

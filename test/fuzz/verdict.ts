@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingHttpHeaders } from 'node:http2';
-import type { ServerProcess } from '../support/cluster-process.ts';
+import type { ServerProcess } from '../support/processes/cluster-process.ts';
 
 const DETAILS_BYTES_MAX = 2_048;
 /** Many gRPC clients reject more. HTTP/2 counts 32 bytes for each entry, besides its text. */

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient } from '../../client/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 const FIXTURES = join(import.meta.dirname, '../fixtures/braft-data');
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect, type AtomicClient } from '../../client/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { budget } from '../support/budget.ts';
 
 const KILLS = budget({ short: 2, long: 10 });

@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
-import { writeUsersFile } from '../support/users.ts';
+import { writeUsersFile } from '../support/processes/users.ts';
 
 const PASSWORD = 'hunter2';
 const OK = '+OK\r\n';

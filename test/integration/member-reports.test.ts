@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { ReplicaClient } from '../../client/index.ts';
-import { diskSchema, statusSchema } from '../../operator/observation/member-reports.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { diskSchema, statusSchema } from '../../operator/observation/group/member-reports.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const timeoutMs = 60_000;
 const cluster = new ClusterProcess({ size: 2, firstPort: 23_430 });

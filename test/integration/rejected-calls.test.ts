@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/index.ts';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
-import { GrpcCaller } from '../support/grpc-caller.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
+import { GrpcCaller } from '../support/network/grpc-caller.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
 
 const CALLS = 50;

@@ -1,7 +1,7 @@
 // Runs this version on the data of every release. If a test fails, fix the code and not the fixture.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
-import { runProgram } from '../support/cluster-process.ts';
+import { runProgram } from '../support/processes/cluster-process.ts';
 import { writeWithRequestIds } from '../support/releases/calls.ts';
 import { FixtureServer, KEYSPACES, PARTS, RATE } from '../support/releases/fixture-server.ts';
 import { fixturesOf, linesOf, releasedVersions } from '../support/releases/fixtures.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
+import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
 const FIRST_PORT = 21_520;
 /** The members reach each other through proxies, which have the ports of the peer addresses. */

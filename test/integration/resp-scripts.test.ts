@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 21_760, resp: true });

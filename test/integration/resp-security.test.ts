@@ -11,9 +11,9 @@ import { Redis } from 'ioredis';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import { hashPassword } from '../../proto/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
-import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
-import { GrpcCaller } from '../support/grpc-caller.ts';
-import { writeUsersFile } from '../support/users.ts';
+import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
+import { GrpcCaller } from '../support/network/grpc-caller.ts';
+import { writeUsersFile } from '../support/processes/users.ts';
 
 const FIRST_PORT = 21_300;
 const PASSWORD = ' ä b ';

@@ -1,7 +1,7 @@
 // A limit of the server never applies part of a transaction, here at a follower of a real group.
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/atomic-client.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
 const OK = '+OK\r\n';

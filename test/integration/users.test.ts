@@ -9,11 +9,11 @@ import { CliServiceService } from '../../proto/gen/raft/v1/cli.ts';
 import { KEYSPACE_METADATA } from '../../proto/model/keyspace.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { hashPassword } from '../../proto/security/users-file.ts';
-import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
-import { grpcFrame } from '../support/greedy-callers.ts';
-import { GrpcCaller, endingOf } from '../support/grpc-caller.ts';
+import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
+import { grpcFrame } from '../support/network/greedy-callers.ts';
+import { GrpcCaller, endingOf } from '../support/network/grpc-caller.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
-import { writeUsersFile, type TestUser } from '../support/users.ts';
+import { writeUsersFile, type TestUser } from '../support/processes/users.ts';
 
 const PORT = 24_620;
 const ADMINISTRATOR = { [SECRET_METADATA]: 'the secret of this group' };

@@ -5,8 +5,8 @@ import { STOPPING, exhausted } from '../../proto/counters/failure.ts';
 import { hashPassword } from '../../proto/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { WRITE_TIMED_OUT, notLeader } from '../../server/atomic/service/failures.ts';
-import { AtomicGrpc } from '../support/atomic-grpc.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { AtomicGrpc } from '../support/counters/atomic-grpc.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { goPrograms, pythonPrograms, run, type Command } from './programs.ts';
 

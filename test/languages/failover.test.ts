@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect } from '@jest/globals';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { budget } from '../support/budget.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { GrpcProxy } from '../support/grpc-proxies.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { GrpcProxy } from '../support/network/grpc-proxies.ts';
 import { requires } from '../support/requires.ts';
 import { Load } from './load.ts';
 import { goPrograms, pythonPrograms } from './programs.ts';

@@ -19,7 +19,7 @@ import { runClient } from '../../scripts/local-kubernetes/clients.ts';
 import { hasRunningDaemons } from '../../scripts/local-kubernetes/daemon.ts';
 import { RUN_FOLDER } from '../../scripts/local-kubernetes/paths.ts';
 import { stopTestCluster } from '../../scripts/local-kubernetes/test-cluster.ts';
-import { countAndScale, readmeBlock, shell } from '../support/readme-commands.ts';
+import { countAndScale, readmeBlock, shell } from '../support/documents/readme-commands.ts';
 
 const DEPLOY = 'npm run deploy -- --local';
 const NETWORK = `/run/netns/${CONTROL_PLANE_NAMESPACE}`;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Result } from '../bench/report/results.ts';
 import { holds, type Goal } from '../bench/report/verdict.ts';
-import { runProgram } from '../support/cluster-process.ts';
+import { runProgram } from '../support/processes/cluster-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-bench-'));
 

@@ -11,9 +11,9 @@ import {
   SessionRequest,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { GreedyCallers, grpcFrame } from '../support/greedy-callers.ts';
-import { MemoryCgroup } from '../support/memory-cgroup.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { GreedyCallers, grpcFrame } from '../support/network/greedy-callers.ts';
+import { MemoryCgroup } from '../support/processes/memory-cgroup.ts';
 import { requires } from '../support/requires.ts';
 
 const MIB = 1 << 20;

@@ -1,7 +1,7 @@
 // The recipe of docs/guides/several-clusters.md, with a real Envoy and two real groups.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
-import type { ServerProcess } from '../support/cluster-process.ts';
+import type { ServerProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { EnvoyProxy, type EnvoyOptions } from '../support/resp/envoy-proxy.ts';
 import { elementsOf, encodeRequest, type RawClient } from '../support/resp/raw-client.ts';

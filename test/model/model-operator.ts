@@ -19,7 +19,7 @@ import {
   isTemplatePending,
   missingPods,
   outdatedPods,
-} from '../../operator/observation/template-state.ts';
+} from '../../operator/observation/template/template-state.ts';
 import { disruptionBudget } from '../../operator/resources/protection.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
 import type { SafetyChecker } from './safety-checker.ts';

@@ -1,7 +1,7 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
 import { quorumOf } from '../../operator/api/voters.ts';
 import type { Action } from '../../operator/cluster/plan/action.ts';
-import { SPARE_VOTERS_MIN } from '../../operator/observation/membership.ts';
+import { SPARE_VOTERS_MIN } from '../../operator/observation/group/membership.ts';
 import { holds, type Disk } from './raft-group.ts';
 import {
   DEFAULT_CLASS,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, Term, type LogEntry } from '../../server/raft/core/index.ts';
-import { CoreCluster, diskWith, endpoints, entryAt, peer } from '../support/core-cluster.ts';
+import { CoreCluster, diskWith, endpoints, entryAt, peer } from '../support/raft/core-cluster.ts';
 
 /** Returns the terms of a node's log entries, starting at index 1. */
 const termsOf = (cluster: CoreCluster, letter: string): readonly number[] =>

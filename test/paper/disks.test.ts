@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Incarnation, LogIndex, type Message } from '../../server/raft/core/index.ts';
-import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer } from '../support/raft/core-cluster.ts';
 
 /** A second incarnation that claims to be the same member. */
 const OTHER = Incarnation('another disk');

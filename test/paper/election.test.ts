@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, MonotonicMs, Term } from '../../proto/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
-import { CoreCluster, diskOf, IDLE_HEARTBEAT_FIELDS, peer } from '../support/core-cluster.ts';
+import { CoreCluster, diskOf, IDLE_HEARTBEAT_FIELDS, peer } from '../support/raft/core-cluster.ts';
 
 describe('§5.2 leader election', () => {
   it('a group of three elects exactly one leader', () => {

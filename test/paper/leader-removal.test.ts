@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { RequestId } from '../../server/raft/core/event.ts';
 import type { Message } from '../../server/raft/core/message.ts';
-import { CoreCluster, letterOf, peer } from '../support/core-cluster.ts';
+import { CoreCluster, letterOf, peer } from '../support/raft/core-cluster.ts';
 
 function votersOf(cluster: CoreCluster, letter: string): string {
   const { configuration } = cluster.state(letter).configurations.latest();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { configurationText } from '../../server/raft/core/index.ts';
 import type { MembershipChange } from '../../server/raft/core/index.ts';
-import { CoreCluster, letterOf, peer, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, letterOf, peer, saveSnapshot } from '../support/raft/core-cluster.ts';
 
 /** Creates a cluster of `voters`, led by a, with the learner l. */
 function withLearner(voters: string): CoreCluster {

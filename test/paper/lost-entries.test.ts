@@ -7,7 +7,7 @@ import {
 } from '../../server/raft/core/index.ts';
 import { isRegressed } from '../../server/raft/core/progress.ts';
 import { progressOf } from '../../server/raft/core/state.ts';
-import { CoreCluster, peer, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, peer, saveSnapshot } from '../support/raft/core-cluster.ts';
 
 /** A cluster of a, b and c that records its alarms and isolates a node with a conflict. */
 class WatchedCluster extends CoreCluster {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, MonotonicMs } from '../../proto/model/ids.ts';
-import { CoreCluster, letterOf, peer } from '../support/core-cluster.ts';
+import { CoreCluster, letterOf, peer } from '../support/raft/core-cluster.ts';
 
 const peersOf = (letters: string): ReadonlySet<ReturnType<typeof peer>> =>
   new Set(letters.split('').map(peer));

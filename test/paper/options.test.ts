@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { CORE_DEFAULTS, createState, MonotonicMs } from '../../server/raft/core/index.ts';
-import { CoreCluster, diskOf, diskWith, peer } from '../support/core-cluster.ts';
+import { CoreCluster, diskOf, diskWith, peer } from '../support/raft/core-cluster.ts';
 
 const MODES = [
   ['pre-vote and check quorum', { preVote: true, checkQuorum: true }],

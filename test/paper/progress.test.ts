@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { Message } from '../../server/raft/core/index.ts';
 import { createPrng } from '../../server/raft/core/prng.ts';
 import type { Progress } from '../../server/raft/core/progress.ts';
-import { CoreCluster, endpoints, peer, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer, saveSnapshot } from '../support/raft/core-cluster.ts';
 
 /** Records the messages from leader a to follower b, and drops them while `isUnreachable`. */
 class Follower {

@@ -1,7 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, step, Term } from '../../server/raft/core/index.ts';
 import type { Event, SnapshotMeta } from '../../server/raft/core/index.ts';
-import { CoreCluster, diskOf, endpoints, peer, saveSnapshot } from '../support/core-cluster.ts';
+import {
+  CoreCluster,
+  diskOf,
+  endpoints,
+  peer,
+  saveSnapshot,
+} from '../support/raft/core-cluster.ts';
 
 describe('§5.3 log replication', () => {
   it('an entry is committed once a majority holds it durably', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, Term, type Message } from '../../server/raft/core/index.ts';
-import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer } from '../support/raft/core-cluster.ts';
 
 type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader'];

@@ -7,7 +7,7 @@ import {
   type Event,
   type SnapshotMeta,
 } from '../../server/raft/core/index.ts';
-import { CoreCluster, endpoints, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, saveSnapshot } from '../support/raft/core-cluster.ts';
 
 /** Passes snapshot events and messages directly to c, a follower of a. */
 class Receiver {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer } from '../support/raft/core-cluster.ts';
 
 /** Creates a cluster with leader a, followers b and c, and learner l. */
 function group(): CoreCluster {

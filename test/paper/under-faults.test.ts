@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { FaultyRun } from '../support/faulty-run.ts';
+import { FaultyRun } from '../support/raft/faulty-run.ts';
 
 describe('safety (figure 3) and liveness with all features and all kinds of faults', () => {
   const seeds = Array.from({ length: 30 }, (_, position) => position + 1);

@@ -4,8 +4,8 @@ import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { crc32c } from '../../proto/model/crc32c.ts';
 import { saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
-import { entryAt } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { entryAt } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const OPEN = '/log/log_inprogress_00000000000000000001';
 

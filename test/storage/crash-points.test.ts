@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { crashes } from '../support/crash-points.ts';
-import { DiskUser, type DurableState } from '../support/disk-user.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { crashes } from '../support/disk/crash-points.ts';
+import { DiskUser, type DurableState } from '../support/disk/disk-user.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const repeated = (term: number, count: number): readonly number[] =>
   Array<number>(count).fill(term);

@@ -26,7 +26,7 @@ afterEach(() => {
 });
 
 async function start(): Promise<Contender> {
-  const args = ['test/support/lock-holder.ts', directory];
+  const args = ['test/support/disk/lock-holder.ts', directory];
   const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const [chunk] = (await once(child.stdout, 'data')) as [Buffer];
   const contender = { child, output: chunk.toString().trim() };

@@ -4,8 +4,8 @@ import { RaftError } from '../../proto/model/error.ts';
 import { sealedJson } from '../../proto/model/sealed-json.ts';
 import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
 import type { Identity } from '../../server/raft/storage/meta/identity-storage.ts';
-import { peer } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const PATH = '/d/identity.json';
 const IDENTITY: Identity = {

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { LogIndex } from '../../proto/model/ids.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
-import { entryAt } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { entryAt } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const OPTIONS = { segmentBytesMax: 200, sync: true };
 

@@ -4,8 +4,8 @@ import { RaftError } from '../../proto/model/error.ts';
 import { Term } from '../../proto/model/ids.ts';
 import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { openRaftMeta } from '../../server/raft/storage/meta/raft-meta-file.ts';
-import { peer } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const MESSAGE = { term: 1, votedfor: 'abc' };
 const ENCODED = StablePBMeta.encode(StablePBMeta.fromPartial(MESSAGE)).finish();

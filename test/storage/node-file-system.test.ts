@@ -2,7 +2,7 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-files-'));

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
-import { peer } from '../support/core-cluster.ts';
+import { peer } from '../support/raft/core-cluster.ts';
 import { settled } from '../support/manual-clock.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 it('keeps the directory locked until a pending identity update is durable', async () => {
   const disk = new SimulatedDisk();

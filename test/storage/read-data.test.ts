@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { LogIndex } from '../../proto/model/ids.ts';
 import { openStoredSnapshot, readStoredEntries } from '../../server/raft/storage/read-data.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
-import { usedDisk } from '../support/used-disk.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
+import { usedDisk } from '../support/disk/used-disk.ts';
 
 const DATA = '/data';
 

@@ -10,8 +10,8 @@ import type { DiskContent } from '../../server/raft/storage/disk-content.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { hasLostDurableMark } from '../../server/raft/storage/lost-mark.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
-import { peer } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const LAST = 40;
 const SNAPSHOT = 12;

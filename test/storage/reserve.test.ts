@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { makeDurableDirectory } from '../../server/raft/storage/fs/durable-directory.ts';
 import { replaceFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { keepReserve, settleExchange } from '../../server/raft/storage/meta/reserve.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const PATH = '/data/vote';
 

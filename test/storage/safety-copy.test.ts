@@ -3,9 +3,9 @@ import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { LogIndex, Term } from '../../proto/model/ids.ts';
 import { afterPlan } from '../../proto/model/lineage-path.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
-import { peer } from '../support/core-cluster.ts';
-import { crashes } from '../support/crash-points.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { peer } from '../support/raft/core-cluster.ts';
+import { crashes } from '../support/disk/crash-points.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const OLD = afterPlan('root', '0ld');
 const PLAN_HASH = 'c0ffee03';

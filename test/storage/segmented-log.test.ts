@@ -6,7 +6,7 @@ import { createPrng } from '../../server/raft/core/prng.ts';
 import { RaftError } from '../../proto/model/error.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const OPTIONS = { segmentBytesMax: 300, sync: true };
 

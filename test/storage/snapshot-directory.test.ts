@@ -4,7 +4,7 @@ import type { SnapshotMeta } from '../../server/raft/core/message.ts';
 import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
 import { SnapshotDirectory } from '../../server/raft/storage/snapshot/snapshot-directory.ts';
 import type { SnapshotFile } from '../../server/raft/storage/snapshot/snapshot-storage.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const CONTENT = Uint8Array.from({ length: 600_000 }, (_, at) => at % 251);
 const FILE: SnapshotFile = {

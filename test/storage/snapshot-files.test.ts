@@ -4,8 +4,8 @@ import { assert } from '../../server/raft/core/assert.ts';
 import { LogIndex, Term } from '../../proto/model/ids.ts';
 import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
 import { SnapshotDirectory } from '../../server/raft/storage/snapshot/snapshot-directory.ts';
-import { CoreCluster } from '../support/core-cluster.ts';
-import { SimulatedDisk } from '../support/simulated-disk.ts';
+import { CoreCluster } from '../support/raft/core-cluster.ts';
+import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
 
 const FOLDER = '/s/snapshot_00000000000000000007';
 const META = `${FOLDER}/__raft_snapshot_meta`;

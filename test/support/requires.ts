@@ -2,7 +2,7 @@ import { it } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { hasMemoryCgroups } from './memory-cgroup.ts';
+import { hasMemoryCgroups } from './processes/memory-cgroup.ts';
 import { REFERENCES, referenceFolder, type Reference } from './resp/reference-programs.ts';
 
 /** A prerequisite of some tests that not every machine has. */

@@ -14,10 +14,10 @@ import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.t
 import { CliServiceService as Cli } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService as Raft } from '../../proto/gen/raft/v1/raft.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { grpcFrame } from '../support/greedy-callers.ts';
-import { GrpcCaller } from '../support/grpc-caller.ts';
-import { writeUsersFile } from '../support/users.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { grpcFrame } from '../support/network/greedy-callers.ts';
+import { GrpcCaller } from '../support/network/grpc-caller.ts';
+import { writeUsersFile } from '../support/processes/users.ts';
 
 const PORT = 22_835;
 const SECRET = 'the secret of this group';

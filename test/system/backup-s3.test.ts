@@ -22,10 +22,15 @@ import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts'
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
-import { bytesOf, sampleSource, saveLeftover, saveSample } from '../support/backup-samples.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import {
+  bytesOf,
+  sampleSource,
+  saveLeftover,
+  saveSample,
+} from '../support/backup/backup-samples.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
-import { S3Server } from '../support/s3-server.ts';
+import { S3Server } from '../support/backup/s3-server.ts';
 
 const S3_PORT = 30_800;
 const PROXY_PORT = 30_810;

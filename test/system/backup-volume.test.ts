@@ -2,9 +2,9 @@ import { afterAll, describe, expect } from '@jest/globals';
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { save, stage, verify } from '../support/directory-backups.ts';
+import { save, stage, verify } from '../support/backup/directory-backups.ts';
 import { requires } from '../support/requires.ts';
-import { SmallDisk } from '../support/small-disk.ts';
+import { SmallDisk } from '../support/disk/small-disk.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'atomicraft-backup-'));
 

@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const OPTIONS = { electionTimeoutMs: 500, flags: ['--snapshot_interval=0'] };
 const RESTORED_PORT = 31_650;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
+import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 
 let folder: string;
 let running: ClusterProcess;

@@ -1,6 +1,6 @@
 // The measurements themselves are tested in test/long/bench-modes.test.ts.
 import { expect, it } from '@jest/globals';
-import { runProgram } from '../support/cluster-process.ts';
+import { runProgram } from '../support/processes/cluster-process.ts';
 
 it('rejects two measurement modes in one run', async () => {
   const { code, stderr } = await runProgram('test/bench/main.ts', ['--restart=1', '--overload=1']);

@@ -9,9 +9,9 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { AtomicError, connect } from '../../client/index.ts';
 import { hashPassword, parseUsersFile, verifyPassword } from '../../proto/security/users-file.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
-import { ClusterProcess, type ProgramEnd } from '../support/cluster-process.ts';
-import { HANG_MS, errorOf } from '../support/fake-group.ts';
-import { programFile } from '../support/programs.ts';
+import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
+import { HANG_MS, errorOf } from '../support/client/fake-servers.ts';
+import { programFile } from '../support/processes/programs.ts';
 
 const PASSWORD = 'hunter2 @:/?#%,é';
 const FIRST_PORT = 29_730;

@@ -5,13 +5,17 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import type { AtomicClient } from '../../client/index.ts';
-import { FakeState, notProposed, type FakeAtomicServer } from '../support/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeGroup, script, until } from '../support/fake-group.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
+import {
+  FakeState,
+  notProposed,
+  type FakeAtomicServer,
+} from '../support/client/fake-atomic-server.ts';
+import { HANG_MS, errorOf, fakeServers, script, until } from '../support/client/fake-servers.ts';
+import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
 const ORIGIN = { lineage: 'a1' };
 
-const { serve, clientOf, own, nextPort } = fakeGroup(23_400);
+const { serve, clientOf, own, nextPort } = fakeServers(23_400);
 
 /** Starts a follower that forwards calls and advertises the leader at `address`. */
 async function followerOf(address: string, state = new FakeState(), incarnation = address) {

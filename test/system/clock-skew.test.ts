@@ -1,6 +1,6 @@
 // Absolute expiry times in a real group whose wall clocks differ. The tests run in order.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
 const HOUR_S = 3_600;

@@ -3,7 +3,7 @@ import { credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { GetRequest, AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { connect, AtomicError } from '../../client/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 let cluster: ClusterProcess;
 

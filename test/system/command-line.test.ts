@@ -7,8 +7,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
 import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
-import { FakeAtomicServer } from '../support/fake-atomic-server.ts';
-import { programFile } from '../support/programs.ts';
+import { FakeAtomicServer } from '../support/client/fake-atomic-server.ts';
+import { programFile } from '../support/processes/programs.ts';
 
 const MAIN = programFile('server/cli/main.ts');
 const PORT = 23_500;

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
 import { connect, MembershipClient, type AtomicClient } from '../../client/index.ts';
 import { AtomicServiceClient, GetRequest } from '../../proto/gen/atomic/v1/atomic.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const CALL_MS = 60_000;
 const LOST = { code: 'historyLost', outcome: 'notProposed' };

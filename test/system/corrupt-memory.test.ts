@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
-import { invalidateSnapshot } from '../support/invalid-snapshot.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
+import { invalidateSnapshot } from '../support/disk/invalid-snapshot.ts';
 
 const KEY = 7n;
 const VALUE = 0x5eed_c0den;
@@ -16,7 +16,7 @@ const cluster = new ClusterProcess({
   flags: ['--snapshot_interval=0'],
   nodeFlags: preloads.flatMap((name) => [
     '--import',
-    join(import.meta.dirname, '../support', name),
+    join(import.meta.dirname, '../support/preloads', name),
   ]),
   env: { FLIPPED_VALUE: String(VALUE) },
 });

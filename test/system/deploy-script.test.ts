@@ -4,7 +4,11 @@ import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { packageVersion } from '../../server/version.ts';
-import { RecordedPrograms, type Outcome, type Responses } from '../support/recorded-programs.ts';
+import {
+  RecordedPrograms,
+  type Outcome,
+  type Responses,
+} from '../support/processes/recorded-programs.ts';
 
 const SCRIPT = resolve(import.meta.dirname, '../../scripts/deploy.ts');
 const REPOSITORY = 'registry.example/team/atomicraft';

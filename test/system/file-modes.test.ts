@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { MembershipClient } from '../../client/index.ts';
 import { startNode } from '../../server/library/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 const FIRST_PORT = 23_410;
 const cluster = new ClusterProcess({ size: 3, firstPort: FIRST_PORT, electionTimeoutMs: 500 });

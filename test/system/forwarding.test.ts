@@ -30,7 +30,7 @@ import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { budget } from '../support/budget.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const KILLS = budget({ short: 3, long: 6 });
 const CALLERS = 8;

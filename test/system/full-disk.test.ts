@@ -2,9 +2,9 @@ import { afterEach, describe, expect } from '@jest/globals';
 import { join } from 'node:path';
 import { connect } from '../../client/index.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
-import { SmallDisk } from '../support/small-disk.ts';
+import { SmallDisk } from '../support/disk/small-disk.ts';
 
 /** Maximum lag, in log entries, of a follower that has caught up under load. */
 const CAUGHT_UP = 100;

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { startDownload } from '../../server/cli/backup/download.ts';
 import { AtomicError, connect } from '../../client/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
-import { SmallDisk } from '../support/small-disk.ts';
+import { SmallDisk } from '../support/disk/small-disk.ts';
 
 const TIMEOUT_MS = 60_000;
 

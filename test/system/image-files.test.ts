@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { execPath } from 'node:process';
 import { writeImageFiles } from '../../scripts/image-files.ts';
 import { packageVersion } from '../../server/version.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { HealthClient } from '../support/health-client.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { HealthClient } from '../support/network/health-client.ts';
 
 const FIRST_PORT = 28_020;
 const REFLECTION = 'node_modules/@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto';

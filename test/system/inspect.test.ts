@@ -3,8 +3,12 @@ import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { ClusterProcess, runProgram, type ServerProcess } from '../support/cluster-process.ts';
-import { HealthClient } from '../support/health-client.ts';
+import {
+  ClusterProcess,
+  runProgram,
+  type ServerProcess,
+} from '../support/processes/cluster-process.ts';
+import { HealthClient } from '../support/network/health-client.ts';
 
 const FIRST_PORT = 27_400;
 const HEALTH_PORT = 27_450;

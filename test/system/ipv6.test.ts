@@ -2,8 +2,11 @@ import { afterEach, describe, expect } from '@jest/globals';
 import { HealthServer } from '../../operator/controller/health-server.ts';
 import { createControllerMetrics } from '../../operator/controller/metrics.ts';
 import { silentLogger } from '../../proto/model/logger.ts';
-import { ClusterProcess, type ClusterProcessOptions } from '../support/cluster-process.ts';
-import { HealthClient } from '../support/health-client.ts';
+import {
+  ClusterProcess,
+  type ClusterProcessOptions,
+} from '../support/processes/cluster-process.ts';
+import { HealthClient } from '../support/network/health-client.ts';
 import { requires } from '../support/requires.ts';
 
 const PORT = 28_710;

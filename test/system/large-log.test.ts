@@ -5,9 +5,9 @@ import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { LogIndex, Term } from '../../server/raft/index.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { budget } from '../support/budget.ts';
-import { encodeBraftCommand } from '../support/braft-command.ts';
+import { encodeBraftCommand } from '../support/counters/braft-command.ts';
 
 /** Only the long run writes more entries than fit into the server's heap. */
 const ENTRIES = budget({ short: 50_000, long: 1_000_000 });

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { HealthClient } from '../support/health-client.ts';
-import { programFile } from '../support/programs.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { HealthClient } from '../support/network/health-client.ts';
+import { programFile } from '../support/processes/programs.ts';
 
 const FIRST_PORT = 28_030;
 /** Parts of the paths or function names of code that only some servers need. */
@@ -18,7 +18,7 @@ const cluster = new ClusterProcess({
   size: 1,
   firstPort: FIRST_PORT,
   resp: true,
-  nodeFlags: ['--import=./test/support/report-loaded-code.ts'],
+  nodeFlags: ['--import=./test/support/preloads/report-loaded-code.ts'],
 });
 
 beforeAll(() => cluster.start());

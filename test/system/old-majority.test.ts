@@ -17,8 +17,8 @@ import {
   AtomicServiceClient,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceClient as BraftServiceClient } from '../../proto/gen/example/atomic.ts';
-import { called } from '../support/atomic-grpc.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { called } from '../support/counters/atomic-grpc.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const OLD_SECRET = 'the initial secret of all members';
 const NEW_SECRET = 'the secret of the survivor';

@@ -5,8 +5,12 @@ import { Metadata, credentials, status, type ServiceError } from '@grpc/grpc-js'
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
 import { RELAY_METADATA } from '../../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
-import { ClusterProcess, runProgram, type ServerProcess } from '../support/cluster-process.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
+import {
+  ClusterProcess,
+  runProgram,
+  type ServerProcess,
+} from '../support/processes/cluster-process.ts';
+import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
 const FIRST_PORT = 29_200;
 const PROXY_PORT = 29_250;

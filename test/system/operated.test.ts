@@ -4,8 +4,12 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { HealthClient } from '../support/health-client.ts';
-import { ClusterProcess, runProgram, type ServerProcess } from '../support/cluster-process.ts';
+import { HealthClient } from '../support/network/health-client.ts';
+import {
+  ClusterProcess,
+  runProgram,
+  type ServerProcess,
+} from '../support/processes/cluster-process.ts';
 
 const FIRST_PORT = 27_200;
 const HEALTH_PORT = 27_250;

@@ -3,11 +3,11 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { identityFrom } from '../../client/index.ts';
-import { connectReplica } from '../../operator/observation/replicas.ts';
+import { connectReplica } from '../../operator/observation/group/replicas.ts';
 import { TestAuthority } from '../../scripts/certificate-authority.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
 import type { RedisReport } from '../cluster/support/redis-client-main.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { UsersRig } from '../support/operator/users-rig.ts';
 
 const REDIS_CLIENT = resolve(import.meta.dirname, '../cluster/support/redis-client-main.ts');

@@ -10,8 +10,8 @@ import { MEMBER_METADATA } from '../../proto/grpc/call-metadata.ts';
 import { KEYSPACE_METADATA } from '../../proto/model/keyspace.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
-import { GrpcCaller } from '../support/grpc-caller.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
+import { GrpcCaller } from '../support/network/grpc-caller.ts';
 import {
   BATCH_ATTEMPTS,
   PUBLIC_METHODS,
@@ -21,7 +21,7 @@ import {
 import { PARENT_COMMANDS, REDIS_COMMANDS } from '../support/permissions/redis-commands.ts';
 import { ID, KEY, RESERVATION, SCRIPT, SEED, VALUE } from '../support/permissions/victim.ts';
 import { RawClient, elementsOf } from '../support/resp/raw-client.ts';
-import { writeUsersFile } from '../support/users.ts';
+import { writeUsersFile } from '../support/processes/users.ts';
 
 const SECRET = 'the secret of this group';
 const VICTIMS = ['shop', 'default'];

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { requires } from '../support/requires.ts';
-import { operatorText, serverText } from '../support/sample-metrics.ts';
+import { operatorText, serverText } from '../support/documents/sample-metrics.ts';
 
 const promtool = (...args: string[]) => execFileSync('promtool', args, { encoding: 'utf8' });
 

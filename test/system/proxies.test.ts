@@ -4,10 +4,10 @@ import net from 'node:net';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { runLoad } from '../../client/testing/load.ts';
 import { checkHistory } from '../../client/testing/verdict.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
-import { GrpcProxy, type ProxyName } from '../support/grpc-proxies.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
+import { GrpcProxy, type ProxyName } from '../support/network/grpc-proxies.ts';
 import { requires } from '../support/requires.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
+import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
 const SIZE = 3;
 /** A server's own port is this far above the port in its peer ID, which belongs to the proxy. */

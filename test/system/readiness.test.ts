@@ -5,12 +5,12 @@ import { connect } from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
-import { holdSyncs } from '../support/hold-syncs.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
+import { holdSyncs } from '../support/disk/hold-syncs.ts';
 import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
-import { SmallDisk } from '../support/small-disk.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
+import { SmallDisk } from '../support/disk/small-disk.ts';
+import { TcpProxy } from '../support/network/tcp-proxy.ts';
 
 const UNREACHABLE = 'atomic_problems{kind="LeaderUnreachable",state="active"';
 const FORWARDED = 'atomic_forwarded_calls_total';
@@ -73,7 +73,10 @@ describe('a group with connections that fail in one direction', () => {
     size: 3,
     firstPort: FIRST_PORT,
     resp: true,
-    nodeFlags: ['--import', join(import.meta.dirname, '../support/dial-through-proxies.ts')],
+    nodeFlags: [
+      '--import',
+      join(import.meta.dirname, '../support/preloads/dial-through-proxies.ts'),
+    ],
   });
   const proxies = new Map<string, TcpProxy>();
 

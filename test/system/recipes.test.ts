@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { FIRST_OUTPUTS, runRecipe } from '../support/recipes.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { FIRST_OUTPUTS, runRecipe } from '../support/documents/recipes.ts';
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 29_640 });
 const client = connect({ servers: cluster.conf, timeoutMs: 60_000 });

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient, type Hold } from '../../client/index.ts';
-import { ClusterProcess, type ProgramEnd } from '../support/cluster-process.ts';
-import { runRecipe } from '../support/recipes.ts';
+import { ClusterProcess, type ProgramEnd } from '../support/processes/cluster-process.ts';
+import { runRecipe } from '../support/documents/recipes.ts';
 
 const HOUR_MS = 3_600_000;
 const LONG = { ttlMs: HOUR_MS };

@@ -6,7 +6,7 @@ import {
 } from '../faults/reservations/reserving-callers.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { budget } from '../support/budget.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { replyTo, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 

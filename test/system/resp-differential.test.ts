@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect } from '../../client/atomic-client.ts';
 import { utf8Bytes } from '../../server/ports/resp/protocol/reply.ts';
 import { budget } from '../support/budget.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { DIFFERENCES, firstMismatch, signaturesOf } from '../support/resp/differences.ts';
 import {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
 
 const CALLERS_PER_MEMBER = 8;

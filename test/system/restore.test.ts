@@ -14,8 +14,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '../../client/index.ts';
-import { FOREIGN_DATA } from '../../operator/observation/pod-causes.ts';
-import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
+import { FOREIGN_DATA } from '../../operator/observation/pods/pod-causes.ts';
+import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
 const run = promisify(execFile);

@@ -5,14 +5,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient, type MemberStatus } from '../../client/index.ts';
 import { FIRST_FORMAT } from '../../proto/counters/format.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { programFile } from '../support/programs.ts';
-import { SequentialWriter } from '../support/sequential-writer.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { programFile } from '../support/processes/programs.ts';
+import { SequentialWriter } from '../support/client/sequential-writer.ts';
 
 type Build = 'old' | 'new';
 
 const NEXT_FORMAT = FIRST_FORMAT + 1;
-const NEXT_SERVER = join(import.meta.dirname, '../support/next-format-server.ts');
+const NEXT_SERVER = join(import.meta.dirname, '../support/processes/next-format-server.ts');
 const MEMBERS = [0, 1, 2];
 const WRITERS_PER_CLIENT = 3;
 const TIMEOUT_MS = 120_000;
@@ -27,7 +27,7 @@ const cluster = new ClusterProcess({
   programOf: (number) => (builds[number] === 'old' ? programFile('server/main.ts') : NEXT_SERVER),
   // A periodic snapshot would make a requested one fail as busy.
   flags: ['--snapshot_interval=0'],
-  nodeFlags: ['--import', join(import.meta.dirname, '../support/frequent-self-checks.ts')],
+  nodeFlags: ['--import', join(import.meta.dirname, '../support/preloads/frequent-self-checks.ts')],
 });
 const admin = resources.use(
   new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs: TIMEOUT_MS }),

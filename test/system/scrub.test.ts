@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../client/index.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const cluster = new ClusterProcess({
   size: 3,

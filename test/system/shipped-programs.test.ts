@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { execPath } from 'node:process';
 import { bundleProgram } from '../../scripts/bundle-programs.ts';
 import { packageVersion } from '../../server/version.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 
 const FIRST_PORT = 28_000;
 

@@ -3,7 +3,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
 import type { GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const flags = ['--snapshot_interval=0'];
 const cluster = new ClusterProcess({ size: 3, firstPort: 30_200, flags });

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
-import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const STALL_MS = 3_000;
 

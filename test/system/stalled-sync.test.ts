@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { connect } from '../../client/index.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
-import { holdSyncs } from '../support/hold-syncs.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { holdSyncs } from '../support/disk/hold-syncs.ts';
 import { requires } from '../support/requires.ts';
 
 const flags = ['--snapshot_interval=0'];

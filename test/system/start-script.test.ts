@@ -9,7 +9,7 @@ import { SERVER_ASSIGNMENTS } from '../../scripts/server-environment.ts';
 import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../proto/counters/operation.ts';
-import { runProgram } from '../support/cluster-process.ts';
+import { runProgram } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
 const HANG_GUARD_MS = 120_000;

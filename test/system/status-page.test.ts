@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { chromium } from 'playwright-core';
 import { connect } from '../../client/index.ts';
 import type { ClusterView } from '../../server/ports/http/view.ts';
-import { ClusterProcess } from '../support/cluster-process.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { chromiumPath, requires } from '../support/requires.ts';
 
 const CHROMIUM_FLAGS = [

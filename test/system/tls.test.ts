@@ -11,7 +11,7 @@ import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { dialingFrom } from '../../client/connection/tls.ts';
 import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
-import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
+import { ClusterProcess, runProgram } from '../support/processes/cluster-process.ts';
 
 const FIRST_PORT = 27_600;
 const SERVER_NAME = 'server.tls.test';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from '@jest/globals';
-import { programFile } from '../support/programs.ts';
+import { programFile } from '../support/processes/programs.ts';
 import { requires } from '../support/requires.ts';
 
 const GUIDE = readFileSync('docs/guides/users.md', 'utf8')

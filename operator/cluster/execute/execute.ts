@@ -28,7 +28,7 @@ import { statefulSet, type PodTemplate, claimSpec } from '../../resources/statef
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import type { Action, MembershipAction } from '../plan/action.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
-import { newClaimSize } from '../../observation/claim-state.ts';
+import { newClaimSize } from '../../observation/pods/claim-state.ts';
 import {
   type ClaimObject,
   isBlank,
@@ -44,7 +44,7 @@ import {
   adopt,
   type OwnerDependencies,
 } from '../objects/ownership.ts';
-import type { ReplicaActions, Replicas } from '../../observation/replicas.ts';
+import type { ReplicaActions, Replicas } from '../../observation/group/replicas.ts';
 import { ownClaimAnnotations, newClaimMetadata } from '../../resources/custom-metadata.ts';
 import { limiterFor } from '../../api/limits.ts';
 import { restoreStatusSchema } from '../../api/backup-spec.ts';

@@ -15,9 +15,9 @@ import {
   SERVICES,
 } from '../../resources/resource-types.ts';
 import { services } from '../../resources/services.ts';
-import { lineageLabel, lineageOf, lineageServed } from '../../observation/lineage.ts';
+import { lineageLabel, lineageOf, lineageServed } from '../../observation/group/lineage.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { podsNeeded, voterOf } from '../../observation/membership.ts';
+import { podsNeeded, voterOf } from '../../observation/group/membership.ts';
 
 /** An object that must exist with these fields. The live object may have additional fields. */
 export type DesiredObject = { readonly type: ResourceType; readonly object: KubernetesObject };

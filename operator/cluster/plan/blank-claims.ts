@@ -4,8 +4,8 @@ import {
   hasOtherClass,
   isClaimTemplateOutdated,
   isWrongNewSize,
-} from '../../observation/claim-state.ts';
-import { podOf } from '../../observation/membership.ts';
+} from '../../observation/pods/claim-state.ts';
+import { podOf } from '../../observation/group/membership.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
 import { planClaimTemplateFix } from './pod-repair.ts';

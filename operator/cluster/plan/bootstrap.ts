@@ -1,6 +1,6 @@
 import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
-import { podOf, podsOfClaims, wasBootstrapped } from '../../observation/membership.ts';
+import { podOf, podsOfClaims, wasBootstrapped } from '../../observation/group/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { planCheckBeforeBootstrap } from './restore/destination.ts';
 import { failure, RECREATE } from './restore/steps.ts';

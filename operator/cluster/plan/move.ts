@@ -1,9 +1,9 @@
 import { podName } from '../../api/names.ts';
-import { mostUpToDate, SPARE_VOTERS_MIN } from '../../observation/membership.ts';
+import { mostUpToDate, SPARE_VOTERS_MIN } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { isAtRest } from '../../observation/placement.ts';
-import { activeProblem, DATA_PROBLEMS } from '../../observation/problems.ts';
-import { outdatedPods } from '../../observation/template-state.ts';
+import { isAtRest } from '../../observation/pods/placement.ts';
+import { activeProblem, DATA_PROBLEMS } from '../../observation/group/problems.ts';
+import { outdatedPods } from '../../observation/template/template-state.ts';
 import type { Plan } from './action.ts';
 import { restartObstacle } from './new-pods.ts';
 import { act } from './waiting.ts';

@@ -1,5 +1,5 @@
 import type { Observed } from '../../observation/observed.ts';
-import { isUsable } from '../../observation/pod-tls.ts';
+import { isUsable } from '../../observation/pods/pod-tls.ts';
 import type { Action } from './action.ts';
 
 /** The StatefulSet controller replaces a pod that is evicted or deleted. */

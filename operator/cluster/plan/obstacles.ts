@@ -1,5 +1,5 @@
 import { notReadyFact } from '../../observation/evidence.ts';
-import { hasFailedDisk } from '../../observation/membership.ts';
+import { hasFailedDisk } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { claimName, podName } from '../../api/names.ts';
 import type { Plan, Action } from './action.ts';

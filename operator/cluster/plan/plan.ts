@@ -15,8 +15,8 @@ import { planRoomForVoter } from './room.ts';
 import { planScale, planScaleDownFirst } from './scale.ts';
 import { planStorageClass } from './storage-class.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
-import { conflictText, openConflict } from '../../observation/history-conflict.ts';
-import { awaitsRenewal } from '../../observation/pod-tls.ts';
+import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';
+import { awaitsRenewal } from '../../observation/pods/pod-tls.ts';
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 
 /** Planning steps in priority order, preconditions first. The first to return a plan wins. */

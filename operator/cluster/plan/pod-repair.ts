@@ -1,9 +1,9 @@
 import { durationMs } from '../../api/duration.ts';
 import { quorumOf } from '../../api/voters.ts';
 import { notReadyFact, rejectedFact } from '../../observation/evidence.ts';
-import { voterOf } from '../../observation/membership.ts';
+import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
+import { isTemplatePending, outdatedPods } from '../../observation/template/template-state.ts';
 import type { Plan } from './action.ts';
 import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
 

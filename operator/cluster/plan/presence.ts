@@ -1,9 +1,9 @@
 import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import { supersedes } from '../../../client/index.ts';
-import { lineageStarted, lineageOf } from '../../observation/lineage.ts';
+import { lineageStarted, lineageOf } from '../../observation/group/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { afterLast, podsNeeded } from '../../observation/membership.ts';
+import { afterLast, podsNeeded } from '../../observation/group/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
 import { podLimit } from './room.ts';
 import { planExpansion } from './volumes.ts';

@@ -2,8 +2,8 @@ import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import { absentFact, diskCorruptFact, diskLostFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, VoterView } from '../../observation/observed.ts';
-import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
-import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';
+import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/group/membership.ts';
+import { hasIntactQuorum, isInConflict } from '../../observation/group/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { gate, act } from './waiting.ts';
 

@@ -9,9 +9,9 @@ import {
   podOf,
   SPARE_VOTERS_MIN,
   voterOf,
-} from '../../observation/membership.ts';
-import { activeProblem } from '../../observation/problems.ts';
-import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
+} from '../../observation/group/membership.ts';
+import { activeProblem } from '../../observation/group/problems.ts';
+import { isTemplatePending, outdatedPods } from '../../observation/template/template-state.ts';
 import { restartObstacle } from './new-pods.ts';
 import { obstacleOf } from './obstacles.ts';
 import { isOverdue, restartMessage } from './pod-repair.ts';

@@ -1,6 +1,6 @@
 // New members that wait for a node compete with every voter that restarts, and the scheduler does
 // not prefer the voter. Without these steps, a few restarts would cost the quorum.
-import { afterLast, podOf, recordedVoters } from '../../observation/membership.ts';
+import { afterLast, podOf, recordedVoters } from '../../observation/group/membership.ts';
 import type { Observed } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
 import { act } from './waiting.ts';

@@ -11,8 +11,8 @@ import {
   participating,
   podOf,
   SPARE_VOTERS_MIN,
-} from '../../observation/membership.ts';
-import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';
+} from '../../observation/group/membership.ts';
+import { hasIntactQuorum, isInConflict } from '../../observation/group/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { podLimit } from './room.ts';

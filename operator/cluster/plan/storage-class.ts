@@ -8,7 +8,7 @@ import {
   claimsOfOtherClass,
   hasOtherClass,
   isTemplateClassOutdated,
-} from '../../observation/claim-state.ts';
+} from '../../observation/pods/claim-state.ts';
 import { notReadyFact } from '../../observation/evidence.ts';
 import {
   afterLast,
@@ -16,7 +16,7 @@ import {
   podOf,
   SPARE_VOTERS_MIN,
   voterOf,
-} from '../../observation/membership.ts';
+} from '../../observation/group/membership.ts';
 import type { ClaimView, GroupView, Observed } from '../../observation/observed.ts';
 import type { Plan } from './action.ts';
 import { restartObstacle } from './new-pods.ts';

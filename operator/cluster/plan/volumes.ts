@@ -8,9 +8,9 @@ import {
   isClaimTemplateOutdated,
   isTemplateClassOutdated,
   undersizedClaims,
-} from '../../observation/claim-state.ts';
-import { isForeignClaim, podOf, voterOf } from '../../observation/membership.ts';
-import { hasIntactQuorum } from '../../observation/problems.ts';
+} from '../../observation/pods/claim-state.ts';
+import { isForeignClaim, podOf, voterOf } from '../../observation/group/membership.ts';
+import { hasIntactQuorum } from '../../observation/group/problems.ts';
 
 /** What an administrator can do about storage settings that Kubernetes cannot satisfy. */
 export const STORAGE_REMEDY =

@@ -1,8 +1,8 @@
 import type { Termination } from '../../api/atomic-cluster.ts';
-import { podOf, voterOf } from '../../observation/membership.ts';
+import { podOf, voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { DISK_FULL } from '../../observation/pod-causes.ts';
-import { activeProblem, DATA_PROBLEMS } from '../../observation/problems.ts';
+import { DISK_FULL } from '../../observation/pods/pod-causes.ts';
+import { activeProblem, DATA_PROBLEMS } from '../../observation/group/problems.ts';
 import { podName } from '../../api/names.ts';
 
 /** How long a termination is reported after the member has recovered. */

@@ -1,7 +1,7 @@
 import type { ProblemKind } from '../../../proto/model/problem.ts';
-import { conflictText, openConflict } from '../../observation/history-conflict.ts';
+import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';
 import type { Observed, ProblemView } from '../../observation/observed.ts';
-import { DATA_PROBLEMS } from '../../observation/problems.ts';
+import { DATA_PROBLEMS } from '../../observation/group/problems.ts';
 import { podName } from '../../api/names.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 

@@ -1,5 +1,5 @@
 import type { RestoreStatus } from '../../api/backup-spec.ts';
-import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
+import { clusterIdOf, lineageOf } from '../../observation/group/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
 import type { Plan } from '../plan/action.ts';
 import { type ConditionState, condition } from './condition-state.ts';

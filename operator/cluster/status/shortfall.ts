@@ -1,10 +1,10 @@
 import type { ReasonOf } from '../../api/condition-reasons.ts';
-import { podOf, voterOf } from '../../observation/membership.ts';
+import { podOf, voterOf } from '../../observation/group/membership.ts';
 import type { GroupView, Observed } from '../../observation/observed.ts';
-import { isUsable } from '../../observation/pod-tls.ts';
+import { isUsable } from '../../observation/pods/pod-tls.ts';
 import { podName } from '../../api/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
-import { claimsOfOtherClass, undersizedClaims } from '../../observation/claim-state.ts';
+import { claimsOfOtherClass, undersizedClaims } from '../../observation/pods/claim-state.ts';
 import { fullDisks, problemsOf } from './member-problems.ts';
 import { sharedNodeText } from './spread-condition.ts';
 

@@ -1,5 +1,5 @@
 import { quorumOf } from '../../api/voters.ts';
-import { voterOf } from '../../observation/membership.ts';
+import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../api/names.ts';
 import { movablePods } from '../plan/move.ts';

@@ -4,14 +4,14 @@ import { quorumOf } from '../../api/voters.ts';
 import { PORTS, podName, selectorLabels } from '../../api/names.ts';
 import type { Plan } from '../plan/action.ts';
 import { moveAttemptsOf } from '../plan/move.ts';
-import { smallestVolumeSize } from '../../observation/claim-state.ts';
+import { smallestVolumeSize } from '../../observation/pods/claim-state.ts';
 import type { ConditionState } from './condition-state.ts';
 import { conditionsOf } from './conditions.ts';
 import { lastTermination, memberProblem } from './member-problems.ts';
 import { reportedPlan } from './shortfall.ts';
-import { historyConflictOf, openConflict } from '../../observation/history-conflict.ts';
-import { isInConflict } from '../../observation/problems.ts';
-import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
+import { historyConflictOf, openConflict } from '../../observation/group/history-conflict.ts';
+import { isInConflict } from '../../observation/group/problems.ts';
+import { clusterIdOf, lineageOf } from '../../observation/group/lineage.ts';
 import type { GroupView, Observed, PodView } from '../../observation/observed.ts';
 import {
   faultTolerance,
@@ -21,7 +21,7 @@ import {
   podOf,
   recordedVoters,
   voterOf,
-} from '../../observation/membership.ts';
+} from '../../observation/group/membership.ts';
 
 const WATERMARK_INTERVAL_MS = 30_000;
 

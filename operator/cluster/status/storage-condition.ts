@@ -1,6 +1,6 @@
 import { claimName } from '../../api/names.ts';
 import { quantityBytes } from '../../api/quantity.ts';
-import { claimsOfOtherClass, undersizedClaims } from '../../observation/claim-state.ts';
+import { claimsOfOtherClass, undersizedClaims } from '../../observation/pods/claim-state.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import type { Plan } from '../plan/action.ts';
 import { type ConditionState, condition } from './condition-state.ts';

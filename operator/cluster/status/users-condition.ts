@@ -1,6 +1,6 @@
 import { podName } from '../../api/names.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { membersWithout } from '../../observation/users-revision.ts';
+import { membersWithout } from '../../observation/group/users-revision.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 
 /** Computes the UsersReady condition from the users' Secrets and the members' reports. */

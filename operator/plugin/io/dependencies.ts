@@ -1,7 +1,7 @@
 import type { ReplicaTls } from '../../../client/index.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import type { Clock } from '../../controller/clock.ts';
-import type { Replica } from '../../observation/replicas.ts';
+import type { Replica } from '../../observation/group/replicas.ts';
 import type { Terminal } from './terminal.ts';
 
 export type PodKey = { readonly namespace: string; readonly name: string };

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { ApiError } from '../../controller/api-error.ts';
-import { MEMBERS_MAX } from '../../observation/member-reports.ts';
+import { MEMBERS_MAX } from '../../observation/group/member-reports.ts';
 import type { PluginDependencies, PodKey } from '../io/dependencies.ts';
 import type { PermissionTracker } from './permissions.ts';
 

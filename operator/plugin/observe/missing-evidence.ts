@@ -1,5 +1,5 @@
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { hasLostDisk, podOf, voterOf } from '../../observation/membership.ts';
+import { hasLostDisk, podOf, voterOf } from '../../observation/group/membership.ts';
 import { CONFIRMATION_MS } from '../../cluster/plan/replacement.ts';
 import { podName } from '../../api/names.ts';
 import { podError } from './pod-error.ts';

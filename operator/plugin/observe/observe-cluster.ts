@@ -1,7 +1,7 @@
 import { atomicClusterSpecSchema, type AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
-import { isPodOf } from '../../observation/cluster-pod.ts';
+import { isPodOf } from '../../observation/pods/cluster-pod.ts';
 import { observedFacts } from '../../observation/evidence.ts';
 import {
   mayRespond,
@@ -16,7 +16,7 @@ import {
 import { observe, type Observation } from '../../observation/observe.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { plan } from '../../cluster/plan/plan.ts';
-import { isCertificateReason, desiredTls } from '../../observation/pod-tls.ts';
+import { isCertificateReason, desiredTls } from '../../observation/pods/pod-tls.ts';
 import { statusOf } from '../../cluster/status/status.ts';
 import { viewOf } from '../../recovery/recovery-object.ts';
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';

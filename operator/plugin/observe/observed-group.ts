@@ -2,9 +2,14 @@ import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetReplicaResponse, GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { MemberState } from '../../api/atomic-cluster.ts';
 import { quorumOf } from '../../api/voters.ts';
-import { hasResponded } from '../../observation/group-view.ts';
+import { hasResponded } from '../../observation/group/group-view.ts';
 import type { AtomicClusterObject, PodObject } from '../../observation/kubernetes-objects.ts';
-import { addressOf, Replicas, unusableDisk, type Replica } from '../../observation/replicas.ts';
+import {
+  addressOf,
+  Replicas,
+  unusableDisk,
+  type Replica,
+} from '../../observation/group/replicas.ts';
 import { ordinalOf, ordinalOfPeer, peerId, podName, type ClusterName } from '../../api/names.ts';
 import type { Page, PageMember } from '../kube/status-page.ts';
 

@@ -5,7 +5,7 @@ import {
   type MembershipAction,
   type RestoreAction,
 } from '../../cluster/plan/action.ts';
-import { newClaimSize } from '../../observation/claim-state.ts';
+import { newClaimSize } from '../../observation/pods/claim-state.ts';
 import type {
   ClaimView,
   GroupView,

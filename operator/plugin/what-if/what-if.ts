@@ -2,7 +2,7 @@ import type { Action, OperationType, Plan } from '../../cluster/plan/action.ts';
 import { eventMessageOf } from '../../cluster/execute/action-event.ts';
 import { observedFacts } from '../../observation/evidence.ts';
 import type { Fact, Observed } from '../../observation/observed.ts';
-import { faultTolerance, voterOf } from '../../observation/membership.ts';
+import { faultTolerance, voterOf } from '../../observation/group/membership.ts';
 import { plan } from '../../cluster/plan/plan.ts';
 import { apply } from './apply.ts';
 

@@ -5,7 +5,7 @@ import {
   type NodeObject,
   type PodObject,
 } from '../../observation/kubernetes-objects.ts';
-import { recordedVoters } from '../../observation/membership.ts';
+import { recordedVoters } from '../../observation/group/membership.ts';
 import type { ClaimView, Observed, PodView } from '../../observation/observed.ts';
 import { CONTAINERS, podName } from '../../api/names.ts';
 import type {

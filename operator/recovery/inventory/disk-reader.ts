@@ -1,4 +1,4 @@
-import type { Replica } from '../../observation/replicas.ts';
+import type { Replica } from '../../observation/group/replicas.ts';
 import { diskReport } from './disk-report.ts';
 import type { ClusterName } from '../../api/names.ts';
 import type { DiskReport } from './inventory.ts';

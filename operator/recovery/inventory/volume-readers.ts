@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import { readerJobOf } from '../../observation/cluster-pod.ts';
+import { readerJobOf } from '../../observation/pods/cluster-pod.ts';
 import { FactMemory } from '../../observation/evidence.ts';
 import type { PodObject } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
-import { serviceAccountProblem } from '../../observation/service-account.ts';
+import { serviceAccountProblem } from '../../observation/jobs/service-account.ts';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import type { OwnerReference } from '../../controller/kubernetes-object.ts';

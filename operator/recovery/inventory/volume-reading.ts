@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { containerStatusOf, type PodObject } from '../../observation/kubernetes-objects.ts';
-import { checkReport, diskSchema } from '../../observation/member-reports.ts';
+import { checkReport, diskSchema } from '../../observation/group/member-reports.ts';
 import { CONTAINERS, ordinalOfPeer, podName, type ClusterName } from '../../api/names.ts';
 import { diskReport } from './disk-report.ts';
 import type { VolumeReading } from './inventory.ts';

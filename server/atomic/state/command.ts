@@ -85,8 +85,8 @@ export type Command =
   | { readonly type: 'deleteKeyspace'; readonly keyspace: string };
 
 /** The data is not a valid command: it is corrupt or was written by another program or version. */
-export class CommandError extends Error {
-  override readonly name = 'CommandError';
+export class EntryError extends Error {
+  override readonly name = 'EntryError';
 }
 
 /** Returns the size in bytes of a batch within an entry, without its keyspace. */
@@ -195,15 +195,15 @@ export function encodeVerdict(index: number, hash: bigint): Uint8Array {
   return writer.byte(VERDICT).number(index).uint64(hash).data;
 }
 
-/** @throws CommandError if the command type is unknown or the data is malformed. */
+/** @throws EntryError if the command type is unknown or the data is malformed. */
 export function decodeCommand(data: Uint8Array): Command {
   const type = data[0];
   if (type === GET || type === EXCHANGE || type === COMPARE_EXCHANGE) {
     const rows = encodeRows([decodeBraftOperation(type, data.subarray(1))]);
     return { type: 'writes', stampMs: 0, batches: [{ keyspace: DEFAULT_KEYSPACE, rows }] };
   }
-  if (type === undefined) throw new CommandError('the entry is empty');
-  const reader = new FieldReader(data, CommandError);
+  if (type === undefined) throw new EntryError('the entry is empty');
+  const reader = new FieldReader(data, EntryError);
   const command = readCommand(reader);
   reader.end();
   return command;
@@ -241,10 +241,10 @@ function readCommand(reader: FieldReader): Command {
   }
 }
 
-function unknownCommand(type: number): CommandError {
+function unknownCommand(type: number): EntryError {
   const isOld = type >= DEVELOPMENT_TYPES.first && type <= DEVELOPMENT_TYPES.last;
   const cause = isOld ? DEVELOPMENT_DATA : 'a newer version wrote it; run at least that version';
-  return new CommandError(`the operation ${type} is unknown: ${cause}`);
+  return new EntryError(`the operation ${type} is unknown: ${cause}`);
 }
 
 function flagsOf({ writeId, fingerprint, requestId, transaction }: LoggedBatch): number {
@@ -257,7 +257,7 @@ function flagsOf({ writeId, fingerprint, requestId, transaction }: LoggedBatch):
 
 function checkedIdLength(length: number): number {
   if (length >= 1 && length <= REQUEST_ID_BYTES_MAX) return length;
-  throw new CommandError(`a request ID has ${length} bytes; use 1 to ${REQUEST_ID_BYTES_MAX}`);
+  throw new EntryError(`a request ID has ${length} bytes; use 1 to ${REQUEST_ID_BYTES_MAX}`);
 }
 
 function readRange(reader: FieldReader): PositionRange {
@@ -277,7 +277,7 @@ function readBatch(reader: FieldReader): LoggedBatch {
   const keyspace = reader.keyspace();
   const length = reader.word();
   const flags = reader.byte();
-  if ((flags & ~ALL_FLAGS) !== 0) throw new CommandError(`a batch has unknown flags ${flags}`);
+  if ((flags & ~ALL_FLAGS) !== 0) throw new EntryError(`a batch has unknown flags ${flags}`);
   const writeId = (flags & HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
   const fingerprint = (flags & HAS_FINGERPRINT) === 0 ? undefined : reader.number();
   const requestId =
@@ -303,7 +303,7 @@ function checkedRows(bytes: Uint8Array): Rows {
     return parseRows(bytes, 'member');
   } catch (error) {
     if (!(error instanceof RowError)) throw error;
-    throw new CommandError(`a batch is not valid: ${error.message}`);
+    throw new EntryError(`a batch is not valid: ${error.message}`);
   }
 }
 
@@ -330,11 +330,11 @@ function decodeBraftOperation(
       }
     }
   } catch (error) {
-    throw new CommandError(`the request of operation ${kind} is corrupt: ${messageOf(error)}`);
+    throw new EntryError(`the request of operation ${kind} is corrupt: ${messageOf(error)}`);
   }
 }
 
 function required(value: bigint | undefined): bigint {
-  if (value === undefined) throw new CommandError('a required field is missing');
+  if (value === undefined) throw new EntryError('a required field is missing');
   return value;
 }

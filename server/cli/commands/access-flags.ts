@@ -5,7 +5,7 @@ import type { ClientTls } from '../../../client/connection/tls.ts';
 import { URL_VARIABLE, parseUrl, type ConnectionUrl } from '../../../client/connection/url.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 
 export type AccessFlags = {
   readonly url?: string | undefined;
@@ -106,7 +106,7 @@ function checkedUrl(url: string): ConnectionUrl {
   try {
     return parseUrl(url);
   } catch (error) {
-    throw new CommandError(`--url or ${URL_VARIABLE}: ${messageOf(error)}`, EXIT.badInput);
+    throw new ExitError(`--url or ${URL_VARIABLE}: ${messageOf(error)}`, EXIT.badInput);
   }
 }
 

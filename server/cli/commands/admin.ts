@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
+import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import {
   addAndConfirm,
   removeAndConfirm,
@@ -207,7 +207,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     needs: ['group', 'peer', 'mode'],
     run: async (client, { peer, mode }) => {
       if (mode !== 'on' && mode !== 'off') {
-        throw new CommandError('--mode: expected on or off', EXIT.braftFailure);
+        throw new ExitError('--mode: expected on or off', EXIT.braftFailure);
       }
       await client.setReadonly(peer, mode === 'on');
       return silent();
@@ -291,7 +291,7 @@ function checkRequired(name: string, needs: readonly FlagName[], flags: Partial<
     if ((flags[flag] ?? '') !== '') continue;
     const text = flag.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
     const hint = flag === 'incarnation' ? ', which get_replica prints in its disk line' : '';
-    throw new CommandError(`${name} requires --${text}${hint}`, EXIT.braftFailure);
+    throw new ExitError(`${name} requires --${text}${hint}`, EXIT.braftFailure);
   }
 }
 

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 import { historyToJson, type History } from '../../../client/testing/history.ts';
 import { latencyText } from '../../../client/testing/latencies.ts';
 import {
@@ -89,7 +89,7 @@ async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   else terminal.print([reportText(inFlight, report), ...verdictLines(verdict)].join('\n'));
   if (verdict?.ok === false) terminal.setExitCode(EXIT.violation);
   else if (report.operations === 0) {
-    throw new CommandError('no operation succeeded', EXIT.failed);
+    throw new ExitError('no operation succeeded', EXIT.failed);
   }
 }
 
@@ -126,7 +126,7 @@ async function save(file: string | undefined, history: History): Promise<void> {
   try {
     await writeFile(file, historyToJson(history));
   } catch (cause) {
-    throw new CommandError(`cannot write the history: ${messageOf(cause)}`, EXIT.failed);
+    throw new ExitError(`cannot write the history: ${messageOf(cause)}`, EXIT.failed);
   }
 }
 

@@ -3,7 +3,7 @@ import type { WriteOptions } from '../../../client/api/call-types.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
 import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import {
   connectOptionsOf,
@@ -59,5 +59,5 @@ function withRetryAdvice(error: unknown, advice: string | undefined): unknown {
   const isUnknown = error instanceof AtomicError && error.outcome === 'unknown';
   if (!isUnknown || advice === undefined) return error;
   const message = `${error.message}; it may have taken effect: ${advice}`;
-  return new CommandError(message, EXIT.unknownOutcome);
+  return new ExitError(message, EXIT.unknownOutcome);
 }

@@ -2,7 +2,7 @@ import { performance } from 'node:perf_hooks';
 import { Command } from 'commander';
 import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
 import { Counter, CounterBroken, type CountStep } from '../../../client/testing/counter.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 import { Latencies, latencyText } from '../../../client/testing/latencies.ts';
 import { jsonOf, pauseFor, type Terminal } from '../terminal.ts';
 import { seconds, wholeNumber } from './arguments.ts';
@@ -98,7 +98,7 @@ class CountRun {
     clearInterval(reports);
     this.#summarise((performance.now() - start) / 1_000);
     if (this.#brokenReason === undefined) return;
-    throw new CommandError(this.#brokenReason.message, EXIT.braftFailure);
+    throw new ExitError(this.#brokenReason.message, EXIT.braftFailure);
   }
 
   async #work(counter: Worker): Promise<void> {

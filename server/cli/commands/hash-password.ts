@@ -7,7 +7,7 @@ import {
   hashPassword,
   type Access,
 } from '../../../proto/security/users-file.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { keyspaceName } from './access-flags.ts';
 
@@ -55,7 +55,7 @@ async function typedLine(terminal: Terminal): Promise<Buffer> {
   try {
     terminal.warn('Password:');
     for await (const line of lines) return Buffer.from(line);
-    throw new CommandError('no password was entered', EXIT.interrupted);
+    throw new ExitError('no password was entered', EXIT.interrupted);
   } finally {
     lines.close();
   }
@@ -75,6 +75,6 @@ async function pipedLine(): Promise<Buffer> {
   return Buffer.from(line, 'latin1');
 }
 
-function invalid(message: string): CommandError {
-  return new CommandError(message, EXIT.badInput);
+function invalid(message: string): ExitError {
+  return new ExitError(message, EXIT.badInput);
 }

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
-import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
+import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, tableText, type Terminal } from '../terminal.ts';
 import { accessOptionsOf, keyspaceName } from './access-flags.ts';
 import { withGroupFlags, type GroupFlags } from './arguments.ts';
@@ -42,7 +42,7 @@ export function deleteKeyspaceCommand(terminal: Terminal): Command {
     const { keyspace } = flags;
     if (flags.yes !== true) {
       const cause = `delete_keyspace deletes all keys of the keyspace ${keyspace}`;
-      throw new CommandError(`${cause}; add --yes to confirm`, EXIT.badInput);
+      throw new ExitError(`${cause}; add --yes to confirm`, EXIT.badInput);
     }
     await using client = clientOf(flags);
     const existed = await withCommandError('delete_keyspace', () =>

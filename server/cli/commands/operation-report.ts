@@ -2,7 +2,7 @@ import prettyMs from 'pretty-ms';
 import type { Key, Operation } from '../../../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import type { OperationResults } from '../../../client/api/call-types.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 import { printableName } from '../terminal.ts';
 import { NO_TTL } from './operation-syntax.ts';
 
@@ -12,7 +12,7 @@ type OperationResult = OperationResults[Operation['type']];
 export type Report = {
   readonly json: object;
   readonly text: string | undefined;
-  readonly failure: CommandError | undefined;
+  readonly failure: ExitError | undefined;
 };
 
 /** Returns the output for an operation that ran by itself. */
@@ -31,7 +31,7 @@ export function ttlReportOf(key: Key, result: OperationResults['get']): Report {
   const json = { ...keyFieldOf(key), ...result };
   if (result.exists) return { json, text: ttlText(result.ttlMs), failure: undefined };
   const message = `${keyText(key)} does not exist; create it with add or exchange, which take --ttl`;
-  return { json, text: undefined, failure: new CommandError(message, EXIT.mismatch) };
+  return { json, text: undefined, failure: new ExitError(message, EXIT.mismatch) };
 }
 
 export function ttlText(ttlMs: number | undefined): string {
@@ -53,13 +53,13 @@ export function valueOf(result: OperationResult): bigint {
 }
 
 /** Explains which bound or condition kept an operation from being applied. */
-export function failureOf(operation: Operation, result: OperationResult): CommandError {
+export function failureOf(operation: Operation, result: OperationResult): ExitError {
   const { command } = CLIENT_OPERATIONS[operation.type].api;
   const value = valueOf(result);
   const cause = command.explain?.(operation, value) ?? `holds ${value}`;
   const exitCode = command.failsAtBound === true ? EXIT.outOfBounds : EXIT.mismatch;
   const message = `${keyText(operation.key)} ${cause}; nothing was changed${retryText(result)}`;
-  return new CommandError(message, exitCode);
+  return new ExitError(message, exitCode);
 }
 
 function retryText(result: OperationResult): string {

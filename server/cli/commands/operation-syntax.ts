@@ -15,7 +15,7 @@ import {
   type OperationType,
 } from '../../../proto/counters/operations/table.ts';
 import { checkKey, operationOf, type Dialect } from '../../../proto/counters/validation.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { ExitError, EXIT } from '../exit-code.ts';
 import { flagOf, int64 } from './arguments.ts';
 
 /** The command of one operation, without connection flags, and a getter for what it has parsed. */
@@ -56,7 +56,7 @@ function syntaxOf(type: OperationType): OperationSyntax {
       findField(layout.clientFields, field)?.isPositional === true
         ? `<${flagOf(field)}>`
         : `--${flagOf(field)}`,
-    error: (message) => new CommandError(message, EXIT.badInput),
+    error: (message) => new ExitError(message, EXIT.badInput),
   };
   const operation = (): Operation => {
     const values = Object.fromEntries(getters.map(({ name, get }) => [name, get()]));

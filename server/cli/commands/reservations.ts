@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import type { Key } from '../../../proto/counters/operation.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
-import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
+import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../terminal.ts';
 import { accessOptionsOf, withKeyspaceFlag } from './access-flags.ts';
 import { int64, withGroupFlags, type GroupFlags } from './arguments.ts';
@@ -53,7 +53,7 @@ function reserveCommand(terminal: Terminal): Command {
     if (failed === undefined) return { json, text: printableName(id), failure: undefined };
     const cause = `holds ${String(value)}, and reserving ${failed.amount} would exceed ${failed.max}`;
     const message = `${keyText(failed.key)} ${cause}; nothing was changed`;
-    return { json, text: undefined, failure: new CommandError(message, EXIT.outOfBounds) };
+    return { json, text: undefined, failure: new ExitError(message, EXIT.outOfBounds) };
   };
   return withAction(command, terminal, run, advice);
 }
@@ -110,7 +110,7 @@ function idCommand(name: string): Command {
 function holdsOf(words: readonly string[]): { key: Key; amount: bigint; max: bigint }[] {
   if (words.length % HOLD_WORDS !== 0) {
     const message = `holds: got ${words.length} arguments; give KEY AMOUNT MAX for each counter`;
-    throw new CommandError(message, EXIT.badInput);
+    throw new ExitError(message, EXIT.badInput);
   }
   return Array.from({ length: words.length / HOLD_WORDS }, (_, index) => {
     const [key = '', amount = '', max = ''] = words.slice(index * HOLD_WORDS);
@@ -128,13 +128,13 @@ function parsed<Value>(name: string, word: string, parse: (word: string) => Valu
     return parse(word);
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error;
-    throw new CommandError(`${name}: ${error.message.replace(/\.$/, '')}`, EXIT.badInput);
+    throw new ExitError(`${name}: ${error.message.replace(/\.$/, '')}`, EXIT.badInput);
   }
 }
 
 function reportOf(reservationId: string, applied: boolean): Report {
   const cause = `the reservation ${printableName(reservationId)} is unknown, or has expired or ended`;
-  const failure = new CommandError(`${cause}; nothing was changed`, EXIT.mismatch);
+  const failure = new ExitError(`${cause}; nothing was changed`, EXIT.mismatch);
   return {
     json: { reservationId, applied },
     text: undefined,

@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander';
 import { TRANSACTION_OPERATIONS_MAX, type Operation } from '../../../proto/counters/operation.ts';
 import type { TransactionResult } from '../../../client/api/call-types.ts';
-import { CommandError, EXIT, usageText } from '../exit-code.ts';
+import { ExitError, EXIT, usageText } from '../exit-code.ts';
 import { jsonOf } from '../terminal.ts';
 import { argumentsOf } from './arguments.ts';
 import { failureOf, jsonResultOf, valueOf, type Report } from './operation-report.ts';
@@ -11,16 +11,16 @@ import { operationSyntaxes } from './operation-syntax.ts';
 export function parseTransaction(lines: readonly string[]): Operation[] {
   if (lines.length > TRANSACTION_OPERATIONS_MAX) {
     const limit = `the limit is ${TRANSACTION_OPERATIONS_MAX}; split the transaction`;
-    throw new CommandError(`got ${lines.length} operations, but ${limit}`, EXIT.badInput);
+    throw new ExitError(`got ${lines.length} operations, but ${limit}`, EXIT.badInput);
   }
   return lines.map((line) => {
     try {
       return parseOperation(line);
     } catch (error) {
-      if (!(error instanceof CommanderError || error instanceof CommandError)) throw error;
+      if (!(error instanceof CommanderError || error instanceof ExitError)) throw error;
       const cause = error instanceof CommanderError ? usageText(error) : error.message;
       const form = "quote each operation as one argument, such as 'add stock -1 --min 0'";
-      throw new CommandError(`operation ${jsonOf(line)}: ${cause}; ${form}`, EXIT.badInput);
+      throw new ExitError(`operation ${jsonOf(line)}: ${cause}; ${form}`, EXIT.badInput);
     }
   });
 }
@@ -33,7 +33,7 @@ function parseOperation(line: string): Operation {
   );
   if (syntax === undefined) {
     const names = syntaxes.map(({ command }) => command.name()).join(', ');
-    throw new CommandError(`it must start with one of ${names}`, EXIT.badInput);
+    throw new ExitError(`it must start with one of ${names}`, EXIT.badInput);
   }
   syntax.command
     .helpOption(false)
@@ -60,5 +60,5 @@ export function transactionReportOf(
   }
   const { message, exitCode } = failureOf(failed.operation, failed.result);
   const position = `operation ${pairs.indexOf(failed) + 1} of ${pairs.length}`;
-  return { json, text: undefined, failure: new CommandError(`${position}: ${message}`, exitCode) };
+  return { json, text: undefined, failure: new ExitError(`${position}: ${message}`, exitCode) };
 }

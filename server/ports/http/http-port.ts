@@ -1,6 +1,6 @@
 import { joinHostPort } from '../../../proto/model/host-port.ts';
 import { monitoringConnectionsMax } from '../resources/descriptors.ts';
-import type { MemoryBudget } from '../resources/memory-budget.ts';
+import type { CallerMemory } from '../resources/caller-memory.ts';
 import { MonitoringHttpServer, type HttpRoutes } from './http-server.ts';
 import { RaftError, type Logger } from '../../raft/index.ts';
 import { messageOf } from '../../../proto/model/error.ts';
@@ -13,7 +13,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 export async function openHttpPort(
   { httpPort, httpAddress }: { readonly httpPort: number; readonly httpAddress: string },
   routes: HttpRoutes,
-  deps: { readonly logger: Logger; readonly memory: MemoryBudget },
+  deps: { readonly logger: Logger; readonly memory: CallerMemory },
 ): Promise<MonitoringHttpServer | undefined> {
   if (httpPort === 0) return undefined;
   const http = new MonitoringHttpServer(routes, {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { Account, NO_KEYSPACE, type MemoryBudget } from '../resources/memory-budget.ts';
+import { Account, NO_KEYSPACE, type CallerMemory } from '../resources/caller-memory.ts';
 import type { Logger } from '../../raft/index.ts';
 
 export type HttpResponse = {
@@ -37,7 +37,7 @@ const SLICE_BYTES = 512;
 
 export type HttpServerOptions = {
   readonly logger: Logger;
-  readonly memory: MemoryBudget;
+  readonly memory: CallerMemory;
   /** Above it, a new connection replaces the one that was used least recently. */
   readonly connectionsMax: number;
 };

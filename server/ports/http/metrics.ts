@@ -10,7 +10,7 @@ import {
 } from '../../../proto/security/certificate-expiry.ts';
 import type { NodeStatus } from '../../raft/index.ts';
 import type { Users } from '../access/users.ts';
-import type { MemoryBudget } from '../resources/memory-budget.ts';
+import type { CallerMemory } from '../resources/caller-memory.ts';
 import type { RespStats } from '../resp/stats.ts';
 import { SERVICE_METRICS, STATE_METRICS, type CounterMeasurements } from './counter-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
@@ -26,7 +26,7 @@ export type ServerMetrics = Recorder & {
 
 type ProcessMeasurements = {
   readonly droppedLogLines?: () => number;
-  readonly memory?: MemoryBudget;
+  readonly memory?: CallerMemory;
   readonly users?: Pick<Users, 'identities'>;
   /** Undefined if the port for Redis clients is disabled. */
   readonly resp?: RespStats | undefined;
@@ -80,7 +80,7 @@ function certificateSeconds(
   ];
 }
 
-const CALLER_METRICS: readonly ScrapedMetric<MemoryBudget>[] = [
+const CALLER_METRICS: readonly ScrapedMetric<CallerMemory>[] = [
   [
     'atomic_caller_memory_budget_bytes',
     'Memory for the requests and unread responses of all ports.',

@@ -7,13 +7,13 @@ import type { Users } from '../access/users.ts';
 import {
   NO_KEYSPACE,
   STALLED_AFTER_MS,
-  type MemoryBudget,
+  type CallerMemory,
   type MemoryHolder,
-} from '../resources/memory-budget.ts';
+} from '../resources/caller-memory.ts';
 import type { TurnQueues } from '../resources/turn-queue.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
 import type { Clock } from '../../raft/index.ts';
-import { Batch, failureReply } from './batch.ts';
+import { CommandBatch, failureReply } from './command-batch.ts';
 import type { LoginPlan, OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
 import { Interpreter, type InterpreterEvents } from './interpreter.ts';
 import { Login, TOO_MANY_CLIENTS } from './login.ts';
@@ -35,7 +35,7 @@ export type ConnectionContext = {
   readonly clock: Clock;
   /** The keyspace is `NO_KEYSPACE` for a connection that has not authenticated. */
   readonly serverOf: (keyspace: string) => ServerFacts;
-  readonly memory: MemoryBudget;
+  readonly memory: CallerMemory;
   readonly users: Users;
   readonly turns: TurnQueues;
   readonly owner?: ConnectionOwner;
@@ -406,7 +406,7 @@ export class Connection implements MemoryHolder {
   #execute(first: OperationsPlan): void {
     const sender = this.#sender;
     const deadline = this.#deadline();
-    const batch = new Batch();
+    const batch = new CommandBatch();
     batch.add(first);
     this.#plans.advance();
     this.#fill(batch, deadline);
@@ -438,7 +438,7 @@ export class Connection implements MemoryHolder {
   }
 
   /** Adds the following commands that can share the batch. */
-  #fill(batch: Batch, deadline: number): void {
+  #fill(batch: CommandBatch, deadline: number): void {
     const size = this.#batchSize();
     while (batch.isOpen && Math.max(batch.commands, batch.operations.length) < size) {
       const plan = this.#plans.peek();

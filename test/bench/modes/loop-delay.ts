@@ -1,4 +1,4 @@
-import type { ServerProcess } from '../../support/cluster-process.ts';
+import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import { tenths } from '../report/results.ts';
 import { table } from '../report/table.ts';
 import { loadBy } from '../systems/atomicraft-client.ts';

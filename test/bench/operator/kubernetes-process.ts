@@ -4,7 +4,7 @@ import { Server, ServerCredentials, status, type handleUnaryCall } from '@grpc/g
 import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import { systemClock } from '../../../operator/controller/clock.ts';
-import type { Replica } from '../../../operator/observation/replicas.ts';
+import type { Replica } from '../../../operator/observation/group/replicas.ts';
 import {
   CliServiceService,
   type AddPeerRequest,

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { wholeNumber } from '../../../server/cli/commands/arguments.ts';
 import { Latencies } from '../../../client/testing/latencies.ts';
-import { connectReplica } from '../../../operator/observation/replicas.ts';
+import { connectReplica } from '../../../operator/observation/group/replicas.ts';
 import { systemClock } from '../../../operator/controller/clock.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { PORTS } from '../../../operator/api/names.ts';

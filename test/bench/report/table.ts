@@ -1,4 +1,4 @@
-import { markdownTable } from '../../support/markdown-table.ts';
+import { markdownTable } from '../../support/documents/markdown-table.ts';
 
 type Cell = string | number;
 

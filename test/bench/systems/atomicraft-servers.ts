@@ -1,6 +1,6 @@
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
-import { ClusterProcess, type ServerProcess } from '../../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../../support/processes/cluster-process.ts';
 import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
 

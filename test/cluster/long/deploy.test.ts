@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { clientCommand } from '../../../scripts/local-kubernetes/clients.ts';
 import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
 import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
-import { readmeBlock, shell } from '../../support/readme-commands.ts';
+import { readmeBlock, shell } from '../../support/documents/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig } from '../support/cluster-access.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';

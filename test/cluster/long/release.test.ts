@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { packageVersion } from '../../../server/version.ts';
 import { Project } from '../../packages/project.ts';
-import { shell } from '../../support/readme-commands.ts';
+import { shell } from '../../support/documents/readme-commands.ts';
 import { requires } from '../../support/requires.ts';
 import { externalKubeconfig, program, runInCluster } from '../support/cluster-access.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';

@@ -8,7 +8,7 @@ import { TestAuthority } from '../../../scripts/certificate-authority.ts';
 import { CONTROL_PLANE_IP } from '../../../scripts/local-kubernetes/addresses.ts';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { requires } from '../../support/requires.ts';
-import { S3Server, type S3Credentials } from '../../support/s3-server.ts';
+import { S3Server, type S3Credentials } from '../../support/backup/s3-server.ts';
 import { externalKubeconfig, runInCluster } from './cluster-access.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { helm, OPERATOR_CHART } from './helm.ts';

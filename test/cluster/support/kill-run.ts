@@ -7,7 +7,7 @@ import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/api/
 import type { Logger } from '../../../proto/model/logger.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { KillableOperator } from './killable-operator.ts';
-import { FakeGroup } from './fake-group.ts';
+import { FakeServerProcesses } from './fake-server-processes.ts';
 import type { AcceleratedTime } from './accelerated-time.ts';
 
 const NAME = 'c';
@@ -42,7 +42,7 @@ export type Steps = readonly ((run: KillRun) => Promise<void>)[];
 
 /** One AtomicCluster with its own namespace and operator, which is killed at chosen calls. */
 export class KillRun {
-  readonly world: FakeGroup;
+  readonly world: FakeServerProcesses;
   /** The calls of the current stage. */
   #calls: CallName[] = [];
   #killedAfter: CallName | undefined;
@@ -57,7 +57,7 @@ export class KillRun {
     const { api, view, namespace, seed } = options;
     this.#options = options;
     this.#cluster = { namespace, name: NAME };
-    this.world = new FakeGroup({ api, view, cluster: this.#cluster, seed });
+    this.world = new FakeServerProcesses({ api, view, cluster: this.#cluster, seed });
     const log: Logger['info'] = (message, fields) => {
       this.#log(`  ${message} ${JSON.stringify(fields)}`);
     };

@@ -2,7 +2,7 @@ import { Registry } from 'prom-client';
 import type { ReplicaGuard } from '../../../client/index.ts';
 import { assembleOperator } from '../../../operator/atomic-operator.ts';
 import type { Action } from '../../../operator/cluster/plan/action.ts';
-import type { Replica } from '../../../operator/observation/replicas.ts';
+import type { Replica } from '../../../operator/observation/group/replicas.ts';
 import type { KubernetesApi, WatchEvent } from '../../../operator/controller/api-client.ts';
 import { EVENTS } from '../../../operator/controller/event-recorder.ts';
 import type { ObjectKey, ResourceType } from '../../../operator/controller/kubernetes-object.ts';
@@ -13,12 +13,12 @@ import type { Logger } from '../../../proto/model/logger.ts';
 import { SafetyChecker } from '../../model/safety-checker.ts';
 import { Rejected, type Guard, type Server } from '../../model/raft-group.ts';
 import { noResets } from '../../support/operator/no-resets.ts';
-import { rejection, type FakeGroup } from './fake-group.ts';
+import { rejection, type FakeServerProcesses } from './fake-server-processes.ts';
 import type { AcceleratedTime } from './accelerated-time.ts';
 
 export type KillableOperatorOptions = {
   readonly api: KubernetesApi;
-  readonly world: FakeGroup;
+  readonly world: FakeServerProcesses;
   readonly cluster: ClusterName;
   readonly time: AcceleratedTime;
   readonly metrics: ControllerMetrics;

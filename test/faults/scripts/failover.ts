@@ -1,5 +1,5 @@
 import type { History } from '../../../client/testing/history.ts';
-import type { ServerProcess } from '../../support/cluster-process.ts';
+import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import type { FaultContext } from '../fault-context.ts';
 import { between } from '../network-faults.ts';
 import { namesOf } from '../process-faults.ts';

@@ -4,7 +4,7 @@ import { runNamed } from '../../../client/testing/named-calls.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { pauseFor } from '../../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../../simulation/random.ts';
-import type { ServerProcess } from '../../support/cluster-process.ts';
+import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import type { FaultContext } from '../fault-context.ts';
 import { RecordedConnection, type Change } from './recorded-connection.ts';
 

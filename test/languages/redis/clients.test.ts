@@ -7,7 +7,7 @@ import {
   SHARED_LIMIT,
   runRecipe,
   statusesOfTwoInstances,
-} from '../../support/recipes.ts';
+} from '../../support/documents/recipes.ts';
 import { requires } from '../../support/requires.ts';
 import { referenceFolder } from '../../support/resp/reference-programs.ts';
 import { djangoInterpreter, run } from '../programs.ts';

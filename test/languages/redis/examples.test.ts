@@ -1,6 +1,6 @@
 // The examples next to a real Valkey.
 import { afterAll, beforeAll, expect } from '@jest/globals';
-import { runRecipe } from '../../support/recipes.ts';
+import { runRecipe } from '../../support/documents/recipes.ts';
 import { requires } from '../../support/requires.ts';
 import { RawClient } from '../../support/resp/raw-client.ts';
 import { ReferenceServer } from '../../support/resp/reference-server.ts';

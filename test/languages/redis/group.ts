@@ -1,5 +1,5 @@
 import { connect, type AtomicClient } from '../../../client/index.ts';
-import { ClusterProcess, type ServerProcess } from '../../support/cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../../support/processes/cluster-process.ts';
 
 const RESP_PORT_OFFSET = 10;
 

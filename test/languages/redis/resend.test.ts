@@ -1,7 +1,7 @@
 // Checks the table of docs/guides/redis.md that says which clients can count an increment twice.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
-import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { TcpProxy } from '../../support/network/tcp-proxy.ts';
 import { MODES, type Mode } from './driver.ts';
 import { RespGroup } from './group.ts';
 import {

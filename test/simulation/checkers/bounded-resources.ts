@@ -1,4 +1,4 @@
-import type { SimulatedDisk } from '../../support/simulated-disk.ts';
+import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';
 import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import { check } from './violation.ts';
 

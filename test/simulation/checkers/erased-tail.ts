@@ -1,5 +1,5 @@
 import { RecordCursor } from '../../../server/raft/encoding/record.ts';
-import type { SimulatedDisk } from '../../support/simulated-disk.ts';
+import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';
 import type { FaultKind } from '../settings.ts';
 import { check } from './violation.ts';
 

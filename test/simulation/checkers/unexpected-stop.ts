@@ -1,4 +1,4 @@
-import { DISK_FAULT } from '../../support/simulated-disk.ts';
+import { DISK_FAULT } from '../../support/disk/simulated-disk.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import type { Settings } from '../settings.ts';
 

@@ -7,7 +7,7 @@ import {
 } from '../../../client/testing/history.ts';
 import { canonicalKey, type RowOperation } from '../../../proto/counters/operation.ts';
 import { CANCELLED, DONE, MEMORY_FULL, OVERFLOW } from '../../../proto/counters/results.ts';
-import { clientOperation } from '../../support/client-operation.ts';
+import { clientOperation } from '../../support/counters/client-operation.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
 import { isMarker } from './write-identity.ts';
 

@@ -1,4 +1,4 @@
-import type { SimulatedDisk } from '../../support/simulated-disk.ts';
+import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import { verifiedBytes } from './corruption.ts';
 import type { Details } from './fault-targets.ts';

@@ -1,7 +1,7 @@
 import { crc32c } from '../../../proto/model/crc32c.ts';
 import { RECORD_HEADER_BYTES, RecordCursor } from '../../../server/raft/encoding/record.ts';
 import { decodeDurableMark } from '../../../server/raft/storage/log/durable-mark.ts';
-import type { SimulatedDisk } from '../../support/simulated-disk.ts';
+import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';
 import type { SimulationRandom } from '../random.ts';
 
 const PAYLOAD_LENGTH_AT = 12;

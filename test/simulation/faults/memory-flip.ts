@@ -4,7 +4,7 @@ import { keyText, valueAt } from '../../../server/atomic/state/record.ts';
 import { CANARY } from '../checkers/canary.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
 import type { Details } from './fault-targets.ts';
-import { defaultOf } from '../../support/default-keyspace.ts';
+import { defaultOf } from '../../support/counters/default-keyspace.ts';
 
 /** Flips a bit of the canary in a member's memory, and often makes the member save a snapshot. */
 export function injectMemoryFlip(target: SimulatedServer, { targets, random }: Details): boolean {

@@ -1,5 +1,5 @@
 import { updateTable } from '../report/proof-page.ts';
-import type { Column, Row } from '../../support/markdown-table.ts';
+import type { Column, Row } from '../../support/documents/markdown-table.ts';
 import type { Hunt } from './hunt.ts';
 
 const COLUMNS: readonly Column[] = [

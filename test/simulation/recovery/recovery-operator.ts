@@ -1,7 +1,7 @@
 import { supersedes, type ReplicaStatus } from '../../../client/index.ts';
 import type { RecoveryStatus } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { recoverySpecSchema } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { groupView } from '../../../operator/observation/group-view.ts';
+import { groupView } from '../../../operator/observation/group/group-view.ts';
 import type { GroupView } from '../../../operator/observation/observed.ts';
 import { approvalRejection } from '../../../operator/recovery/plan/approval.ts';
 import { assess } from '../../../operator/recovery/plan/assess.ts';

@@ -1,5 +1,5 @@
 import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
-import type { Replica } from '../../../operator/observation/replicas.ts';
+import type { Replica } from '../../../operator/observation/group/replicas.ts';
 import { ordinalOfPeer, peerId, type ClusterName } from '../../../operator/api/names.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { markdownTable, type Column, type Row } from '../../support/markdown-table.ts';
+import { markdownTable, type Column, type Row } from '../../support/documents/markdown-table.ts';
 
 const PAGE = fileURLToPath(new URL('../../../docs/reference/proof.md', import.meta.url));
 

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { updateTable } from './proof-page.ts';
-import type { Column } from '../../support/markdown-table.ts';
+import type { Column } from '../../support/documents/markdown-table.ts';
 import type { Report } from './report.ts';
 
 const PAGE = 'docs/reference/proof.md';

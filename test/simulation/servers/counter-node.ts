@@ -40,8 +40,8 @@ import type { FaultKind, Settings } from '../settings.ts';
 import { checkErasedTail } from '../checkers/erased-tail.ts';
 import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import type { DiskTracker } from '../observers/disk-tracker.ts';
-import type { SimulatedDisk } from '../../support/simulated-disk.ts';
-import { defaultOf } from '../../support/default-keyspace.ts';
+import type { SimulatedDisk } from '../../support/disk/simulated-disk.ts';
+import { defaultOf } from '../../support/counters/default-keyspace.ts';
 
 const GROUP = 'simulated';
 const DATA_PATH = '/data';

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import type { FaultKind } from '../settings.ts';
-import { SimulatedDisk, type DiskOperation } from '../../support/simulated-disk.ts';
+import { SimulatedDisk, type DiskOperation } from '../../support/disk/simulated-disk.ts';
 import { UNAVAILABLE_REPLY, type RequestEnvelope, type Reply } from '../clients/counter-service.ts';
 import type { DurableState } from '../checkers/durable-state.ts';
 import { ProcessGate } from '../runtime/process-gate.ts';

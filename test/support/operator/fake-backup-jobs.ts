@@ -1,5 +1,5 @@
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
-import type { JobObject } from '../../../operator/observation/job-outcome.ts';
+import type { JobObject } from '../../../operator/observation/jobs/job-outcome.ts';
 import type {
   ContainerExit,
   ContainerStatus,

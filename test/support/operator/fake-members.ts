@@ -1,9 +1,9 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { usersRevisionOf } from '../../../proto/security/users-file.ts';
-import type { ConnectReplica, Replica } from '../../../operator/observation/replicas.ts';
+import type { ConnectReplica, Replica } from '../../../operator/observation/group/replicas.ts';
 import { PORTS, peerId, podName, type ClusterName } from '../../../operator/api/names.ts';
-import { bootstrapGroup, hasVoter, type FakeDisk, type FakeGroup } from './fake-group.ts';
+import { bootstrapGroup, hasVoter, type FakeDisk, type FakeGroup } from './fake-member-state.ts';
 import { FakeResets } from './fake-resets.ts';
 
 /** The status of a server with an empty disk. */

@@ -1,7 +1,7 @@
 import { MembershipError } from '../../../client/index.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import type { Replica } from '../../../operator/observation/replicas.ts';
-import { hasVoter, type FakeDisk, type FakeGroup } from './fake-group.ts';
+import type { Replica } from '../../../operator/observation/group/replicas.ts';
+import { hasVoter, type FakeDisk, type FakeGroup } from './fake-member-state.ts';
 
 type ResetPlan = Parameters<Replica['prepareReset']>[0];
 

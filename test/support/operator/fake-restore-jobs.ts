@@ -1,7 +1,7 @@
 import type { JobResult } from '../../../proto/backup/job-result.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
-import type { JobObject } from '../../../operator/observation/job-outcome.ts';
-import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
+import type { JobObject } from '../../../operator/observation/jobs/job-outcome.ts';
+import type { CopiedDisk } from '../../../operator/observation/jobs/restore-jobs.ts';
 import { CONTAINERS, ordinalOfPeer } from '../../../operator/api/names.ts';
 import { JOBS, PODS } from '../../../operator/resources/resource-types.ts';
 import { RESTORE_COMPONENT } from '../../../operator/resources/restore-job.ts';

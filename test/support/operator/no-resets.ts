@@ -1,4 +1,4 @@
-import type { Replica } from '../../../operator/observation/replicas.ts';
+import type { Replica } from '../../../operator/observation/group/replicas.ts';
 
 const reject = (): Promise<never> =>
   Promise.reject(new Error('this fake does not support disk reports or resets'));

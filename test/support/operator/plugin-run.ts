@@ -5,7 +5,7 @@ import type {
   AtomicClusterObject,
   PodObject,
 } from '../../../operator/observation/kubernetes-objects.ts';
-import { addressOf } from '../../../operator/observation/replicas.ts';
+import { addressOf } from '../../../operator/observation/group/replicas.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type {
   KubernetesObject,

@@ -2,7 +2,7 @@ import type { RestoreSource } from '../../../operator/api/backup-spec.ts';
 import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { AtomicClusterObject } from '../../../operator/observation/kubernetes-objects.ts';
-import type { CopiedDisk } from '../../../operator/observation/restore-jobs.ts';
+import type { CopiedDisk } from '../../../operator/observation/jobs/restore-jobs.ts';
 import { ANNOTATIONS, claimName, commonLabels } from '../../../operator/api/names.ts';
 import { CLAIMS } from '../../../operator/resources/resource-types.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { connect, MembershipClient, type AtomicClient } from '../../../client/index.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
-import { ClusterProcess, type ServerProcess } from '../cluster-process.ts';
+import { ClusterProcess, type ServerProcess } from '../processes/cluster-process.ts';
 import { elementsOf, RawClient } from '../resp/raw-client.ts';
-import { writeUsersFile } from '../users.ts';
+import { writeUsersFile } from '../processes/users.ts';
 
 export const DAY_MS = 86_400_000;
 /** Each has a user of the same name. */

@@ -17,7 +17,10 @@ import { FixtureServer, KEYSPACES } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
 
 /** A verdict holds the state hash, which a later version must reach when it replays the log. */
-const FREQUENT_VERDICTS = ['--import', join(import.meta.dirname, '../frequent-self-checks.ts')];
+const FREQUENT_VERDICTS = [
+  '--import',
+  join(import.meta.dirname, '../preloads/frequent-self-checks.ts'),
+];
 
 const COMMAND_TYPES: Record<Command['type'], true> = {
   writes: true,

@@ -3,7 +3,7 @@ import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
-import { Batch } from '../../../server/ports/resp/batch.ts';
+import { CommandBatch } from '../../../server/ports/resp/command-batch.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
 import { silentLogger, systemClock } from '../../../server/raft/index.ts';
@@ -14,7 +14,7 @@ import { Interpreter, type RequestPlan } from '../../../server/ports/resp/interp
 import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
-import { openDefault } from '../default-keyspace.ts';
+import { openDefault } from '../counters/default-keyspace.ts';
 import { Identity } from '../../../server/ports/access/identity.ts';
 import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 
@@ -89,7 +89,7 @@ export class MemorySession {
     this.#startEntry();
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;
-    const batch = new Batch();
+    const batch = new CommandBatch();
     batch.add(plan);
     return batch.replies(results.columns(0, count), 0);
   }

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterProcess, type ServerProcess } from '../cluster-process.ts';
-import { TcpProxy } from '../tcp-proxy.ts';
-import { writeUsersFile } from '../users.ts';
+import { ClusterProcess, type ServerProcess } from '../processes/cluster-process.ts';
+import { TcpProxy } from '../network/tcp-proxy.ts';
+import { writeUsersFile } from '../processes/users.ts';
 import { RawClient } from './raw-client.ts';
 
 const SERVICE_PORT_OFFSET = 5;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { MonotonicMs } from '../../../proto/model/ids.ts';
 import { ClockSkews } from '../../../server/atomic/clock-skews.ts';
-import { peerId } from '../../support/transport-host.ts';
+import { peerId } from '../../support/raft/transport-host.ts';
 
 const peer = peerId('10.0.0.1:8100');
 

@@ -3,9 +3,9 @@ import { encodeWrites } from '../../../server/atomic/state/command.ts';
 import { SelfCheck, type StateCheckResult } from '../../../server/atomic/self-check.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { Problems, silentLogger, systemClock, type PeerId } from '../../../server/raft/index.ts';
-import { FakeAtomicNode, OTHER, applyData, peer } from '../../support/atomic-node.ts';
-import { writes } from '../../support/atomic-writes.ts';
-import { defaultOf, openDefault, inDefault } from '../../support/default-keyspace.ts';
+import { FakeAtomicNode, OTHER, applyData, peer } from '../../support/counters/atomic-node.ts';
+import { writes } from '../../support/counters/atomic-writes.ts';
+import { defaultOf, openDefault, inDefault } from '../../support/counters/default-keyspace.ts';
 
 const THIRD = peer('127.0.0.1:22002');
 

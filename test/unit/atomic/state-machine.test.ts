@@ -4,13 +4,13 @@ import { encodeWrites, encodeRegisterSession } from '../../../server/atomic/stat
 import { Results } from '../../../server/atomic/state/results.ts';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import { StateLog } from '../../support/state-log.ts';
+import { StateLog } from '../../support/counters/state-log.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
-import { OneEntry, applyData } from '../../support/atomic-node.ts';
-import { int64Values, writes, type Write } from '../../support/atomic-writes.ts';
-import { encodeBraftCommand, type BraftCommand } from '../../support/braft-command.ts';
+import { OneEntry, applyData } from '../../support/counters/atomic-node.ts';
+import { int64Values, writes, type Write } from '../../support/counters/atomic-writes.ts';
+import { encodeBraftCommand, type BraftCommand } from '../../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
-import { defaultOf, inDefault } from '../../support/default-keyspace.ts';
+import { defaultOf, inDefault } from '../../support/counters/default-keyspace.ts';
 
 /**
  * Applies one batch and returns each operation's status (1 done, 2 mismatch) and previous value.

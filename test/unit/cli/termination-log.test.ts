@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { BackupError } from '../../../server/cli/backup/backup-error.ts';
 import { withTerminationLog } from '../../../server/cli/commands/termination-log.ts';
 import { jobResultSchema } from '../../../proto/backup/job-result.ts';
-import { SnapshotFolder } from '../../support/snapshot-folder.ts';
+import { SnapshotFolder } from '../../support/counters/snapshot-folder.ts';
 
 it('shortens a long failure to valid JSON that keeps the cause and the remedy', async () => {
   await using folder = await SnapshotFolder.create();

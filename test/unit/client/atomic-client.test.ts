@@ -7,15 +7,15 @@ import {
   FakeState,
   notProposed,
   type Reply,
-} from '../../support/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeGroup, script, until } from '../../support/fake-group.ts';
-import { operationsOf } from '../../support/fake-state.ts';
+} from '../../support/client/fake-atomic-server.ts';
+import { HANG_MS, errorOf, fakeServers, script, until } from '../../support/client/fake-servers.ts';
+import { operationsOf } from '../../support/counters/fake-state.ts';
 import { OutcomeDetail_Outcome, type OperationBatch } from '../../../proto/gen/atomic/v1/atomic.ts';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-const { serve, clientOf, own, nextPort } = fakeGroup(23_100, { exactlyOnce: false });
+const { serve, clientOf, own, nextPort } = fakeServers(23_100, { exactlyOnce: false });
 
 const sizeOf = (batch: OperationBatch) => operationsOf(batch).length;
 

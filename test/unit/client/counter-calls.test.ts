@@ -2,11 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient } from '../../../client/index.ts';
 import { INT64_MAX } from '../../../proto/counters/operation.ts';
-import { notProposed } from '../../support/fake-atomic-server.ts';
-import { errorOf, fakeGroup, script } from '../../support/fake-group.ts';
-import { operationsOf } from '../../support/fake-state.ts';
+import { notProposed } from '../../support/client/fake-atomic-server.ts';
+import { errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
+import { operationsOf } from '../../support/counters/fake-state.ts';
 
-const { serve, clientOf } = fakeGroup(23_200);
+const { serve, clientOf } = fakeServers(23_200);
 
 /** Passes a value that the types forbid, as a JavaScript caller can. */
 const untyped = (value: unknown) => value as never;

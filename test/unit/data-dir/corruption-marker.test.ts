@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { CorruptionMarker, divergenceOnDisk } from '../../../server/data-dir/corruption-marker.ts';
 import { Problems, silentLogger, systemClock } from '../../../server/raft/index.ts';
-import { SnapshotFolder } from '../../support/snapshot-folder.ts';
+import { SnapshotFolder } from '../../support/counters/snapshot-folder.ts';
 
 const DISK = { incarnation: 'first', snapshotIndex: 10 };
 const RESOLVED = [{ kind: 'StateCorrupt', active: false }];

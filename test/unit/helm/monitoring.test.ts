@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
-import { operatorText, serverText } from '../../support/sample-metrics.ts';
+import { operatorText, serverText } from '../../support/documents/sample-metrics.ts';
 
 const CHART = resolve(import.meta.dirname, '../../../helm/atomic-operator');
 const read = (path: string): string => readFileSync(join(CHART, path), 'utf8');

@@ -2,7 +2,7 @@
 // up-to-date log among voters that intersect every majority has it (Raft §5.4.1).
 import { supersedes } from '../../../../client/index.ts';
 import { quorumOf } from '../../../api/voters.ts';
-import type { CopiedDisk, CopyReading } from '../../../observation/restore-jobs.ts';
+import type { CopiedDisk, CopyReading } from '../../../observation/jobs/restore-jobs.ts';
 import type { RestoreFailure } from '../action.ts';
 import { RECREATE } from './steps.ts';
 

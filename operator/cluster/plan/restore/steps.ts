@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { conditionOf } from '../../../api/condition.ts';
 import type { Observed, RestoreView } from '../../../observation/observed.ts';
-import type { RestoreJobView } from '../../../observation/restore-jobs.ts';
+import type { RestoreJobView } from '../../../observation/jobs/restore-jobs.ts';
 import { claimName } from '../../../api/names.ts';
 import type { RestoreTask } from '../../../resources/restore-job.ts';
 import type { Action, Plan, RestoreFailure } from '../action.ts';

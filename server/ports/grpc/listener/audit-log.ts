@@ -4,7 +4,7 @@ import { shortened } from '../../../../proto/model/shortened.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
 import type { Logger } from '../../../../proto/model/logger.ts';
 import type { CallStatus } from './call-status.ts';
-import type { Caller } from './caller.ts';
+import type { Http2Connection } from './http2-connection.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { ServedCall } from './served-call.ts';
 
@@ -32,7 +32,7 @@ export class AuditLog {
    * Logs a call when its handler completes or its stream closes. A call that is cancelled and then
    * completes gets both lines.
    */
-  watch(caller: Caller, call: ServedCall, rule: MethodRule): void {
+  watch(caller: Http2Connection, call: ServedCall, rule: MethodRule): void {
     let hasResult = false;
     call.onResult = (result) => {
       hasResult = true;
@@ -46,7 +46,7 @@ export class AuditLog {
   }
 
   #record(
-    caller: Caller,
+    caller: Http2Connection,
     call: ServedCall,
     { isQuery = false }: MethodRule,
     ending: CallStatus,

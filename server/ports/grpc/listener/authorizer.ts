@@ -15,7 +15,7 @@ import { Identity } from '../../access/identity.ts';
 import type { Users } from '../../access/users.ts';
 import { checkRole } from '../../tls/caller-role.ts';
 import type { CallStatus } from './call-status.ts';
-import type { Caller } from './caller.ts';
+import type { Http2Connection } from './http2-connection.ts';
 import type { MethodRule } from './method-rules.ts';
 
 const MISSING_SECRET =
@@ -62,7 +62,7 @@ export class Authorizer {
     this.#deps = deps;
   }
 
-  authorize(caller: Caller, rule: MethodRule, headers: IncomingHttpHeaders): Verdict {
+  authorize(caller: Http2Connection, rule: MethodRule, headers: IncomingHttpHeaders): Verdict {
     const isPrivileged = rule.role !== 'client';
     if (isPrivileged && caller.logins.isExhausted) return this.#closing(CLOSING);
     const reason =
@@ -75,7 +75,7 @@ export class Authorizer {
 
   /** Completes the verdict `logIn`. `identity` is undefined if the credentials were wrong. */
   afterLogin(
-    caller: Caller,
+    caller: Http2Connection,
     headers: IncomingHttpHeaders,
     identity: Identity | undefined,
   ): Decision {
@@ -84,7 +84,7 @@ export class Authorizer {
   }
 
   /** A password comes first, then an administrator's credentials, then the certificate's user. */
-  #identify(caller: Caller, headers: IncomingHttpHeaders): Verdict {
+  #identify(caller: Http2Connection, headers: IncomingHttpHeaders): Verdict {
     const { users } = this.#deps;
     if (users.hasFile && headers.authorization !== undefined) {
       return this.#byPassword(caller, headers, headers.authorization);
@@ -100,7 +100,11 @@ export class Authorizer {
     return this.#deny(caller, headers, unauthenticated(MISSING_CREDENTIALS));
   }
 
-  #byPassword(caller: Caller, headers: IncomingHttpHeaders, authorization: string): Verdict {
+  #byPassword(
+    caller: Http2Connection,
+    headers: IncomingHttpHeaders,
+    authorization: string,
+  ): Verdict {
     if (caller.logins.isExhausted) return this.#closing(CLOSING);
     const credentials = credentialsOfHeader(authorization);
     if (credentials === undefined) {
@@ -112,14 +116,14 @@ export class Authorizer {
   }
 
   /** Without users, a caller needs to be an administrator only to select a keyspace. */
-  #claimsAdministrator({ connection }: Caller, headers: IncomingHttpHeaders): boolean {
+  #claimsAdministrator({ connection }: Http2Connection, headers: IncomingHttpHeaders): boolean {
     const { users, secret } = this.#deps;
     if (!users.hasFile && headers[KEYSPACE_METADATA] === undefined) return false;
     if (secret !== undefined && headers[SECRET_METADATA] === undefined) return false;
     return checkRole(connection.role, 'admin') === undefined;
   }
 
-  #asUser(caller: Caller, headers: IncomingHttpHeaders, identity: Identity): Decision {
+  #asUser(caller: Http2Connection, headers: IncomingHttpHeaders, identity: Identity): Decision {
     const { user, keyspace } = identity;
     if ((headers[KEYSPACE_METADATA] ?? keyspace) !== keyspace) {
       const reason =
@@ -133,7 +137,7 @@ export class Authorizer {
     return this.#closing(overLimit);
   }
 
-  #checkSecret(caller: Caller, headers: IncomingHttpHeaders): string | undefined {
+  #checkSecret(caller: Http2Connection, headers: IncomingHttpHeaders): string | undefined {
     const { secret } = this.#deps;
     const given = headers[SECRET_METADATA];
     if (secret === undefined) return undefined;
@@ -143,7 +147,7 @@ export class Authorizer {
     return WRONG_SECRET;
   }
 
-  #deny(caller: Caller, headers: IncomingHttpHeaders, denial: CallStatus): Denial {
+  #deny(caller: Http2Connection, headers: IncomingHttpHeaders, denial: CallStatus): Denial {
     const fields = { peer: caller.host, caller: caller.connection.name, method: headers[':path'] };
     this.#deps.traffic.warn('denied', 'denied a call', fields, denial.details);
     return { type: 'deny', status: denial, closesConnection: caller.logins.isExhausted };

@@ -14,8 +14,8 @@ import {
   type Denial,
 } from './authorizer.ts';
 import type { CallStatus } from './call-status.ts';
-import { NO_KEYSPACE } from '../../resources/memory-budget.ts';
-import { Caller, type Budgets, type CallerConnection } from './caller.ts';
+import { NO_KEYSPACE } from '../../resources/caller-memory.ts';
+import { Http2Connection, type Budgets, type CallerConnection } from './http2-connection.ts';
 import { GrpcJsServer } from './grpc-js-server.ts';
 import { HeldInput } from './held-input.ts';
 import type { MethodRule, MethodRules } from './method-rules.ts';
@@ -41,7 +41,7 @@ type CallServerDependencies = AuthorizerDependencies & {
 
 type ServedMethod = {
   readonly rule: MethodRule;
-  readonly serve: (call: ServedCall, caller: Caller) => void;
+  readonly serve: (call: ServedCall, caller: Http2Connection) => void;
   /** See `MethodRule.forMembers`. */
   readonly forMembers?: ServedMethod | undefined;
 };
@@ -55,7 +55,7 @@ export class CallServer {
   readonly #authorizer: Authorizer;
   /** By path. */
   readonly #methods = new Map<string, ServedMethod>();
-  readonly #callers = new Map<Http2Session | undefined, Caller>();
+  readonly #callers = new Map<Http2Session | undefined, Http2Connection>();
 
   constructor(deps: CallServerDependencies) {
     const { clock, logger, limits } = deps;
@@ -93,7 +93,7 @@ export class CallServer {
       this.#grpc.addMethod(method, handler);
       const servedBy = (rule: MethodRule): ServedMethod => {
         const limits = { ...rule, requestStream: method.requestStream };
-        const serve = (call: ServedCall, caller: Caller): void => {
+        const serve = (call: ServedCall, caller: Http2Connection): void => {
           if (rule.role === 'peer' && method.requestStream) caller.widenWindow();
           this.#grpc.serve(call, limits);
         };
@@ -122,7 +122,7 @@ export class CallServer {
     };
     const onSession = (session: Http2Session): void => {
       const deps = { now: clock.now(), budgets, users, onEvicted };
-      this.#callers.set(session, new Caller(connection, session, deps));
+      this.#callers.set(session, new Http2Connection(connection, session, deps));
       session.once('close', () => this.#callers.delete(session));
     };
     this.#grpc.http2.on('session', onSession);
@@ -153,7 +153,7 @@ export class CallServer {
     return this.#grpc.drained();
   }
 
-  #start(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, caller: Caller): void {
+  #start(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, caller: Http2Connection): void {
     const path = headers[':path'] ?? '';
     const method = this.#find(path, headers);
     const verdict = method && this.#authorizer.authorize(caller, method.rule, headers);
@@ -190,7 +190,12 @@ export class CallServer {
     return headers[MEMBER_METADATA] === undefined ? method : (method?.forMembers ?? method);
   }
 
-  #logIn(call: ServedCall, caller: Caller, method: ServedMethod, credentials: Credentials): void {
+  #logIn(
+    call: ServedCall,
+    caller: Http2Connection,
+    method: ServedMethod,
+    credentials: Credentials,
+  ): void {
     const input = new HeldInput(call);
     const cancel = caller.logins.logIn(credentials, (identity) => {
       call.guard(() => {
@@ -205,7 +210,12 @@ export class CallServer {
   }
 
   /** Serves or ends a call, and returns whether it is served. */
-  #dispatch(call: ServedCall, caller: Caller, method: ServedMethod, verdict: Decision): boolean {
+  #dispatch(
+    call: ServedCall,
+    caller: Http2Connection,
+    method: ServedMethod,
+    verdict: Decision,
+  ): boolean {
     const { role } = method.rule;
     if (verdict.type === 'admit' && verdict.identity !== undefined) {
       call.identity = verdict.identity;
@@ -223,7 +233,11 @@ export class CallServer {
     return true;
   }
 
-  #checkLimits(call: ServedCall, caller: Caller, role: MethodRule['role']): Denial | undefined {
+  #checkLimits(
+    call: ServedCall,
+    caller: Http2Connection,
+    role: MethodRule['role'],
+  ): Denial | undefined {
     const invalid = checkTimeout(call.headers);
     if (invalid !== undefined) return { type: 'deny', status: invalid };
     const overLimit = caller.connection.checkLimit(call.path, role);

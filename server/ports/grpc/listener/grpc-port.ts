@@ -12,12 +12,12 @@ import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { CallServer, type UnaryHandlers } from './call-server.ts';
 import { Users } from '../../access/users.ts';
 import { PLAINTEXT_CALLER, type CallerIdentity } from '../../tls/caller-role.ts';
-import type { Budgets } from './caller.ts';
+import type { Budgets } from './http2-connection.ts';
 import { CONNECTION_BYTES, withinMemory } from '../../resources/connection-memory.ts';
 import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from '../../resources/descriptors.ts';
 import { TLS_HANDSHAKE, peekFirstByte } from '../../tls/first-byte.ts';
-import { MemoryBudget } from '../../resources/memory-budget.ts';
+import { CallerMemory } from '../../resources/caller-memory.ts';
 import { METHOD_RULES, type MethodRule, type MethodRules } from './method-rules.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
 import { TlsAcceptor, type ServerTls } from '../../tls/tls-acceptor.ts';
@@ -38,7 +38,7 @@ export type GrpcPortOptions = {
   /** Default: every caller is anonymous. */
   readonly users?: Users;
   /** The budget that the ports of the process share. Default: one for this port alone. */
-  readonly memory?: MemoryBudget;
+  readonly memory?: CallerMemory;
   /** The port serves only public information, so its callers count as unauthenticated. */
   readonly isPublic?: boolean;
   /** Called for each connection that a connection limit closes or rejects. */
@@ -62,10 +62,10 @@ export class GrpcPort {
   #connectionsClosed: Promise<unknown> | undefined;
 
   constructor(options: GrpcPortOptions) {
-    const { clock, logger = silentLogger, tls, secret, memory = new MemoryBudget() } = options;
+    const { clock, logger = silentLogger, tls, secret, memory = new CallerMemory() } = options;
     const limits = { ...DEFAULT_GRPC_PORT_LIMITS, ...options.limits };
     const traffic = new TrafficLog(clock, logger);
-    const peers = new MemoryBudget(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
+    const peers = new CallerMemory(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
     const budgets = { callers: memory, peers };
     const { limitStatus = (text: string) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
     this.#clock = clock;

@@ -1,7 +1,7 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { trailersOf, type CallStatus } from './call-status.ts';
-import { STALLED_AFTER_MS, type Account } from '../../resources/memory-budget.ts';
+import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';
 import type { Identity } from '../../access/identity.ts';
 
 /** The memory of an open call without its headers and messages: the stream and its handler. */

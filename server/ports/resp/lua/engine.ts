@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { NO_KEYSPACE } from '../../resources/memory-budget.ts';
+import { NO_KEYSPACE } from '../../resources/caller-memory.ts';
 import { AbortError, CommandError, type Script, type ScriptCall } from '../commands/command.ts';
 import { COMPILE_ERROR, digestOf } from '../commands/script-cache.ts';
 import { SizedCache } from '../commands/sized-cache.ts';

@@ -12,7 +12,7 @@ import {
   type NodeStatus,
   type PeerId,
 } from '../../../../server/raft/index.ts';
-import { LEADER_STATUS } from '../../../support/leader-status.ts';
+import { LEADER_STATUS } from '../../../support/raft/leader-status.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const SELF = LEADER_STATUS.peer;

@@ -3,7 +3,7 @@ import { toPeerId } from '../../../../proto/model/peer-id.ts';
 import { TICK_INTERVAL_MS } from '../../../../server/atomic/forwarding/availability.ts';
 import { LeadershipTransfer } from '../../../../server/atomic/forwarding/leadership-transfer.ts';
 import { silentLogger, type NodeStatus, type PeerId } from '../../../../server/raft/index.ts';
-import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/leader-status.ts';
+import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/raft/leader-status.ts';
 import { settled } from '../../../support/manual-clock.ts';
 
 const B = toPeerId('b:1');

@@ -10,8 +10,8 @@ import {
   ReceiverStream,
 } from '../../../../server/ports/grpc/counters/receiver-stream.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { FakeAtomicNode } from '../../../support/atomic-node.ts';
-import { writes } from '../../../support/atomic-writes.ts';
+import { FakeAtomicNode } from '../../../support/counters/atomic-node.ts';
+import { writes } from '../../../support/counters/atomic-writes.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { Identity } from '../../../../server/ports/access/identity.ts';
 

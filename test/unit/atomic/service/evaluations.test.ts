@@ -11,10 +11,10 @@ import { decodeCommand, encodeEvaluated } from '../../../../server/atomic/state/
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
 import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
-import { OTHER, applyData } from '../../../support/atomic-node.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { OTHER, applyData } from '../../../support/counters/atomic-node.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
-import { defaultOf } from '../../../support/default-keyspace.ts';
+import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 /** Each procedure is a number. It raises `k` by 1 unless `k` has reached it, and outputs `k`. */
 const countUpTo: Evaluator = (procedures, draft) =>

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Operation } from '../../../../proto/counters/operation.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
-import { OTHER } from '../../../support/atomic-node.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { OTHER } from '../../../support/counters/atomic-node.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
 const add = (key: string, ttlMs?: number): Operation => ({ type: 'add', key, delta: 1n, ttlMs });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { CounterPage } from '../../../../proto/counters/service.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;

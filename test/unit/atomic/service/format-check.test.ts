@@ -3,8 +3,8 @@ import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../../proto/counters/rows.ts';
 import { Term } from '../../../../server/raft/index.ts';
-import { OTHER } from '../../../support/atomic-node.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { OTHER } from '../../../support/counters/atomic-node.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
 const NEXT_FORMAT = FIRST_FORMAT + 1;
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import type { Failure } from '../../../../proto/counters/failure.ts';
 import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
-import { increment } from '../../../support/state-log.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
+import { increment } from '../../../support/counters/state-log.ts';
 
 /** Each procedure adds its one byte to `k`, or only reads it for 0, and outputs the value. */
 const evaluator: Evaluator = (procedures, draft) =>

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { DONE, MEMORY_FULL } from '../../../../proto/counters/results.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
-import { OTHER } from '../../../support/atomic-node.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { OTHER } from '../../../support/counters/atomic-node.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
 const EXCHANGE = { type: 'exchange', key: 7n, value: 5n } as const;

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
 const RUN_MS = 4_000;
 

@@ -8,8 +8,13 @@ import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-sett
 import type { ServiceLimits } from '../../../../server/atomic/service/admission.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
-import { FakeAtomicNode, OTHER, OffsetClock } from '../../../support/atomic-node.ts';
-import { int64Column, int64Values, writes, type Write } from '../../../support/atomic-writes.ts';
+import { FakeAtomicNode, OTHER, OffsetClock } from '../../../support/counters/atomic-node.ts';
+import {
+  int64Column,
+  int64Values,
+  writes,
+  type Write,
+} from '../../../support/counters/atomic-writes.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 type Outcome = { readonly old: bigint[] } | Failure;

@@ -6,9 +6,9 @@ import {
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import type { Settings } from '../../../../server/atomic/state/settings.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
-import { OTHER } from '../../../support/atomic-node.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
-import { openDefault } from '../../../support/default-keyspace.ts';
+import { OTHER } from '../../../support/counters/atomic-node.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
+import { openDefault } from '../../../support/counters/default-keyspace.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const MIB = 1 << 20;

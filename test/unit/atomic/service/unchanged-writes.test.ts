@@ -6,7 +6,7 @@ import { IF_EARLIER } from '../../../../proto/counters/rows.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
-import { ServiceRig } from '../../../support/service-rig.ts';
+import { ServiceRig } from '../../../support/counters/service-rig.ts';
 
 const ONLY_COPY = { isOnlyCopy: true };
 const ADD: RowOperation = { type: 'add', key: 'k', delta: 1n, max: 1n };

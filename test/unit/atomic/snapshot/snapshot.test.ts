@@ -6,12 +6,12 @@ import { SnapshotFormatError } from '../../../../server/atomic/snapshot/format.t
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import { systemClock, type Clock } from '../../../../server/raft/index.ts';
-import { applyData } from '../../../support/atomic-node.ts';
-import { writes, type Write } from '../../../support/atomic-writes.ts';
-import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
-import { encodeBraftCommand } from '../../../support/braft-command.ts';
+import { applyData } from '../../../support/counters/atomic-node.ts';
+import { writes, type Write } from '../../../support/counters/atomic-writes.ts';
+import { SnapshotFolder } from '../../../support/counters/snapshot-folder.ts';
+import { encodeBraftCommand } from '../../../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
-import { defaultOf, openDefault, inDefault } from '../../../support/default-keyspace.ts';
+import { defaultOf, openDefault, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 /** Returns the data of log entries 1 to `entries`, which use both counters and sessions. */
 function logEntries(entries: number): Uint8Array[] {

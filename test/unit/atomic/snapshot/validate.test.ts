@@ -12,10 +12,10 @@ import {
 } from '../../../../server/atomic/snapshot/format.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
-import { writes } from '../../../support/atomic-writes.ts';
-import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
-import { inDefault } from '../../../support/default-keyspace.ts';
+import { writes } from '../../../support/counters/atomic-writes.ts';
+import { SnapshotFolder } from '../../../support/counters/snapshot-folder.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
+import { inDefault } from '../../../support/counters/default-keyspace.ts';
 
 type Block = { readonly type: number; readonly payload: Uint8Array };
 

@@ -4,7 +4,7 @@ import type { RowOperation } from '../../../../proto/counters/operation.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import {
-  CommandError,
+  EntryError,
   decodeCommand,
   encodeCheckpoint,
   encodeRegisterSession,
@@ -13,10 +13,10 @@ import {
   encodeWrites,
 } from '../../../../server/atomic/state/command.ts';
 import { AtomicResponse } from '../../../../proto/gen/example/atomic.ts';
-import { writes } from '../../../support/atomic-writes.ts';
-import { encodeBraftCommand } from '../../../support/braft-command.ts';
+import { writes } from '../../../support/counters/atomic-writes.ts';
+import { encodeBraftCommand } from '../../../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
-import { inDefault } from '../../../support/default-keyspace.ts';
+import { inDefault } from '../../../support/counters/default-keyspace.ts';
 
 /** The type and the stamp of an entry of writes. */
 const WRITES = '310000000000000000';
@@ -70,7 +70,7 @@ describe('decodeCommand', () => {
     ['a truncated verdict', '3400'],
     ['a truncated registration', '3501610000'],
   ])('rejects %s', (_, text) => {
-    expect(() => decodeCommand(bytes(text))).toThrow(CommandError);
+    expect(() => decodeCommand(bytes(text))).toThrow(EntryError);
   });
 
   it.each([16, 24, 33, 39])('rejects the type %i of a development build', (type) => {
@@ -84,7 +84,7 @@ describe('decodeCommand', () => {
       { keyspace: 'shop', rows, writeId, fingerprint: 5, requestId: 'r' },
     ]);
     for (let end = 0; end < data.length; end++) {
-      expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
+      expect(() => decodeCommand(data.subarray(0, end))).toThrow(EntryError);
     }
     expect(() => decodeCommand(data.with(-rows.bytes.length, 99))).toThrow(/code 99 is unknown/);
   });

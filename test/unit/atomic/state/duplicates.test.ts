@@ -8,8 +8,13 @@ import {
 } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
-import { SETTINGS, StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
-import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
+import {
+  SETTINGS,
+  StateLog,
+  increment,
+  type BatchOptions,
+} from '../../../support/counters/state-log.ts';
+import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 const ADD = [increment('a', 500)];
 

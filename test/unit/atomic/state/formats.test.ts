@@ -12,10 +12,10 @@ import {
 } from '../../../../server/atomic/state/command.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { EntryIterator } from '../../../../server/raft/node/entry-iterator.ts';
-import { encodeBraftCommand } from '../../../support/braft-command.ts';
-import { SEED, SETTINGS, StateLog, increment } from '../../../support/state-log.ts';
+import { encodeBraftCommand } from '../../../support/counters/braft-command.ts';
+import { SEED, SETTINGS, StateLog, increment } from '../../../support/counters/state-log.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
-import { defaultOf, openDefault, inDefault } from '../../../support/default-keyspace.ts';
+import { defaultOf, openDefault, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 

@@ -15,7 +15,7 @@ import {
   setKey,
   valueAt,
 } from '../../../../server/atomic/state/record.ts';
-import { int64Column } from '../../../support/atomic-writes.ts';
+import { int64Column } from '../../../support/counters/atomic-writes.ts';
 
 const KEYED = new KeyedHashing({ low: 1, high: -2 });
 /** Gives keys few distinct hashes, whose probe sequences wrap around the end of a chunk. */

@@ -24,7 +24,7 @@ import { KeyVersions } from '../../../../server/atomic/state/key-versions.ts';
 import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/quota.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
 import type { Settings } from '../../../../server/atomic/state/settings.ts';
-import { StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
+import { StateLog, increment, type BatchOptions } from '../../../support/counters/state-log.ts';
 
 const KIB = 1_024;
 /** The logical size of a counter with an ID. */

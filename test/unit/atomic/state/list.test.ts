@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { KeyTable } from '../../../../server/atomic/state/key-table.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
-import { defaultOf, openDefault } from '../../../support/default-keyspace.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
+import { defaultOf, openDefault } from '../../../support/counters/default-keyspace.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const named = (prefix: string, count: number): string[] =>

@@ -3,8 +3,8 @@ import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { encodeWrites } from '../../../../server/atomic/state/command.ts';
 import { POSITIONS } from '../../../../server/atomic/state/key-table.ts';
 import { budget } from '../../../support/budget.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
-import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
+import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 const TIMEOUT_MS = 600_000;
 const PER_ENTRY = 500;

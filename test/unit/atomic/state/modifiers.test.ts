@@ -28,8 +28,8 @@ import {
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { KeysModel } from '../../../simulation/model/keys-model.ts';
 import { budget } from '../../../support/budget.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
-import { defaultOf } from '../../../support/default-keyspace.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
+import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 const COUNT = { type: 'count', key: 0n } as const;
 

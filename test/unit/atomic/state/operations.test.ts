@@ -16,9 +16,9 @@ import {
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { budget } from '../../../support/budget.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
 import { MapModel } from './map-model.ts';
-import { defaultOf } from '../../../support/default-keyspace.ts';
+import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 const optional = <T>(arbitrary: fc.Arbitrary<T>) =>
   fc.option(arbitrary, { nil: undefined, freq: 2 });

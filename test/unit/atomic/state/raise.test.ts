@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { Raise } from '../../../../proto/backup/raise.ts';
 import { INT64_MAX } from '../../../../proto/counters/operation.ts';
 import { raiseCounters } from '../../../../server/atomic/state/raise.ts';
-import { increment, StateLog } from '../../../support/state-log.ts';
+import { increment, StateLog } from '../../../support/counters/state-log.ts';
 
 function rule(prefix: string, amount: bigint, keyspace = 'default'): Raise {
   return { keyspace, prefix, amount: String(amount) };

@@ -21,8 +21,8 @@ import { LINKED } from '../../../../proto/counters/rows.ts';
 import type { Dialect } from '../../../../proto/counters/validation.ts';
 import { Draft } from '../../../../server/atomic/service/draft.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
-import { defaultOf } from '../../../support/default-keyspace.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
+import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
 const DIALECT: Dialect = { nameOf: (field) => field, error: (message) => new Error(message) };

@@ -17,9 +17,9 @@ import {
 } from '../../../../server/atomic/state/command.ts';
 import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/quota.ts';
 import { collectGarbage } from '../../../support/collect-garbage.ts';
-import { StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
+import { StateLog, increment, type BatchOptions } from '../../../support/counters/state-log.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
-import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
+import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 const { clientSessionsMax, memberSessionsMax } = DEFAULT_SERVICE_LIMITS;
 const ADD = increment('a');

@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import type { Operation } from '../../../../proto/counters/operation.ts';
 import { throttle, type ThrottleResult } from '../../../../proto/counters/operations/throttle.ts';
 import { budget } from '../../../support/budget.ts';
-import { StateLog } from '../../../support/state-log.ts';
-import { defaultOf } from '../../../support/default-keyspace.ts';
+import { StateLog } from '../../../support/counters/state-log.ts';
+import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -11,10 +11,10 @@ import { ID_RECORD_WORDS, recordEnd } from '../../../../server/atomic/state/reco
 import { RESULT_WORDS } from '../../../../server/atomic/state/session.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
-import { writes } from '../../../support/atomic-writes.ts';
-import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
-import { StateLog, increment } from '../../../support/state-log.ts';
-import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
+import { writes } from '../../../support/counters/atomic-writes.ts';
+import { SnapshotFolder } from '../../../support/counters/snapshot-folder.ts';
+import { StateLog, increment } from '../../../support/counters/state-log.ts';
+import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
 import type { Keyspace } from '../../../../server/atomic/state/keyspace.ts';
 
 /** A state with every kind of content. */

@@ -9,7 +9,7 @@ import { openLocation } from '../../../../server/cli/backup/location.ts';
 import { applyRetention } from '../../../../server/cli/backup/retention.ts';
 import { findBackup } from '../../../../server/cli/backup/selection.ts';
 import type { BackupFolder } from '../../../../server/cli/backup/store.ts';
-import { saveLeftover, saveSample } from '../../../support/backup-samples.ts';
+import { saveLeftover, saveSample } from '../../../support/backup/backup-samples.ts';
 
 let destination: BackupFolder;
 let cluster: BackupFolder;

@@ -10,7 +10,7 @@ import { describeContent, findBackup } from '../../../../server/cli/backup/selec
 import { stageLocation } from '../../../../server/cli/backup/staging.ts';
 import type { BackupFolder } from '../../../../server/cli/backup/store.ts';
 import { restoredLineage } from '../../../../server/data-dir/restored-lineage.ts';
-import { sampleSource, saveLeftover, saveSample } from '../../../support/backup-samples.ts';
+import { sampleSource, saveLeftover, saveSample } from '../../../support/backup/backup-samples.ts';
 
 type Group = { readonly clusterId: string; readonly lineage: string };
 

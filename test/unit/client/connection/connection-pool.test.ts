@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MembershipClient } from '../../../../client/admin/membership-client.ts';
 import { connect } from '../../../../client/atomic-client.ts';
-import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
-import { TcpProxy } from '../../../support/tcp-proxy.ts';
+import { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
+import { TcpProxy } from '../../../support/network/tcp-proxy.ts';
 
 /** Guards against hangs; far longer than the test takes. */
 const HANG_MS = 20_000;

@@ -2,13 +2,19 @@ import process from 'node:process';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MembershipClient, connect } from '../../../../client/index.ts';
-import type { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeGroup, script, until } from '../../../support/fake-group.ts';
+import type { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
+import {
+  HANG_MS,
+  errorOf,
+  fakeServers,
+  script,
+  until,
+} from '../../../support/client/fake-servers.ts';
 
 const AUTHORIZATION = `Basic ${Buffer.from('shop:secret').toString('base64')}`;
 const origin = { lineage: 'l-1' };
 
-const { serve, own, nextPort } = fakeGroup(29_860);
+const { serve, own, nextPort } = fakeServers(29_860);
 
 const urlOf = (...servers: readonly { address: string }[]): string =>
   `atomicraft://shop:secret@${servers.map(({ address }) => address).join(',')}`;

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { OutcomeDetail_Outcome } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { notProposed } from '../../../support/fake-atomic-server.ts';
-import { errorOf, fakeGroup, until } from '../../../support/fake-group.ts';
+import { notProposed } from '../../../support/client/fake-atomic-server.ts';
+import { errorOf, fakeServers, until } from '../../../support/client/fake-servers.ts';
 
 const OLD = { lineage: 'a1' };
 const NEW = { lineage: 'a1.c0de' };
 
-const { serve, clientOf } = fakeGroup(23_950, { exactlyOnce: false });
+const { serve, clientOf } = fakeServers(23_950, { exactlyOnce: false });
 
 /** Retries a call until its timeout message contains `why`. A short call may reach no server. */
 async function expectRejection(call: () => Promise<unknown>, why: string): Promise<void> {

@@ -11,7 +11,11 @@ import {
   statefulSetView,
 } from '../../../../operator/observation/kubernetes-view.ts';
 import { observe } from '../../../../operator/observation/observe.ts';
-import { Replicas, unusableDisk, type Replica } from '../../../../operator/observation/replicas.ts';
+import {
+  Replicas,
+  unusableDisk,
+  type Replica,
+} from '../../../../operator/observation/group/replicas.ts';
 import { peerId } from '../../../../operator/api/names.ts';
 import { GetReplicaResponse, GetStatusResponse } from '../../../../proto/gen/raft/v1/cli.ts';
 

@@ -2,7 +2,10 @@
 // which was partitioned, is observed again.
 import { describe, expect, it } from '@jest/globals';
 import { conditionsOf } from '../../../../operator/cluster/status/conditions.ts';
-import { lineageOf, withoutSupersededGroup } from '../../../../operator/observation/lineage.ts';
+import {
+  lineageOf,
+  withoutSupersededGroup,
+} from '../../../../operator/observation/group/lineage.ts';
 import type { Observed } from '../../../../operator/observation/observed.ts';
 import { plan } from '../../../../operator/cluster/plan/plan.ts';
 import * as world from '../../../support/operator/observed.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { X509Certificate } from 'node:crypto';
 import { ClusterCertificate } from '../../../../operator/reconciler/cluster-certificate.ts';
 import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
-import type { Replica } from '../../../../operator/observation/replicas.ts';
+import type { Replica } from '../../../../operator/observation/group/replicas.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
 import { TestAuthority } from '../../../../scripts/certificate-authority.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { ReplicaStatus } from '../../../../client/index.ts';
 import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
 import type { StatefulSetObject } from '../../../../operator/observation/kubernetes-objects.ts';
-import type { ConnectReplica } from '../../../../operator/observation/replicas.ts';
+import type { ConnectReplica } from '../../../../operator/observation/group/replicas.ts';
 import { ANNOTATIONS, commonLabels, LABELS, peerId } from '../../../../operator/api/names.ts';
 import {
   CLAIMS,

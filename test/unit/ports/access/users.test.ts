@@ -6,7 +6,7 @@ import type { Identity } from '../../../../server/ports/access/identity.ts';
 import type { Users } from '../../../../server/ports/access/users.ts';
 import { PASSWORD_CALLER, PLAINTEXT_CALLER } from '../../../../server/ports/tls/caller-role.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { usersFileOf, usersWith } from '../../../support/users.ts';
+import { usersFileOf, usersWith } from '../../../support/processes/users.ts';
 
 const SHOP = { name: 'shop', password: 'right' };
 const STOCK = { name: 'stock', password: 'right' };

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { createServer } from 'node:net';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
+import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { MonitoringHttpServer } from '../../../../server/ports/http/http-server.ts';
 import { monitoringRoutes, type MonitoringSource } from '../../../../server/ports/http/routes.ts';
 import type { ClusterView } from '../../../../server/ports/http/view.ts';
@@ -46,7 +46,7 @@ async function serve(changes: Partial<MonitoringSource> = {}): Promise<string> {
   };
   const server = new MonitoringHttpServer(monitoringRoutes(source), {
     logger: silentLogger,
-    memory: new MemoryBudget(),
+    memory: new CallerMemory(),
     connectionsMax: 100,
   });
   const port = await freePort();

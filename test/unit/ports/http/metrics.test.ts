@@ -5,9 +5,9 @@ import { OperationCounts } from '../../../../server/atomic/service/operation-cou
 import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { createServerMetrics, type ServerMetrics } from '../../../../server/ports/http/metrics.ts';
 import type { NodeStatus, PeerId } from '../../../../server/raft/index.ts';
-import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/leader-status.ts';
-import { peerId } from '../../../support/transport-host.ts';
-import { openDefault } from '../../../support/default-keyspace.ts';
+import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/raft/leader-status.ts';
+import { peerId } from '../../../support/raft/transport-host.ts';
+import { openDefault } from '../../../support/counters/default-keyspace.ts';
 import { MEMORY_FULL } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { STOPPING } from '../../../../proto/counters/failure.ts';

@@ -8,14 +8,14 @@ import type { Call, CounterService } from '../../../../proto/counters/service.ts
 import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';
-import { leaderSender } from '../../../support/leader-sender.ts';
-import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
+import { leaderSender } from '../../../support/counters/leader-sender.ts';
+import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { Users } from '../../../../server/ports/access/users.ts';
 import { PLAINTEXT_CALLER } from '../../../../server/ports/tls/caller-role.ts';
 import { TurnQueue, TurnQueues } from '../../../../server/ports/resources/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
-import { defaultOf, inDefault } from '../../../support/default-keyspace.ts';
+import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
 
 const BARRIER = 'write get';
 const SETTINGS = {
@@ -47,7 +47,7 @@ class Server {
     const sender = leaderSender(clock, service, { batchBytesMax });
     const facts = serverFacts();
     const turns = new TurnQueues(clock);
-    const limits = { memory: new MemoryBudget(), users: new Users(clock) };
+    const limits = { memory: new CallerMemory(), users: new Users(clock) };
     this.context = { senderOf: () => sender, clock, serverOf: () => facts, turns, ...limits };
   }
 

@@ -2,13 +2,13 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
-import { leaderSender } from '../../../support/leader-sender.ts';
+import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
+import { leaderSender } from '../../../support/counters/leader-sender.ts';
 import { RespPort, type RespPortLimits } from '../../../../server/ports/resp/resp-port.ts';
 import { newRespStats } from '../../../../server/ports/resp/stats.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
-import { usersWith } from '../../../support/users.ts';
+import { usersWith } from '../../../support/processes/users.ts';
 
 const PONG = '+PONG\r\n';
 const cleanups: (() => unknown)[] = [];
@@ -60,7 +60,7 @@ async function open(
     clock,
     stats,
     tls: undefined,
-    memory: new MemoryBudget(budgetBytes),
+    memory: new CallerMemory(budgetBytes),
     onUnsupported: () => undefined,
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),
     senderOf: () => sender,

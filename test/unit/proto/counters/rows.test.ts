@@ -10,8 +10,8 @@ import {
 } from '../../../../proto/counters/operation.ts';
 import { RowError, decodeRows, parseRows } from '../../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
-import { problemOf } from '../../../support/client-operation.ts';
-import { MEMBER_ONLY_ROWS } from '../../../support/member-only-rows.ts';
+import { problemOf } from '../../../support/counters/client-operation.ts';
+import { MEMBER_ONLY_ROWS } from '../../../support/counters/member-only-rows.ts';
 
 const int64 = fc.bigInt({ min: INT64_MIN, max: INT64_MAX });
 const optional = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined });

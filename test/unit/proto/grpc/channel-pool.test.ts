@@ -9,9 +9,9 @@ import { ClockSkews } from '../../../../server/atomic/clock-skews.ts';
 import { HashClient } from '../../../../server/ports/grpc/counters/hash-client.ts';
 import { PeerObserver } from '../../../../server/observability/peer-observer.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
-import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
-import { until } from '../../../support/fake-group.ts';
-import { TcpProxy } from '../../../support/tcp-proxy.ts';
+import { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
+import { until } from '../../../support/client/fake-servers.ts';
+import { TcpProxy } from '../../../support/network/tcp-proxy.ts';
 
 /** Guards against hangs; far longer than the test takes. */
 const HANG_MS = 15_000;

@@ -16,8 +16,8 @@ import { cliService, type AdministeredNode } from '../../../../server/raft/admin
 import { METHOD_RULES } from '../../../../server/ports/grpc/listener/method-rules.ts';
 import { GrpcPort } from '../../../../server/ports/grpc/listener/grpc-port.ts';
 import { raftErrorFrom } from '../../../../server/raft/transport/grpc-status.ts';
-import { LEADER_STATUS } from '../../../support/leader-status.ts';
-import { peerId } from '../../../support/transport-host.ts';
+import { LEADER_STATUS } from '../../../support/raft/leader-status.ts';
+import { peerId } from '../../../support/raft/transport-host.ts';
 
 const A = peerId('127.0.0.1:8300');
 const A1 = peerId('127.0.0.1:8300:1');

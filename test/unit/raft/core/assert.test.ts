@@ -12,7 +12,7 @@ import {
   type MembershipChange,
   type Message,
 } from '../../../../server/raft/core/index.ts';
-import { CoreCluster } from '../../../support/core-cluster.ts';
+import { CoreCluster } from '../../../support/raft/core-cluster.ts';
 
 /** A value that only an untyped caller or another version of the program could pass. */
 const UNKNOWN: unknown = { type: 'unheard', kind: 'unheard', term: 1, now: 0 };

@@ -12,7 +12,7 @@ import {
 } from '../../../../server/raft/core/configuration.ts';
 import { Incarnation, LogIndex, Term, type PeerId } from '../../../../proto/model/ids.ts';
 import type { IndexedConfiguration } from '../../../../server/raft/core/membership.ts';
-import { letterOf, peer } from '../../../support/core-cluster.ts';
+import { letterOf, peer } from '../../../support/raft/core-cluster.ts';
 
 const peersOf = (letters: string): ReadonlySet<PeerId> => new Set(letters.split('').map(peer));
 

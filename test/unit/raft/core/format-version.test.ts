@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { formatStatus } from '../../../../server/raft/core/format-version.ts';
-import { CoreCluster, diskOf, peer } from '../../../support/core-cluster.ts';
+import { CoreCluster, diskOf, peer } from '../../../support/raft/core-cluster.ts';
 
 function newCluster(): CoreCluster {
   return new CoreCluster('abc', { core: { formatVersionMax: 2 }, joining: ['d'] });

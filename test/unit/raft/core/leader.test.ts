@@ -8,7 +8,7 @@ import {
   entryAt,
   IDLE_HEARTBEAT_FIELDS,
   peer,
-} from '../../../support/core-cluster.ts';
+} from '../../../support/raft/core-cluster.ts';
 
 /** Number of entries that c lacks and that a holds only on disk. */
 const BEHIND = 8;

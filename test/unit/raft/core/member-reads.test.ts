@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Term } from '../../../../proto/model/ids.ts';
-import { CoreCluster, diskOf, letterOf, peer } from '../../../support/core-cluster.ts';
+import { CoreCluster, diskOf, letterOf, peer } from '../../../support/raft/core-cluster.ts';
 
 function withLeader(): CoreCluster {
   const cluster = new CoreCluster('abc');

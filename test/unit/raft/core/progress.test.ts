@@ -8,7 +8,7 @@ import {
   InFlight,
   type Progress,
 } from '../../../../server/raft/core/progress.ts';
-import { CoreCluster, peer } from '../../../support/core-cluster.ts';
+import { CoreCluster, peer } from '../../../support/raft/core-cluster.ts';
 
 function aProgress(): Progress {
   return createProgress(peer('b'), { lastIndex: LogIndex(9), now: MonotonicMs(0) });

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import type { Configuration } from '../../../../server/raft/core/membership.ts';
 import { hasQuorum, quorumValue } from '../../../../server/raft/core/quorum.ts';
-import { peer } from '../../../support/core-cluster.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
 
 const LETTERS = 'abcdefg'.split('');
 

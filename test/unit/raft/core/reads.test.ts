@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { RequestId } from '../../../../server/raft/core/event.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
-import { CoreCluster, letterOf, peer } from '../../../support/core-cluster.ts';
+import { CoreCluster, letterOf, peer } from '../../../support/raft/core-cluster.ts';
 
 type Step = 'read' | 'write' | 'wait' | 'deliver' | 'lose' | 'repeat' | 'deliverLast';
 

@@ -9,7 +9,7 @@ import {
   type LogEntry,
   type Message,
 } from '../../../../server/raft/core/index.ts';
-import { CoreCluster, endpoints, entryAt, peer } from '../../../support/core-cluster.ts';
+import { CoreCluster, endpoints, entryAt, peer } from '../../../support/raft/core-cluster.ts';
 
 const id = { index: LogIndex(3), term: Term(2) };
 const common = { term: Term(2), ...endpoints('b', 'a') };

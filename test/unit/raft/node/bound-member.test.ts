@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { NodeGroup } from '../../../support/node-group.ts';
-import { peer } from '../../../support/core-cluster.ts';
+import { NodeGroup } from '../../../support/raft/node-group.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
 
 describe('a leader that has had no response from a member in its term', () => {
   const group = new NodeGroup('ABC');

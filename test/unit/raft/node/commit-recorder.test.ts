@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { readDisk } from '../../../../server/raft/storage/read-disk.ts';
-import { nodeGroups } from '../../../support/node-groups.ts';
+import { nodeGroups } from '../../../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 

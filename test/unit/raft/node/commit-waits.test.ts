@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { fetchSnapshot } from '../../../../server/raft/transport/snapshot/copier.ts';
 import { throttled } from '../../../../server/raft/transport/snapshot/throttle.ts';
-import { NodeGroup } from '../../../support/node-group.ts';
+import { NodeGroup } from '../../../support/raft/node-group.ts';
 
 it('lifts the throttle of a running snapshot transfer once commits wait for its receiver', async () => {
   // At this rate, the transfer takes more than 15 minutes.

@@ -8,9 +8,9 @@ import { CORE_DEFAULTS } from '../../../../server/raft/core/options.ts';
 import { createState, type RaftState } from '../../../../server/raft/core/state.ts';
 import { systemClock, type Clock } from '../../../../server/raft/clock/clock.ts';
 import { Driver } from '../../../../server/raft/node/driver.ts';
-import { diskOf, peer } from '../../../support/core-cluster.ts';
+import { diskOf, peer } from '../../../support/raft/core-cluster.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
-import { until } from '../../../support/transport-host.ts';
+import { until } from '../../../support/raft/transport-host.ts';
 
 const now = MonotonicMs(0);
 const applied = (index: number): Event => ({ type: 'applied', index: LogIndex(index) });

@@ -8,7 +8,7 @@ import { FsmCaller, type FsmDependencies } from '../../../../server/raft/node/fs
 import { PendingTasks } from '../../../../server/raft/node/pending.ts';
 import type { NodeError, StateMachine } from '../../../../server/raft/node/state-machine.ts';
 import type { SnapshotReader } from '../../../../server/raft/storage/snapshot/snapshot-storage.ts';
-import { peer } from '../../../support/core-cluster.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
 const id = (index: number) => ({ term: Term(2), index: LogIndex(index) });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { peer } from '../../../support/core-cluster.ts';
-import type { Member, NodeGroup } from '../../../support/node-group.ts';
-import { nodeGroups } from '../../../support/node-groups.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
+import type { Member, NodeGroup } from '../../../support/raft/node-group.ts';
+import { nodeGroups } from '../../../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 

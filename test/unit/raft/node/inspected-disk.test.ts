@@ -3,7 +3,7 @@ import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/id
 import type { ConfigurationRecord } from '../../../../server/raft/core/membership.ts';
 import { inspectedDisk } from '../../../../server/raft/node/inspected-disk.ts';
 import type { DiskContent } from '../../../../server/raft/storage/disk-content.ts';
-import { peer } from '../../../support/core-cluster.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
 
 const [A, B, C] = [peer('a'), peer('b'), peer('c')];
 

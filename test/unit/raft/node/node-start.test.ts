@@ -11,9 +11,9 @@ import { recover } from '../../../../server/raft/node/node-start.ts';
 import type { Identity } from '../../../../server/raft/storage/meta/identity-storage.ts';
 import type { LogStorage } from '../../../../server/raft/storage/log/log-storage.ts';
 import type { SnapshotStorage } from '../../../../server/raft/storage/snapshot/snapshot-storage.ts';
-import { diskOf, peer } from '../../../support/core-cluster.ts';
+import { diskOf, peer } from '../../../support/raft/core-cluster.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { MemoryNetwork } from '../../../support/memory-transport.ts';
+import { MemoryNetwork } from '../../../support/raft/memory-transport.ts';
 
 const voters = new Set(['a', 'b', 'c'].map(peer));
 

@@ -4,7 +4,7 @@ import type { Message } from '../../../../server/raft/core/message.ts';
 import { checkMessage } from '../../../../server/raft/node/peer-gate.ts';
 import type { Identity } from '../../../../server/raft/storage/meta/identity-storage.ts';
 import type { AddressedMessage } from '../../../../server/raft/transport/transport.ts';
-import { peer } from '../../../support/core-cluster.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
 
 const own = Incarnation('disk-a');
 const identity: Identity = {

@@ -8,7 +8,7 @@ import {
   PersistQueue,
   type PersistDependencies,
 } from '../../../../server/raft/node/persist-queue.ts';
-import { peer } from '../../../support/core-cluster.ts';
+import { peer } from '../../../support/raft/core-cluster.ts';
 import { settled } from '../../../support/manual-clock.ts';
 
 const hardState = (term: number): HardState => ({

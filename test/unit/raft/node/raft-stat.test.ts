@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { raftStat } from '../../../../server/raft/node/raft-stat.ts';
-import { NodeGroup } from '../../../support/node-group.ts';
+import { NodeGroup } from '../../../support/raft/node-group.ts';
 
 let group: NodeGroup | undefined;
 afterEach(async () => {

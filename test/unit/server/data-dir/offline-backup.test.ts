@@ -13,7 +13,7 @@ import { systemClock } from '../../../../server/raft/index.ts';
 import { lockDirectory } from '../../../../server/raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../../../server/raft/storage/fs/node-file-system.ts';
 import { openIdentity } from '../../../../server/raft/storage/meta/identity-file.ts';
-import { defaultOf } from '../../../support/default-keyspace.ts';
+import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 const BRAFT = 'test/fixtures/braft-data';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { MemoryBudget } from '../../../../server/ports/resources/memory-budget.ts';
+import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { HealthPort } from '../../../../server/observability/health-port.ts';
-import { HealthClient } from '../../../support/health-client.ts';
+import { HealthClient } from '../../../support/network/health-client.ts';
 
 const PORT = 27_280;
 const SERVICES = ['startup', 'liveness', 'readiness', ''];
@@ -11,7 +11,7 @@ async function statuses(): Promise<readonly string[]> {
   return await Promise.all(SERVICES.map((service) => client.check(service)));
 }
 
-async function open(memory = new MemoryBudget()): Promise<HealthPort> {
+async function open(memory = new CallerMemory()): Promise<HealthPort> {
   const port = await HealthPort.open({ listenAddress: '127.0.0.1', healthPort: PORT }, memory);
   if (port === undefined) throw new Error('the port is disabled');
   return port;
@@ -31,7 +31,7 @@ describe('HealthPort', () => {
   });
 
   it('responds to probes while the cancelled calls of clients fill the memory budget', async () => {
-    const memory = new MemoryBudget();
+    const memory = new CallerMemory();
     memory.abandoned.add('shop', 2 * memory.bytesMax);
     const port = await open(memory);
     expect(await statuses()).toEqual(['NOT_SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);

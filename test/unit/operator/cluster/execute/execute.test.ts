@@ -7,7 +7,7 @@ import {
 } from '../../../../../operator/cluster/execute/execute.ts';
 import { StaleObservation, type Observation } from '../../../../../operator/observation/observe.ts';
 import type { ClaimObject } from '../../../../../operator/observation/kubernetes-objects.ts';
-import { Replicas, type Replica } from '../../../../../operator/observation/replicas.ts';
+import { Replicas, type Replica } from '../../../../../operator/observation/group/replicas.ts';
 import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
 import { authSecretName, commonLabels, peerId } from '../../../../../operator/api/names.ts';
 import {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
 import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
-import type { ConnectReplica } from '../../../../../operator/observation/replicas.ts';
+import type { ConnectReplica } from '../../../../../operator/observation/group/replicas.ts';
 import { EVENTS, type EventObject } from '../../../../../operator/controller/event-recorder.ts';
 import type { SecretObject } from '../../../../../operator/resources/secret-content.ts';
 import { PODS, SECRETS } from '../../../../../operator/resources/resource-types.ts';

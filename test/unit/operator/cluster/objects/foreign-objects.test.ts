@@ -5,7 +5,10 @@ import { FactMemory } from '../../../../../operator/observation/evidence.ts';
 import { claimView } from '../../../../../operator/observation/kubernetes-view.ts';
 import type { KubernetesApi } from '../../../../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
-import type { ConnectReplica, Replica } from '../../../../../operator/observation/replicas.ts';
+import type {
+  ConnectReplica,
+  Replica,
+} from '../../../../../operator/observation/group/replicas.ts';
 import { ANNOTATIONS, commonLabels, PORTS } from '../../../../../operator/api/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../../../../operator/resources/resource-types.ts';
 import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';

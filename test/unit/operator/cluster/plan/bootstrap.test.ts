@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
-import { lineageOf } from '../../../../../operator/observation/lineage.ts';
+import { lineageOf } from '../../../../../operator/observation/group/lineage.ts';
 import type { MemberReport } from '../../../../../operator/observation/observed.ts';
 import {
   brokenPod,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
-import { withForeignData } from '../../../../../operator/observation/pod-causes.ts';
+import { withForeignData } from '../../../../../operator/observation/pods/pod-causes.ts';
 import {
   brokenPod,
   claim,

@@ -3,7 +3,7 @@ import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import { observedFacts } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
-import type { CertificateView } from '../../../../../operator/observation/pod-tls.ts';
+import type { CertificateView } from '../../../../../operator/observation/pods/pod-tls.ts';
 import { observed, spec } from '../../../../support/operator/observed.ts';
 
 function expired(reason: CertificateView['reason'], more: Partial<Observed>): Observed {

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { conditionsOf } from '../../../../../operator/cluster/status/conditions.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
-import { newClaimSize } from '../../../../../operator/observation/claim-state.ts';
+import { newClaimSize } from '../../../../../operator/observation/pods/claim-state.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
   claim,

@@ -3,7 +3,7 @@ import { encodeRows } from '../../../../../proto/counters/row-writer.ts';
 import type { RowOperation } from '../../../../../proto/counters/operation.ts';
 import { OperationBatch } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import { parseBatch } from '../../../../../server/ports/grpc/counters/batch.ts';
-import { MEMBER_ONLY_ROWS } from '../../../../support/member-only-rows.ts';
+import { MEMBER_ONLY_ROWS } from '../../../../support/counters/member-only-rows.ts';
 
 const GET = { type: 'get', key: 'a' } as const;
 

@@ -9,14 +9,14 @@ import {
 import { connect, type Socket } from 'node:net';
 import { credentials, Metadata, status } from '@grpc/grpc-js';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
-import { MemoryBudget } from '../../../../../server/ports/resources/memory-budget.ts';
+import { CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/port-limits.ts';
-import { addEcho, EchoClient } from '../../../../support/echo-service.ts';
-import { grpcFrame } from '../../../../support/greedy-callers.ts';
-import { GrpcCaller } from '../../../../support/grpc-caller.ts';
-import { RecordingLogger, until } from '../../../../support/transport-host.ts';
-import { usersWith } from '../../../../support/users.ts';
+import { addEcho, EchoClient } from '../../../../support/network/echo-service.ts';
+import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
+import { GrpcCaller } from '../../../../support/network/grpc-caller.ts';
+import { RecordingLogger, until } from '../../../../support/raft/transport-host.ts';
+import { usersWith } from '../../../../support/processes/users.ts';
 
 /** The HTTP/2 client preface followed by an empty SETTINGS frame. */
 const PREFACE = Buffer.concat([
@@ -35,7 +35,7 @@ async function listening({
 }: Partial<
   GrpcPortLimits & { budgetBytes: number; requestBytesMax: number }
 > = {}): Promise<number> {
-  const memory = new MemoryBudget(budgetBytes);
+  const memory = new CallerMemory(budgetBytes);
   const port = new GrpcPort({ clock: systemClock, logger, limits, memory });
   open.push(port);
   addEcho(port, 'x', { requestBytesMax });
@@ -191,7 +191,7 @@ describe('GrpcPort', () => {
 
   it("does not let callers without credentials displace a user's public call", async () => {
     const users = await usersWith(systemClock, [{ name: 'shop', password: 'right' }]);
-    const listener = new GrpcPort({ clock: systemClock, users, memory: new MemoryBudget(80_000) });
+    const listener = new GrpcPort({ clock: systemClock, users, memory: new CallerMemory(80_000) });
     open.push(listener);
     addEcho(listener, 'public');
     addEcho(listener, 'private', { usesKeyspace: true });

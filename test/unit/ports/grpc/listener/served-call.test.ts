@@ -12,10 +12,10 @@ import {
   type StatusObject,
 } from '@grpc/grpc-js';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
-import { MemoryBudget } from '../../../../../server/ports/resources/memory-budget.ts';
+import { CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
-import { grpcFrame, openHttp2 } from '../../../../support/greedy-callers.ts';
-import { RecordingLogger, until } from '../../../../support/transport-host.ts';
+import { grpcFrame, openHttp2 } from '../../../../support/network/greedy-callers.ts';
+import { RecordingLogger, until } from '../../../../support/raft/transport-host.ts';
 
 const bytes = (text: string): Buffer => {
   if (text === 'UNENCODABLE') throw new Error('a broken encoder');
@@ -172,7 +172,7 @@ describe('a stream', () => {
 
 it('counts cancelled calls until their handlers have completed', async () => {
   const waiting: (() => void)[] = [];
-  const small = new GrpcPort({ clock: systemClock, memory: new MemoryBudget(50_000) });
+  const small = new GrpcPort({ clock: systemClock, memory: new CallerMemory(50_000) });
   small.addUnaryCalls(
     { fast: FAST },
     { fast: (_call, done) => waiting.push(() => done(null, '')) },

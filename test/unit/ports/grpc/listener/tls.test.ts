@@ -23,8 +23,8 @@ import {
   TestAuthority,
   writeTlsFolder,
 } from '../../../../../scripts/certificate-authority.ts';
-import { addEcho, EchoClient } from '../../../../support/echo-service.ts';
-import { RecordingLogger } from '../../../../support/transport-host.ts';
+import { addEcho, EchoClient } from '../../../../support/network/echo-service.ts';
+import { RecordingLogger } from '../../../../support/raft/transport-host.ts';
 
 const PEERS = '*.c-peer.demo.svc';
 const RULES = {

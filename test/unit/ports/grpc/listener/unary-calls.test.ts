@@ -21,7 +21,7 @@ import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import type { HandledCall } from '../../../../../server/ports/grpc/listener/unary-call.ts';
 import type { UnaryHandlers } from '../../../../../server/ports/grpc/listener/call-server.ts';
-import { grpcFrame } from '../../../../support/greedy-callers.ts';
+import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
 
 const text = (bytes: Buffer): string => {
   if (bytes.includes('unreadable')) throw new Error('not text');

@@ -3,8 +3,8 @@ import {
   faultTolerance,
   unavailableVoters,
 } from '../../../../../server/raft/node/fault-tolerance.ts';
-import type { Member, NodeGroup } from '../../../../support/node-group.ts';
-import { nodeGroups } from '../../../../support/node-groups.ts';
+import type { Member, NodeGroup } from '../../../../support/raft/node-group.ts';
+import { nodeGroups } from '../../../../support/raft/node-groups.ts';
 
 const { started } = nodeGroups();
 

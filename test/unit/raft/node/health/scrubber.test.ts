@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { NodeOptions } from '../../../../../server/raft/node/node-options.ts';
 import { readDisk } from '../../../../../server/raft/storage/read-disk.ts';
-import { NodeGroup, type Member } from '../../../../support/node-group.ts';
-import type { SimulatedDisk } from '../../../../support/simulated-disk.ts';
+import { NodeGroup, type Member } from '../../../../support/raft/node-group.ts';
+import type { SimulatedDisk } from '../../../../support/disk/simulated-disk.ts';
 
 const INTERVAL_MS = 1_000;
 let group: NodeGroup;

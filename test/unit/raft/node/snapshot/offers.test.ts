@@ -3,7 +3,7 @@ import { LogIndex, Term } from '../../../../../proto/model/ids.ts';
 import { SnapshotOffers } from '../../../../../server/raft/node/snapshot/offers.ts';
 import type { SnapshotReader } from '../../../../../server/raft/storage/snapshot/snapshot-storage.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
-import { peerId } from '../../../../support/transport-host.ts';
+import { peerId } from '../../../../support/raft/transport-host.ts';
 
 const FOLLOWER = peerId('10.0.0.2:8100');
 const LIFETIME_MS = 600_000;

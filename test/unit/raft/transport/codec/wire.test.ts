@@ -9,8 +9,8 @@ import { recordOf } from '../../../../../server/raft/encoding/record.ts';
 import { decodeFrame } from '../../../../../server/raft/transport/codec/frame-decoder.ts';
 import { encodeFrame } from '../../../../../server/raft/transport/codec/frame-encoder.ts';
 import type { AddressedMessage } from '../../../../../server/raft/transport/transport.ts';
-import { anyAddressed, messagesByType } from '../../../../support/message-arbitraries.ts';
-import { addressed, append, heartbeat, peerId } from '../../../../support/transport-host.ts';
+import { anyAddressed, messagesByType } from '../../../../support/raft/message-arbitraries.ts';
+import { addressed, append, heartbeat, peerId } from '../../../../support/raft/transport-host.ts';
 
 const A = peerId('127.0.0.1:21000');
 const B = peerId('127.0.0.1:21001');

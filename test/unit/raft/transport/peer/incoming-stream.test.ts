@@ -20,7 +20,7 @@ import {
   rounds,
   TransportHost,
   until,
-} from '../../../../support/transport-host.ts';
+} from '../../../../support/raft/transport-host.ts';
 
 const PREFIX_BYTES = 5;
 const HELLO = { formatVersionMin: 1, formatVersionMax: 1, nodes: [] };

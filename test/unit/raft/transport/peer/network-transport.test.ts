@@ -5,7 +5,7 @@ import { Incarnation, MonotonicMs } from '../../../../../proto/model/ids.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { NetworkTransport } from '../../../../../server/raft/transport/peer/network-transport.ts';
 import type { SharedSecret } from '../../../../../server/raft/transport/shared-secret.ts';
-import { TcpProxy } from '../../../../support/tcp-proxy.ts';
+import { TcpProxy } from '../../../../support/network/tcp-proxy.ts';
 import {
   addressed,
   append,
@@ -18,7 +18,7 @@ import {
   rounds,
   TransportHost,
   until,
-} from '../../../../support/transport-host.ts';
+} from '../../../../support/raft/transport-host.ts';
 
 const REJECTIONS = [
   'clusterMismatch',

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Incarnation } from '../../../../../proto/model/ids.ts';
 import { incompatibility, Registry } from '../../../../../server/raft/transport/peer/registry.ts';
 import type { Hello } from '../../../../../server/raft/transport/codec/wire-frame.ts';
-import { peerId, RecordingReceiver } from '../../../../support/transport-host.ts';
+import { peerId, RecordingReceiver } from '../../../../support/raft/transport-host.ts';
 
 const A = peerId('127.0.0.1:8300');
 const B = peerId('127.0.0.1:8301');

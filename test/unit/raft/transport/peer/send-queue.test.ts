@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MonotonicMs } from '../../../../../proto/model/ids.ts';
 import type { Message } from '../../../../../server/raft/core/message.ts';
 import { SendQueue } from '../../../../../server/raft/transport/peer/send-queue.ts';
-import { addressed, append, heartbeat, peerId } from '../../../../support/transport-host.ts';
+import { addressed, append, heartbeat, peerId } from '../../../../support/raft/transport-host.ts';
 
 const A = peerId('127.0.0.1:21000');
 const B = peerId('127.0.0.1:21001');

@@ -15,8 +15,8 @@ import type {
   SnapshotCopyClient,
   SnapshotCopySource,
 } from '../../../../../server/raft/transport/transport.ts';
-import { TcpProxy } from '../../../../support/tcp-proxy.ts';
-import { peerId, TransportHost, until } from '../../../../support/transport-host.ts';
+import { TcpProxy } from '../../../../support/network/tcp-proxy.ts';
+import { peerId, TransportHost, until } from '../../../../support/raft/transport-host.ts';
 
 const clock = systemClock;
 const FAST: Partial<CopyLimits> = { retryDelayMinMs: 1, retryDelayMaxMs: 20 };

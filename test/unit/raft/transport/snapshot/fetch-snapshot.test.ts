@@ -10,7 +10,7 @@ import { SnapshotDirectory } from '../../../../../server/raft/storage/snapshot/s
 import { newCopyId } from '../../../../../server/raft/node/snapshot/offers.ts';
 import { fetchSnapshot } from '../../../../../server/raft/transport/snapshot/copier.ts';
 import type { SnapshotCopySource } from '../../../../../server/raft/transport/transport.ts';
-import { TransportHost } from '../../../../support/transport-host.ts';
+import { TransportHost } from '../../../../support/raft/transport-host.ts';
 
 const META: SnapshotMeta = {
   lastIncluded: { term: Term(3), index: LogIndex(1_000) },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { selectCopy } from '../../../../../../operator/cluster/plan/restore/select-copy.ts';
-import type { CopiedDisk } from '../../../../../../operator/observation/restore-jobs.ts';
+import type { CopiedDisk } from '../../../../../../operator/observation/jobs/restore-jobs.ts';
 import { copiedDisk } from '../../../../../support/operator/fake-restore-jobs.ts';
 
 type Changes = readonly Partial<CopiedDisk>[];

@@ -1,0 +1,64 @@
+import type { ReplicaStatus } from '../../../client/index.ts';
+import { PROBLEM_KINDS, type ProblemKind } from '../../../proto/model/problem.ts';
+import { quorumOf } from '../../api/voters.ts';
+import { ordinalOfPeer, type ClusterName } from '../../api/names.ts';
+import { participating, podOf } from './membership.ts';
+import type { GroupView, Observed, PodView, ProblemView } from '../observed.ts';
+
+/** Problems that make a member's copy of the data untrustworthy, most serious first. */
+export const DATA_PROBLEMS = [
+  'HistoryConflict',
+  'StateCorrupt',
+  'StorageCorrupt',
+  'LogRegressed',
+] as const satisfies readonly ProblemKind[];
+
+/** The problems that one server reports about itself and its followers. */
+export type ProblemReport = Pick<ReplicaStatus, 'peerId' | 'problems'>;
+
+/**
+ * Returns the problems of one member, whichever server reports them: one per kind, an active one if
+ * there is any. Kinds that this version does not know are left out.
+ */
+export function problemViews(
+  cluster: ClusterName,
+  ordinal: number,
+  reports: readonly ProblemReport[],
+): readonly ProblemView[] {
+  const reported = reports
+    .toSorted((a, b) => a.peerId.localeCompare(b.peerId))
+    .flatMap(({ peerId, problems }) =>
+      problems.filter(({ peer }) => ordinalOfPeer(cluster, peer || peerId) === ordinal),
+    );
+  return PROBLEM_KINDS.flatMap((kind) => {
+    const ofKind = reported.filter((problem) => problem.kind === kind);
+    const found = ofKind.find(({ active }) => active) ?? ofKind[0];
+    return found === undefined ? [] : [{ kind, message: found.message, active: found.active }];
+  });
+}
+
+/** Returns the pod's active problem of the first of `kinds` that it has. */
+export function activeProblem(
+  pod: PodView | undefined,
+  kinds: readonly ProblemKind[],
+): ProblemView | undefined {
+  const active = (pod?.detected ?? []).filter((problem) => problem.active);
+  return kinds.flatMap((kind) => active.filter((problem) => problem.kind === kind))[0];
+}
+
+/** Returns whether the pod's server has stopped in order to keep its committed entries. */
+export function isInConflict(pod: PodView | undefined): boolean {
+  return activeProblem(pod, ['HistoryConflict']) !== undefined;
+}
+
+/**
+ * Returns whether a quorum of the voters participates and reports no problem with its data. Only
+ * then is the data on another member's disk known to be redundant.
+ */
+export function hasIntactQuorum(observed: Observed, group: GroupView): boolean {
+  const intact = participating(group).filter(({ ordinal }) => {
+    const pod = podOf(observed, ordinal);
+    return pod?.corruption === undefined && activeProblem(pod, DATA_PROBLEMS) === undefined;
+  });
+  return intact.length >= quorumOf(group.voters.length);
+}

@@ -1,0 +1,98 @@
+import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
+import type { ReasonOf } from '../../api/condition-reasons.ts';
+import { LABELS } from '../../api/names.ts';
+import { TLS_VOLUME, type PodTls, type Transport } from '../../resources/tls.ts';
+import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
+
+const UNUSABLE = ['SecretMissing', 'CertificateInvalid', 'CertificateExpired'] as const;
+const USABLE = ['CertificateActive', 'CertificateExpiring', 'Switching', 'Renewing'] as const;
+
+/** Result of the last certificate check, with a reason of the TLSReady condition. */
+export type CertificateView = {
+  readonly reason: (typeof UNUSABLE | typeof USABLE)[number] & ReasonOf<'TLSReady'>;
+  readonly message: string;
+  /** Set if every member requires TLS and has an expired certificate: the cause and the remedy. */
+  readonly outage?: string | undefined;
+};
+
+type TlsState = {
+  readonly spec: Pick<AtomicClusterSpec, 'tls' | 'hibernate'>;
+  readonly certificate?: CertificateView | undefined;
+};
+
+/** Returns why no client can connect, if an expired certificate is the cause. */
+export function tlsOutage({ spec, certificate }: TlsState): string | undefined {
+  return spec.tls === undefined || spec.hibernate ? undefined : certificate?.outage;
+}
+
+/** Returns whether the members' certificate has expired, and the Secret has no usable one. */
+export function awaitsRenewal({ spec, certificate }: TlsState): boolean {
+  return spec.tls !== undefined && certificate?.reason === 'CertificateExpired';
+}
+
+export function isCertificateReason(reason: string): reason is CertificateView['reason'] {
+  return [...UNUSABLE, ...USABLE].some((one) => one === reason);
+}
+
+export function isUsable(certificate: CertificateView | undefined): boolean {
+  return USABLE.some((reason) => reason === certificate?.reason);
+}
+
+/**
+ * Returns the desired TLS settings of the pods. While some pods use plaintext, the others must
+ * accept both, so a running group migrates in two rolling restarts. An unusable Secret leaves the
+ * settings unchanged.
+ */
+export function desiredTls(
+  objects: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
+  { tls }: Pick<AtomicClusterSpec, 'tls'>,
+  certificate: CertificateView | undefined,
+): PodTls | undefined {
+  if (tls === undefined) return undefined;
+  const { statefulSet } = objects;
+  const pods = memberPods(objects);
+  const { secretName } = tls;
+  const mode = tls.mode === 'Require' ? 'require' : 'prefer';
+  // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
+  if (statefulSet === undefined && pods.length === 0) return { secretName, mode };
+  // A recreated StatefulSet continues from the settings of the pods that it adopts.
+  const specs = statefulSet ? [statefulSet.spec?.template?.spec] : pods.map(({ spec }) => spec);
+  const [present] = specs.flatMap((spec) => currentTls(spec) ?? []);
+  if (!isUsable(certificate)) return present;
+  const allUseTls =
+    present !== undefined && pods.every(({ spec }) => currentTls(spec) !== undefined);
+  return { secretName, mode: allUseTls ? mode : 'prefer' };
+}
+
+/** Returns what the gRPC ports of the existing pods, and of pods with `desired`, accept. */
+export function transportOf(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec): Transport {
+  const modes = modesOf(objects, desired);
+  if (modes.every((mode) => mode === undefined)) return 'plaintext';
+  return modes.every((mode) => mode === 'require') ? 'tls' : 'mixed';
+}
+
+/** Returns whether the existing pods, and pods with `desired`, all accept TLS. */
+export function offersTls(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec): boolean {
+  return modesOf(objects, desired).every((mode) => mode !== undefined);
+}
+
+function modesOf(objects: Pick<ClusterObjects, 'pods'>, desired: PodSpec) {
+  const specs = [desired, ...memberPods(objects).map(({ spec }) => spec)];
+  return specs.map((spec) => currentTls(spec)?.mode);
+}
+
+/** Returns the TLS settings in a pod spec, or undefined if the pod does not use TLS. */
+export function currentTls(spec: PodSpec | undefined): PodTls | undefined {
+  const volume = spec?.volumes?.find(({ name }) => name === TLS_VOLUME);
+  if (volume === undefined) return undefined;
+  const allowsPlaintext = serverContainerOf(spec)?.args?.includes('--tls_mode=prefer') ?? false;
+  return {
+    secretName: volume.secret?.secretName ?? '',
+    mode: allowsPlaintext ? 'prefer' : 'require',
+  };
+}
+
+/** A volume reader has no certificate, and must not be mistaken for a plaintext member. */
+export function memberPods({ pods }: Pick<ClusterObjects, 'pods'>): ClusterObjects['pods'] {
+  return pods.filter(({ metadata }) => metadata.labels?.[LABELS.reader] === undefined);
+}

@@ -1,0 +1,62 @@
+import { overrideRejection } from '../../api/pod-template/check.ts';
+import { ANNOTATIONS } from '../../api/names.ts';
+import {
+  podTemplate,
+  templateHash,
+  type PodSource,
+  type PodTemplate,
+} from '../../resources/stateful-set.ts';
+import { mustDeferHostSpread, withPreferredHosts } from './host-spread.ts';
+import type { ClusterObjects } from '../kubernetes-objects.ts';
+import { budgetRejection } from './memory-budget.ts';
+
+type DesiredTemplate = {
+  readonly template: PodTemplate;
+  readonly templateHash: string;
+  /** Names the fields of the spec that the operator rejects. */
+  readonly specRejection?: string;
+  /** True if the template omits `spread.hosts: Required` for now. */
+  readonly hostSpreadDeferred?: boolean;
+};
+
+/**
+ * Returns the pod template that a cluster should run. While the spec has a rejected override or too
+ * little memory for its users, that is the template which the StatefulSet already has, so that no
+ * member restarts and repairs go on.
+ */
+export function desiredTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
+  const rejected = (specRejection: string) => ({
+    ...presentTemplate(source, objects),
+    specRejection,
+  });
+  const overrideFault = overrideRejection(source.spec);
+  if (overrideFault !== undefined) return rejected(overrideFault);
+  const accepted = acceptedTemplate(source, objects);
+  const budgetFault = budgetRejection(objects, accepted.template.spec, source.spec.users);
+  return budgetFault === undefined ? accepted : rejected(budgetFault);
+}
+
+function presentTemplate(source: PodSource, { statefulSet }: ClusterObjects): DesiredTemplate {
+  const { metadata, spec } = statefulSet?.spec?.template ?? {};
+  const { labels = {}, annotations = {} } = metadata ?? {};
+  // The planner creates no StatefulSet from a rejected spec, but volumes must remain readable.
+  const withoutOverride = { ...source, spec: { ...source.spec, podTemplate: undefined } };
+  return {
+    template: {
+      metadata: { labels, annotations },
+      spec: spec ?? podTemplate(withoutOverride).spec,
+    },
+    templateHash: statefulSet?.metadata.annotations?.[ANNOTATIONS.template] ?? '',
+  };
+}
+
+function acceptedTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
+  const template = podTemplate(source);
+  const hash = templateHash(template);
+  // A template that failed keeps its hash while the rollback moves pods, so it is not retried.
+  const hasFailed = hash === objects.cluster.status?.failedTemplate;
+  if (hasFailed || !mustDeferHostSpread(objects, source.spec))
+    return { template, templateHash: hash };
+  const deferred = podTemplate({ ...source, spec: withPreferredHosts(source.spec) });
+  return { template: deferred, templateHash: templateHash(deferred), hostSpreadDeferred: true };
+}

@@ -1,0 +1,33 @@
+import { REPLICAS_MAX } from '../../api/voters.ts';
+import type { Observed, PodView } from '../observed.ts';
+
+type Templates = Pick<Observed, 'statefulSet' | 'templateHash' | 'status' | 'templateRejection'>;
+
+/**
+ * Returns whether the spec's pod template still has to be applied to the StatefulSet. A template
+ * that was rolled back, or that Kubernetes rejects, is not applied.
+ */
+export function isTemplatePending(observed: Templates): boolean {
+  const { statefulSet, templateHash, status, templateRejection } = observed;
+  if (statefulSet === undefined || statefulSet.templateHash === templateHash) return false;
+  return templateHash !== status.failedTemplate && templateRejection === undefined;
+}
+
+/** Returns the pods that were created from another template than the StatefulSet's current one. */
+export function outdatedPods({
+  statefulSet,
+  pods,
+}: Pick<Observed, 'statefulSet' | 'pods'>): readonly PodView[] {
+  const revision = statefulSet?.updateRevision;
+  return revision === undefined ? [] : pods.filter((pod) => pod.revision !== revision);
+}
+
+/** Returns the ordinals for which the StatefulSet controller has not created a pod. */
+export function missingPods({
+  statefulSet,
+  pods,
+}: Pick<Observed, 'statefulSet' | 'pods'>): readonly number[] {
+  const length = Math.min(statefulSet?.replicas ?? 0, REPLICAS_MAX);
+  const ordinals = Array.from({ length }, (_, ordinal) => ordinal);
+  return ordinals.filter((ordinal) => !pods.some((pod) => pod.ordinal === ordinal));
+}

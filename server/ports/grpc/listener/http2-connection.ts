@@ -1,0 +1,138 @@
+import type { Http2Session } from 'node:http2';
+import type { Socket } from 'node:net';
+import { joinHostPort } from '../../../../proto/model/host-port.ts';
+import { PEER_WINDOW_BYTES } from '../../../raft/transport/peer-channel-options.ts';
+import type { MethodRule } from './method-rules.ts';
+import type { CallStatus } from './call-status.ts';
+import type { CallerIdentity } from '../../tls/caller-role.ts';
+import { Account, NO_KEYSPACE, type CallerMemory } from '../../resources/caller-memory.ts';
+import type { Identity } from '../../access/identity.ts';
+import type { Users } from '../../access/users.ts';
+import { ConnectionLogins } from './connection-logins.ts';
+
+/** How long the calls of a connection may continue after one of its identities was revoked. */
+const REVOKED_GRACE_MS = 10_000;
+
+/** An accepted connection, before it speaks HTTP/2. */
+export type CallerConnection = CallerIdentity & {
+  /** The TCP connection, which is below the TLS layer if there is one. */
+  readonly socket: Socket;
+  /** Whether even its calls without credentials count as authenticated in `CallerMemory`. */
+  readonly isAuthenticated: boolean;
+  /** Called for each authorized call. Returns a status to reject it and close the connection. */
+  readonly checkLimit: (path: string, role: MethodRule['role']) => CallStatus | undefined;
+};
+
+/** Peers and administrators have their own budget, so that clients cannot get them disconnected. */
+export type Budgets = { readonly callers: CallerMemory; readonly peers: CallerMemory };
+
+/** What a connection needs from each of its open calls. */
+type OpenCall = { checkProgress(now: number): void };
+
+/** One HTTP/2 connection: who has opened it, its open calls and their memory. */
+export class Http2Connection {
+  readonly connection: CallerConnection;
+  readonly session: Http2Session;
+  /** `host:port`. A closed socket no longer reports it. */
+  readonly address: string;
+  readonly host: string;
+  readonly calls = new Set<OpenCall>();
+  /** Without TLS, only its calls distinguish a client from a peer or an administrator. */
+  hasUsedCounters = false;
+  readonly logins: ConnectionLogins;
+  /** When the connection last had a call, in milliseconds on the port's clock. */
+  activeAt: number;
+  /** By budget and keyspace. Behind a proxy, one connection carries the calls of several users. */
+  readonly #accounts = { callers: new Map<string, Account>(), peers: new Map<string, Account>() };
+  readonly #newAccount: (budget: keyof Budgets, keyspace: string) => Account;
+  /** The identities towards whose limits the connection counts, and the functions that end that. */
+  readonly #identities = new Map<Identity, () => void>();
+  #isRevoked = false;
+  #destroyAt: number | undefined;
+  #isWidened = false;
+
+  constructor(
+    connection: CallerConnection,
+    session: Http2Session,
+    deps: {
+      readonly now: number;
+      readonly budgets: Budgets;
+      readonly users: Users;
+      readonly onEvicted: (host: string, reason: string) => void;
+    },
+  ) {
+    const { socket } = connection;
+    this.connection = connection;
+    this.session = session;
+    this.activeAt = deps.now;
+    this.host = socket.remoteAddress ?? 'unknown';
+    this.address = joinHostPort(this.host, socket.remotePort ?? 0);
+    this.logins = new ConnectionLogins(deps.users, this.host);
+    this.#newAccount = (budget, keyspace) => {
+      const isAuthenticated =
+        connection.isAuthenticated || budget === 'peers' || keyspace !== NO_KEYSPACE;
+      return new Account(deps.budgets[budget], { isAuthenticated, keyspace }, (reason) => {
+        deps.onEvicted(this.host, reason);
+        this.destroy();
+      });
+    };
+    session.once('close', () => {
+      for (const account of this.#allAccounts()) account.close();
+      for (const release of this.#identities.values()) release();
+      this.logins.close();
+    });
+  }
+
+  /**
+   * Counts the connection for an identity, whose revocation then closes it. Returns why it may not,
+   * if the identity has too many connections.
+   */
+  actAs(identity: Identity): string | undefined {
+    if (this.#identities.has(identity)) return undefined;
+    const reason = identity.checkConnectionLimit();
+    if (reason !== undefined) return reason;
+    const close = (): void => {
+      this.#isRevoked = true;
+      this.session.close();
+    };
+    this.#identities.set(identity, identity.addConnection(close));
+    // Otherwise callers without credentials could get it closed because of its public calls.
+    this.account('callers', NO_KEYSPACE).isAuthenticated = true;
+    return undefined;
+  }
+
+  account(budget: keyof Budgets, keyspace: string): Account {
+    const account = this.#accounts[budget].get(keyspace) ?? this.#newAccount(budget, keyspace);
+    this.#accounts[budget].set(keyspace, account);
+    return account;
+  }
+
+  /** Finds the calls that wait for this caller, and cancels those that have waited too long. */
+  checkProgress(now: number): void {
+    for (const account of this.#allAccounts()) account.isStalled = false;
+    for (const call of this.calls) call.checkProgress(now);
+    // A stream that needs no credentials, such as a health watch, would keep the connection open.
+    if (this.#isRevoked && now >= (this.#destroyAt ??= now + REVOKED_GRACE_MS)) this.destroy();
+  }
+
+  /** The session alone would wait to flush its socket, which a caller that does not read prevents. */
+  destroy(): void {
+    this.session.destroy();
+    this.connection.socket.destroy();
+  }
+
+  /**
+   * The default flow-control window would limit replication to 64 KiB per round trip. Other
+   * connections keep it, because it bounds the memory of a paused stream.
+   */
+  widenWindow(): void {
+    if (this.#isWidened || this.session.destroyed) return;
+    this.#isWidened = true;
+    this.session.settings({ initialWindowSize: PEER_WINDOW_BYTES });
+    this.session.setLocalWindowSize(PEER_WINDOW_BYTES);
+  }
+
+  #allAccounts(): Account[] {
+    return [...this.#accounts.callers.values(), ...this.#accounts.peers.values()];
+  }
+}
