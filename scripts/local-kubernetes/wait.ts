@@ -1,11 +1,11 @@
-import { setTimeout as pause } from 'node:timers/promises';
+import { until } from '../until.ts';
 
 /** Most conditions run kubectl, which would occupy half a core at a shorter interval. */
 const POLL_INTERVAL_MS = 300;
 const HANG_GUARD_MS = 300_000;
 
 /**
- * Polls until a condition holds.
+ * `until` at the pace of Kubernetes.
  *
  * @throws Error that names the condition `what`, after `hangGuardMs`.
  */
@@ -14,9 +14,5 @@ export async function eventually(
   holds: () => Promise<boolean>,
   hangGuardMs = HANG_GUARD_MS,
 ): Promise<void> {
-  const end = performance.now() + hangGuardMs;
-  while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`timed out waiting until ${what}`);
-    await pause(POLL_INTERVAL_MS);
-  }
+  await until(holds, what, { pollMs: POLL_INTERVAL_MS, hangGuardMs });
 }

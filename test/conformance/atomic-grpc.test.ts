@@ -29,6 +29,7 @@ import { int64Values, writes, type Write } from '../support/counters/atomic-writ
 import { LEADER_STATUS } from '../support/raft/leader-status.ts';
 import { SnapshotFolder } from '../support/counters/snapshot-folder.ts';
 import { unaryCall } from '../../proto/grpc/unary-call.ts';
+import { until } from '../../scripts/until.ts';
 
 const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
 const ANY = Consistency.CONSISTENCY_UNSPECIFIED;
@@ -222,7 +223,7 @@ describe('Session', () => {
     const failure = failureOf(new Promise((_, reject) => stream.on('error', reject)));
     stream.resume();
     stream.write({ batches: [batchOf(1, [['exchange', 1n, 5n]])] });
-    while (rig.node.proposed.length === 0) await new Promise(setImmediate);
+    await until(() => rig.node.proposed.length > 0);
     stream.write({ batches: Array.from({ length: 16_385 }, (_, number) => batchOf(number, [])) });
     const { code, detail } = await failure;
     expect(code).toBe(status.UNKNOWN);
@@ -259,7 +260,7 @@ describe('Session', () => {
     stream.on('data', (response: SessionResponse) => results.push(...response.results));
     const ended = failureOf(new Promise((_, reject) => stream.on('error', reject)));
     stream.write({ batches: [batchOf(1, [['exchange', 1n, 5n]])] });
-    while (rig.node.proposed.length === 0) await new Promise(setImmediate);
+    await until(() => rig.node.proposed.length > 0);
     rig.core.close();
     rig.node.release();
     const { code, detail } = await ended;
@@ -274,7 +275,7 @@ describe('Session', () => {
     const stream = rig.atomic.session();
     const gone = new Promise((resolve) => stream.on('error', resolve));
     stream.write({ batches: [batchOf(1, [['exchange', 1n, 5n]])] });
-    while (rig.node.proposed.length === 0) await new Promise(setImmediate);
+    await until(() => rig.node.proposed.length > 0);
     stream.cancel();
     await gone;
     rig.node.release();

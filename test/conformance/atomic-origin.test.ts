@@ -11,6 +11,7 @@ import {
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicGrpc, called, failureOf } from '../support/counters/atomic-grpc.ts';
 import { writes } from '../support/counters/atomic-writes.ts';
+import { until } from '../../scripts/until.ts';
 
 const CLUSTER = 'Zürich 1';
 const DISK = 'disk-1';
@@ -160,10 +161,10 @@ describe('a stream that is open when the lineage changes', () => {
     });
     const ended = failureOf(new Promise((_, reject) => stream.on('error', reject)));
     stream.write({ batches: [exchangeOf(1)] });
-    while (rig.node.proposed.length === 0) await new Promise(setImmediate);
+    await until(() => rig.node.proposed.length > 0);
     rig.node.currentOrigin = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
     stream.write({ batches: [exchangeOf(2)] });
-    while (!results.has(2)) await new Promise(setImmediate);
+    await until(() => results.has(2));
     rig.node.release();
     const { code, detail } = await ended;
     expect(code).toBe(status.UNAVAILABLE);

@@ -9,6 +9,7 @@ import {
   type StartNodeOptions,
   type StateMachine,
 } from '../../server/library/index.ts';
+import { until } from '../../scripts/until.ts';
 
 const [A, B, C] = ['127.0.0.1:25981', '127.0.0.1:25982', '127.0.0.1:25983'] as const;
 
@@ -51,7 +52,7 @@ async function start(peer: string, options: Partial<StartNodeOptions> = {}) {
 
 async function startLeader(options: Partial<StartNodeOptions> = {}) {
   const member = await start(A, { voters: [A], bootstrap: true, ...options });
-  while (!member.node.isLeader()) await setTimeout(10);
+  await until(() => member.node.isLeader());
   // A new leader rejects membership changes until its first entry is committed.
   await member.node.readIndex();
   return member;

@@ -3,6 +3,7 @@ import { LogIndex } from '../../proto/model/ids.ts';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { entryAt } from '../support/raft/core-cluster.ts';
 import { SimulatedDisk } from '../support/disk/simulated-disk.ts';
+import { until } from '../../scripts/until.ts';
 
 const OPTIONS = { segmentBytesMax: 200, sync: true };
 
@@ -101,6 +102,6 @@ it('reports a full disk, and notices when space is free again', async () => {
   expect(log.hasSpace()).toBe(false);
   disk.capacityBytes = 1_000_000;
   log.checkSpace();
-  while (!log.hasSpace()) await new Promise(setImmediate);
+  await until(() => log.hasSpace());
   expect(await boundsAfter(log)).toEqual([1, acknowledged]);
 });

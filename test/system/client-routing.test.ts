@@ -10,8 +10,9 @@ import {
   notProposed,
   type FakeAtomicServer,
 } from '../support/client/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeServers, script, until } from '../support/client/fake-servers.ts';
+import { HANG_MS, errorOf, fakeServers, script } from '../support/client/fake-servers.ts';
 import { TcpProxy } from '../support/network/tcp-proxy.ts';
+import { until } from '../../scripts/until.ts';
 
 const ORIGIN = { lineage: 'a1' };
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
+import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 
 const PORT = 28_550;
 const HTTP_PORT = PORT + 1;
@@ -31,11 +31,11 @@ it.each([
   const ended = once(parent, 'exit');
   const [pid] = (await once(parent.stdout, 'data')) as [Buffer];
   if (script === ENDS_WITH_ITS_INPUT) {
-    while (!(await isReady())) await pause(20);
+    await until(isReady, 'the server is ready', OTHER_PROCESSES);
     parent.stdin.end();
   }
   await ended;
-  while (isRunning(Number(String(pid)))) await pause(20);
+  await until(() => !isRunning(Number(String(pid))), 'the server exits', OTHER_PROCESSES);
   expect(readFileSync(log, 'utf8')).toContain('the parent process has exited');
 });
 

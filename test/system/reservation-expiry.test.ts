@@ -4,6 +4,7 @@ import { budget } from '../support/budget.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 import { replyTo, repliesTo, isRetryable, numbersOf } from '../support/resp/retried-calls.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
+import { until } from '../../scripts/until.ts';
 
 const RESERVATIONS = budget({ short: 10_000, long: 200_000 });
 /** The long run has the default. The short one shares the machine with many other tests. */
@@ -81,7 +82,8 @@ function expireAt(leader: ServerProcess, deadline: number): Promise<void> {
 async function allAreDue({ respPort }: ServerProcess): Promise<void> {
   using client = await RawClient.connect(respPort);
   const request = ['EXISTS', ...BATCHES.map(markerOf)];
-  while (numbersOf(await replyTo(client, request))[0] !== 0) await pause(POLL_MS);
+  const areDue = async () => numbersOf(await replyTo(client, request))[0] === 0;
+  await until(areDue, 'all reservations are due', { pollMs: POLL_MS, hangGuardMs: HANG_GUARD_MS });
 }
 
 /** Reserves and reads `keys` at a member, and expects that no reply includes a due amount. */

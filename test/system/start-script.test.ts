@@ -4,16 +4,15 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { SERVER_ASSIGNMENTS } from '../../scripts/server-environment.ts';
 import { Redis } from 'ioredis';
 import { connect } from '../../client/index.ts';
 import { INT64_MAX } from '../../proto/counters/operation.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
+import { OTHER_PROCESSES, until } from '../../scripts/until.ts';
 
 const HANG_GUARD_MS = 120_000;
-const POLL_MS = 20;
 const PORT = 24_700;
 
 let runtime: string;
@@ -33,12 +32,11 @@ afterEach(async () => {
 
 const flags = (): string[] => [`--runtime_dir=${runtime}`, `--port=${String(PORT)}`];
 
-async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  const end = performance.now() + HANG_GUARD_MS;
-  while (!(await condition())) {
-    if (performance.now() > end) throw new Error(`timed out waiting until ${what}\n${printed}`);
-    await pause(POLL_MS);
-  }
+/** Adds the script's output to a failure. */
+async function waitFor(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  await until(condition, what, OTHER_PROCESSES).catch((cause: unknown) => {
+    throw new Error(`${String(cause)}\n${printed}`, { cause });
+  });
 }
 
 async function startAndCount(...more: readonly string[]): Promise<ChildProcess> {
@@ -46,7 +44,7 @@ async function startAndCount(...more: readonly string[]): Promise<ChildProcess> 
   child.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()));
   child.stderr.on('data', (chunk: Buffer) => (printed += chunk.toString()));
   start = child;
-  await until('the client counts', () => /qps=[1-9]/.test(printed));
+  await waitFor('the client counts', () => /qps=[1-9]/.test(printed));
   return child;
 }
 
@@ -102,7 +100,7 @@ describe('npm start', () => {
       const end = await runProgram('server/cli/main.ts', [...command, `--conf=${servers}`]);
       expect(end).toMatchObject({ code: 0, stderr: '' });
       let previous = INT64_MAX;
-      await until(`the counter increases after ${command.join(' ')}`, async () => {
+      await waitFor(`the counter increases after ${command.join(' ')}`, async () => {
         const before = previous;
         previous = await client.get('demo:1');
         return previous > before;
@@ -114,14 +112,14 @@ describe('npm start', () => {
   it('reports a server that dies, and prints a command that restarts it', async () => {
     await startAndCount();
     process.kill(pidOf(1), 'SIGKILL');
-    await until('the restart command is printed', () =>
+    await waitFor('the restart command is printed', () =>
       printed.includes(`${SERVER_ASSIGNMENTS.join(' ')} npm run -s atomic-server -- --config=`),
     );
     expect(printed).toContain('server 1 (127.0.0.1:24701:0) was killed');
     // The printed command uses a path relative to the project directory.
     const config = relative(process.cwd(), join(runtime, '1', 'server.yaml'));
     const again = spawn(process.execPath, ['server/main.ts', `--config=${config}`]);
-    await until('the server is ready again', async () => {
+    await waitFor('the server is ready again', async () => {
       const url = `http://127.0.0.1:${String(PORT + 101)}/readyz`;
       return fetch(url).then(
         (response) => response.ok,
@@ -139,7 +137,7 @@ describe('npm start', () => {
     const child = await startAndCount('--exactly_once');
     const pids = [0, 1, 2].map(pidOf);
     child.kill('SIGKILL');
-    await until('the servers are gone', () => !pids.some(isAlive));
+    await waitFor('the servers are gone', () => !pids.some(isAlive));
   });
 });
 
@@ -151,7 +149,7 @@ describe('npm run stop', () => {
     expect(children).toHaveLength(4);
     const flag = `--runtime_dir=${runtime}`;
     expect(await runProgram('scripts/stop.ts', [flag, '--force'])).toMatchObject({ code: 0 });
-    await until('all processes have exited', () => !children.some(isAlive));
+    await waitFor('all processes have exited', () => !children.some(isAlive));
   });
 
   it('succeeds when nothing is running', async () => {

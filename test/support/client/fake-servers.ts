@@ -43,12 +43,3 @@ export async function errorOf(promise: Promise<unknown>): Promise<AtomicError> {
   }
   throw new Error('the call succeeded');
 }
-
-/** Waits until `condition`, which may make calls, is true. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const end = performance.now() + HANG_MS;
-  while (!(await condition())) {
-    if (performance.now() > end) throw new Error('timed out waiting for the condition');
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
-}

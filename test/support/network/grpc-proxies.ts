@@ -4,9 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
-
-const POLL_MS = 20;
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
 export type ProxyName = 'nginx' | 'haproxy';
 
@@ -93,10 +91,11 @@ export class GrpcProxy implements AsyncDisposable {
 
   async #listening(routes: readonly Pick<Route, 'port'>[]): Promise<this> {
     for (const { port } of routes) {
-      while (!(await isListening(port))) {
+      const listens = (): Promise<boolean> => {
         if (this.#child.exitCode !== null) throw new Error(readFileSync(this.#log, 'utf8'));
-        await pause(POLL_MS);
-      }
+        return isListening(port);
+      };
+      await until(listens, `the proxy listens on ${port}`, OTHER_PROCESSES);
     }
     return this;
   }

@@ -3,12 +3,10 @@ import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { SERVER_ENVIRONMENT } from '../../../scripts/server-environment.ts';
 import { programFile } from './programs.ts';
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
-const POLL_MS = 100;
-const HANG_GUARD_MS = 120_000;
 /** Needed because a frozen server accepts connections but never responds. */
 const HTTP_TIMEOUT_MS = 2_000;
 
@@ -172,12 +170,8 @@ export class ClusterProcess {
   }
 
   /** Polls `condition` until it is true; throws an error that names `what` on timeout. */
-  async until(what: string, condition: () => Promise<boolean>): Promise<void> {
-    const end = performance.now() + HANG_GUARD_MS;
-    while (!(await condition())) {
-      if (performance.now() > end) throw new Error(`never happened: ${what}`);
-      await pause(POLL_MS);
-    }
+  until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+    return until(condition, what, OTHER_PROCESSES);
   }
 
   /** Runs the command line client and returns its exit code and output. */

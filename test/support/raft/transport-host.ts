@@ -20,23 +20,13 @@ import type {
 } from '../../../server/raft/transport/transport.ts';
 import { dialingTls } from '../../../server/config/credentials.ts';
 import { IDLE_HEARTBEAT_FIELDS } from './core-cluster.ts';
-
-const HANG_GUARD_MS = 20_000;
+import { until } from '../../../scripts/until.ts';
 
 /** Parses a peer id into its canonical form; throws if it is invalid. */
 export function peerId(text: string): PeerId {
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new Error(parsed.reason);
   return parsed.peer;
-}
-
-/** Polls until `condition` holds; throws an error that names `what` after a generous timeout. */
-export async function until(condition: () => boolean, what: string): Promise<void> {
-  const deadline = performance.now() + HANG_GUARD_MS;
-  while (!condition()) {
-    if (performance.now() > deadline) throw new Error(`never happened: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
 }
 
 /** A receiver that records every call from the transport. */

@@ -1,11 +1,10 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 import { RawClient } from './raw-client.ts';
+import { OTHER_PROCESSES, until } from '../../../scripts/until.ts';
 
 const EXAMPLE = 'examples/envoy-redis/envoy.yaml';
-const POLL_MS = 50;
 
 export type EnvoyOptions = {
   readonly port: number;
@@ -35,10 +34,11 @@ export class EnvoyProxy implements AsyncDisposable {
   /** @throws Error with Envoy's log if it exits instead of listening. */
   static async start(options: EnvoyOptions): Promise<EnvoyProxy> {
     const envoy = new EnvoyProxy(options);
-    while (!(await envoy.#responds())) {
+    const responds = (): Promise<boolean> => {
       if (envoy.#child.exitCode !== null) throw new Error(`Envoy exited: ${envoy.#log}`);
-      await pause(POLL_MS);
-    }
+      return envoy.#responds();
+    };
+    await until(responds, 'Envoy responds', OTHER_PROCESSES);
     return envoy;
   }
 

@@ -8,9 +8,10 @@ import {
   notProposed,
   type Reply,
 } from '../../support/client/fake-atomic-server.ts';
-import { HANG_MS, errorOf, fakeServers, script, until } from '../../support/client/fake-servers.ts';
+import { HANG_MS, errorOf, fakeServers, script } from '../../support/client/fake-servers.ts';
 import { operationsOf } from '../../support/counters/fake-state.ts';
 import { OutcomeDetail_Outcome, type OperationBatch } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { until } from '../../../scripts/until.ts';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;

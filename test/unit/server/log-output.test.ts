@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BUFFERED_BYTES_MAX, LogOutput } from '../../../server/log-output.ts';
 import { systemErrorCode } from '../../../proto/model/error.ts';
-import { until } from '../../support/raft/transport-host.ts';
+import { until } from '../../../scripts/until.ts';
 
 let pipe: string;
 let reader: number;

@@ -3,13 +3,8 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MembershipClient, connect } from '../../../../client/index.ts';
 import type { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
-import {
-  HANG_MS,
-  errorOf,
-  fakeServers,
-  script,
-  until,
-} from '../../../support/client/fake-servers.ts';
+import { HANG_MS, errorOf, fakeServers, script } from '../../../support/client/fake-servers.ts';
+import { until } from '../../../../scripts/until.ts';
 
 const AUTHORIZATION = `Basic ${Buffer.from('shop:secret').toString('base64')}`;
 const origin = { lineage: 'l-1' };

@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { OutcomeDetail_Outcome } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { notProposed } from '../../../support/client/fake-atomic-server.ts';
-import { errorOf, fakeServers, until } from '../../../support/client/fake-servers.ts';
+import { errorOf, fakeServers } from '../../../support/client/fake-servers.ts';
+import { until } from '../../../../scripts/until.ts';
 
 const OLD = { lineage: 'a1' };
 const NEW = { lineage: 'a1.c0de' };

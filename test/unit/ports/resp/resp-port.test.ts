@@ -9,6 +9,7 @@ import { newRespStats } from '../../../../server/ports/resp/stats.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
 import { usersWith } from '../../../support/processes/users.ts';
+import { until } from '../../../../scripts/until.ts';
 
 const PONG = '+PONG\r\n';
 const cleanups: (() => unknown)[] = [];
@@ -16,10 +17,6 @@ const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await pause(2);
-}
 
 class Client {
   readonly socket: Socket;

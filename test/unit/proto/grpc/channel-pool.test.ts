@@ -10,8 +10,8 @@ import { HashClient } from '../../../../server/ports/grpc/counters/hash-client.t
 import { PeerObserver } from '../../../../server/observability/peer-observer.ts';
 import { systemClock } from '../../../../server/raft/index.ts';
 import { FakeAtomicServer } from '../../../support/client/fake-atomic-server.ts';
-import { until } from '../../../support/client/fake-servers.ts';
 import { TcpProxy } from '../../../support/network/tcp-proxy.ts';
+import { until } from '../../../../scripts/until.ts';
 
 /** Guards against hangs; far longer than the test takes. */
 const HANG_MS = 15_000;

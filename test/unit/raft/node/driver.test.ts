@@ -10,7 +10,7 @@ import { systemClock, type Clock } from '../../../../server/raft/clock/clock.ts'
 import { Driver } from '../../../../server/raft/node/driver.ts';
 import { diskOf, peer } from '../../../support/raft/core-cluster.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
-import { until } from '../../../support/raft/transport-host.ts';
+import { until } from '../../../../scripts/until.ts';
 
 const now = MonotonicMs(0);
 const applied = (index: number): Event => ({ type: 'applied', index: LogIndex(index) });

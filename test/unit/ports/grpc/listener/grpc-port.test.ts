@@ -15,8 +15,9 @@ import type { GrpcPortLimits } from '../../../../../server/ports/grpc/listener/p
 import { addEcho, EchoClient } from '../../../../support/network/echo-service.ts';
 import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
 import { GrpcCaller } from '../../../../support/network/grpc-caller.ts';
-import { RecordingLogger, until } from '../../../../support/raft/transport-host.ts';
+import { RecordingLogger } from '../../../../support/raft/transport-host.ts';
 import { usersWith } from '../../../../support/processes/users.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 /** The HTTP/2 client preface followed by an empty SETTINGS frame. */
 const PREFACE = Buffer.concat([

@@ -15,7 +15,8 @@ import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts
 import { CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { grpcFrame, openHttp2 } from '../../../../support/network/greedy-callers.ts';
-import { RecordingLogger, until } from '../../../../support/raft/transport-host.ts';
+import { RecordingLogger } from '../../../../support/raft/transport-host.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 const bytes = (text: string): Buffer => {
   if (text === 'UNENCODABLE') throw new Error('a broken encoder');

@@ -22,6 +22,7 @@ import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts
 import type { HandledCall } from '../../../../../server/ports/grpc/listener/unary-call.ts';
 import type { UnaryHandlers } from '../../../../../server/ports/grpc/listener/call-server.ts';
 import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 const text = (bytes: Buffer): string => {
   if (bytes.includes('unreadable')) throw new Error('not text');
@@ -258,7 +259,7 @@ describe('a plain unary call', () => {
     const call = begin();
     call.on('error', () => undefined);
     call.end(framed('wait'));
-    while (pending.length === 0) await new Promise(setImmediate);
+    await until(() => pending.length > 0);
     call.close(constants.NGHTTP2_CANCEL);
     await once(call, 'close');
     // The server reads the cancellation before it reads this call.

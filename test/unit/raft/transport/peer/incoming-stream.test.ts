@@ -19,8 +19,8 @@ import {
   peerId,
   rounds,
   TransportHost,
-  until,
 } from '../../../../support/raft/transport-host.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 const PREFIX_BYTES = 5;
 const HELLO = { formatVersionMin: 1, formatVersionMax: 1, nodes: [] };

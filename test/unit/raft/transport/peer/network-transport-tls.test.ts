@@ -6,7 +6,8 @@ import { NameRule } from '../../../../../proto/security/name-rule.ts';
 import type { ServerTls } from '../../../../../server/ports/tls/tls-acceptor.ts';
 import { tlsFromFolder } from '../../../../../proto/security/tls-identity.ts';
 import { TestAuthority, writeTlsFolder } from '../../../../../scripts/certificate-authority.ts';
-import { heartbeat, TransportHost, until } from '../../../../support/raft/transport-host.ts';
+import { heartbeat, TransportHost } from '../../../../support/raft/transport-host.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 const PEERS = '*.c-peer.demo.svc';
 const clusterCa = await TestAuthority.create('cluster CA');

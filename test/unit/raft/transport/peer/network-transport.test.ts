@@ -17,8 +17,8 @@ import {
   RecordingReceiver,
   rounds,
   TransportHost,
-  until,
 } from '../../../../support/raft/transport-host.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 const REJECTIONS = [
   'clusterMismatch',

@@ -16,7 +16,8 @@ import type {
   SnapshotCopySource,
 } from '../../../../../server/raft/transport/transport.ts';
 import { TcpProxy } from '../../../../support/network/tcp-proxy.ts';
-import { peerId, TransportHost, until } from '../../../../support/raft/transport-host.ts';
+import { peerId, TransportHost } from '../../../../support/raft/transport-host.ts';
+import { until } from '../../../../../scripts/until.ts';
 
 const clock = systemClock;
 const FAST: Partial<CopyLimits> = { retryDelayMinMs: 1, retryDelayMaxMs: 20 };
