@@ -240,6 +240,7 @@ export class AtomicServer {
         access: peerAccess(this.#secret),
         callBytesMax: this.#memory.bytesMax,
         keyspaceLimits: () => this.#users.keyspaceLimits,
+        keyspaceCount: () => this.#users.users.keyspaceCount,
         loopDelayMaxMs: () => this.#takeLoopDelay(),
         recorder: this.#metrics,
       };
@@ -286,7 +287,11 @@ export class AtomicServer {
       logger: this.#logger,
       version: this.#version,
       joinFresh: (group, old) => this.#joinFresh(group, old),
-      stateHash: (group) => this.#groupOf(group)?.stateMachine.stateHash(),
+      stateHash: async (group) => {
+        const stateMachine = this.#groupOf(group)?.stateMachine;
+        while (stateMachine?.interruption !== undefined) await stateMachine.interruption;
+        return stateMachine?.stateHash();
+      },
       usersStatus: () => this.#users.status,
       origin: (group) => this.#groupOf(group)?.origin.current(),
       restart: (group, reason) => {

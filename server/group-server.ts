@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { FIRST_FORMAT } from '../proto/counters/format.ts';
 import { ActivityLog } from './observability/activity-log.ts';
+import { APPLY_TURN_MS } from './atomic/apply-turns.ts';
 import { ClockSkews } from './atomic/clock-skews.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
 import { LeadershipTransfer } from './atomic/forwarding/leadership-transfer.ts';
@@ -79,6 +80,8 @@ export type GroupDependencies = {
   /** The memory of the calls that a group has accepted and not yet completed. */
   readonly callBytesMax: number;
   readonly keyspaceLimits: () => KeyspaceLimits;
+  /** Returns the number of keyspaces that have users, which divide the caches. */
+  readonly keyspaceCount: () => number;
   readonly loopDelayMaxMs: () => number;
   readonly recorder: Recorder;
 };
@@ -104,6 +107,7 @@ export async function startGroup(
     logAppliedTask: options.logAppliedTask,
     logger,
     clock,
+    applyTurnMs: APPLY_TURN_MS,
     onCorruption: (corruption) => {
       node.fail(corruption.message);
       marker.record(corruption);
@@ -205,7 +209,9 @@ function serve(
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   // A leader evaluates the scripts of all members, even if it has no Redis port itself.
-  const scripts = new ScriptCaches();
+  const { keyspaceCount } = deps;
+  const scripts = new ScriptCaches(keyspaceCount);
+  const entryBytesMax = options.pendingBytesMax;
   const service = new AtomicServiceCore({
     node,
     stateMachine,
@@ -216,8 +222,7 @@ function serve(
     keyspaceLimits: deps.keyspaceLimits,
     fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,
-    evaluator: new StepEvaluator({ scripts, clock, logger, entryBytesMax: options.pendingBytesMax })
-      .evaluate,
+    evaluator: new StepEvaluator({ scripts, keyspaceCount, clock, logger, entryBytesMax }).evaluate,
     limits: {
       entryOperationsMax: options.entryOperationsMax,
       inFlightBytesMax: options.pendingBytesMax,

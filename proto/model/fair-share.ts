@@ -54,3 +54,14 @@ export class SharedCapacity {
     return fitsShare({ own, total, others: this.#used.size - (own === 0 ? 0 : 1) }, amount, limit);
   }
 }
+
+/** A cache has at least this many parts, so that the first few keyspaces do not shrink them. */
+const CACHE_PARTS_MIN = 8;
+
+/**
+ * Returns the part of a cache that each keyspace gets. It follows from the number of keyspaces in the
+ * users file, so nothing that one of them does can evict the entries of another.
+ */
+export function cachePartOf(total: number, keyspaces: number): number {
+  return Math.floor(total / Math.max(CACHE_PARTS_MIN, keyspaces));
+}

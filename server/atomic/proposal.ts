@@ -12,8 +12,8 @@ export type Proposal = {
   applied: boolean;
   /** Set by evaluated writes: the number of leading batches that were executed. */
   executed?: number;
-  /** Set by a tick: the number of expired keys and request IDs that it removed. */
-  reclaimed?: number;
+  /** Set by a tick: the number of expired keys and request IDs that each sweep removed. */
+  reclaimed?: readonly number[];
   /** Set by the registration of a session. */
   registration?: RegistrationResult;
   /** Set by the deletion of a keyspace. */

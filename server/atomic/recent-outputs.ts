@@ -1,11 +1,15 @@
 import type { WriteId } from '../../proto/counters/write-id.ts';
 import type { EvaluatedWrites } from './state/command.ts';
 
-/** A member has few batches pending, so only the sessions of stopped members reach these limits. */
-const BATCHES_MAX = 256;
+/** A member has few batches pending, so only the sessions of stopped members reach this limit. */
+const KEYSPACE_BATCHES_MAX = 64;
+/** Beyond this, the keyspace that has the most loses its oldest outputs. */
 const BYTES_MAX = 8 << 20;
 
-type Entry = Omit<EvaluatedWrites, 'rows'>;
+type Entry = Pick<EvaluatedWrites, 'writeId' | 'outputs'>;
+
+/** The entries of one keyspace, oldest first, and the size of their outputs. */
+type Partition = { readonly entries: readonly Entry[]; readonly bytes: number };
 
 /**
  * The outputs of applied procedures whose batches may still be resent. Every member takes them from
@@ -13,31 +17,47 @@ type Entry = Omit<EvaluatedWrites, 'rows'>;
  * recognizes the duplicate by its session, and reports that the result is lost.
  */
 export class RecentOutputs {
-  /** Oldest first. */
-  #entries: Entry[] = [];
+  readonly #partitions = new Map<string, Partition>();
+  #bytes = 0;
 
   /** Stores a copy of a batch's packed outputs, and drops those that its sender has received. */
-  add({ keyspace, writeId, outputs }: Entry): void {
-    const entries = this.#entries.filter(
+  add({ keyspace, writeId, outputs }: Omit<EvaluatedWrites, 'rows'>): void {
+    const entries = this.#entriesOf(keyspace).filter(
       (entry) =>
-        entry.keyspace !== keyspace ||
         entry.writeId.sessionId !== writeId.sessionId ||
         entry.writeId.sequence >= writeId.lowestPending,
     );
-    entries.push({ keyspace, writeId, outputs: new Uint8Array(outputs) });
-    let bytes = entries.reduce((sum, entry) => sum + entry.outputs.length, 0);
-    while (bytes > BYTES_MAX || entries.length > BATCHES_MAX) {
-      bytes -= entries.shift()?.outputs.length ?? 0;
-    }
-    this.#entries = entries;
+    entries.push({ writeId, outputs: new Uint8Array(outputs) });
+    this.#replace(keyspace, entries.slice(-KEYSPACE_BATCHES_MAX));
+    while (this.#bytes > BYTES_MAX) this.#evictFromLargest();
   }
 
   get(keyspace: string, { sessionId, sequence }: WriteId): Uint8Array | undefined {
-    return this.#entries.find(
-      (entry) =>
-        entry.keyspace === keyspace &&
-        entry.writeId.sessionId === sessionId &&
-        entry.writeId.sequence === sequence,
+    return this.#entriesOf(keyspace).find(
+      ({ writeId }) => writeId.sessionId === sessionId && writeId.sequence === sequence,
     )?.outputs;
+  }
+
+  /** Drops the outputs of a keyspace whose sessions have been deleted. */
+  delete(keyspace: string): void {
+    this.#replace(keyspace, []);
+  }
+
+  #entriesOf(keyspace: string): readonly Entry[] {
+    return this.#partitions.get(keyspace)?.entries ?? [];
+  }
+
+  #replace(keyspace: string, entries: readonly Entry[]): void {
+    const bytes = entries.reduce((sum, { outputs }) => sum + outputs.length, 0);
+    this.#bytes += bytes - (this.#partitions.get(keyspace)?.bytes ?? 0);
+    if (entries.length === 0) this.#partitions.delete(keyspace);
+    else this.#partitions.set(keyspace, { entries, bytes });
+  }
+
+  #evictFromLargest(): void {
+    const [keyspace, { entries }] = [...this.#partitions].reduce((found, each) =>
+      each[1].bytes > found[1].bytes ? each : found,
+    );
+    this.#replace(keyspace, entries.slice(1));
   }
 }

@@ -14,6 +14,7 @@ import {
   type StateMachine,
   type Term,
 } from '../raft/index.ts';
+import type { Sweep } from './state/keyspaces.ts';
 import { Results } from './state/results.ts';
 import { AtomicState } from './state/atomic-state.ts';
 import { RecentOutputs } from './recent-outputs.ts';
@@ -31,10 +32,9 @@ import {
 } from './snapshot/files.ts';
 import { freezeState, snapshotBytes, verifyState, type FrozenState } from './snapshot/save.ts';
 import { CorruptStateError } from './state/verifier.ts';
+import type { Steps } from './state/steps.ts';
+import { ApplyTurns } from './apply-turns.ts';
 import { TurnBudget } from './turn-budget.ts';
-
-/** Up to this many imported counters are rehashed without yielding to the event loop. */
-const REHASH_AT_ONCE_MAX = 20_000;
 
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
@@ -62,6 +62,8 @@ export type AtomicStateMachineOptions = {
   readonly logAppliedTask?: boolean;
   readonly logger?: Logger;
   readonly clock?: Clock;
+  /** The time after which `onApply` yields to the event loop. By default, it is synchronous. */
+  readonly applyTurnMs?: number;
   /** Creates snapshot files. Defaults to the real file system. */
   readonly createFile?: CreateFile;
   /** Called at most once. It must stop the node, with `Node.fail`. */
@@ -73,6 +75,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   readonly outputs = new RecentOutputs();
   readonly #logger: Logger;
   readonly #clock: Clock;
+  readonly #turns: ApplyTurns;
   readonly #logAppliedTask: boolean;
   readonly #createFile: CreateFile;
   readonly #checkpoints = new CheckpointLog();
@@ -91,6 +94,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#state = new AtomicState(options.mapCapacity ?? 0);
     this.#logger = options.logger ?? silentLogger;
     this.#clock = options.clock ?? systemClock;
+    this.#turns = new ApplyTurns(this.#clock, options.applyTurnMs ?? Infinity);
     this.#logAppliedTask = options.logAppliedTask ?? false;
     this.#createFile = options.createFile ?? createOnDisk;
     this.#onCorruption = options.onCorruption;
@@ -99,6 +103,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   /** The replicated state. Loading a snapshot replaces this object. */
   get state(): AtomicState {
     return this.#state;
+  }
+
+  /** Wait for it before reading `state` for a caller; see `ApplyTurns.interruption`. */
+  get interruption(): Promise<void> | undefined {
+    return this.#turns.interruption;
   }
 
   /** The term in which this node is leader and may propose, or undefined (braft leader_term). */
@@ -125,7 +134,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#checkpoints;
   }
 
-  /** Returns the hash of the state, and the applied index that it corresponds to. */
+  /** Returns the hash of the state and the applied index, which correspond unless interrupted. */
   stateHash(): { readonly hash: bigint; readonly index: number } {
     return { hash: this.#state.hash(), index: this.#appliedIndex };
   }
@@ -135,22 +144,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#lastWriteIndex > this.#checkpoints.lastVerdictIndex;
   }
 
-  /** Returns a promise only while it rehashes a large table of imported counters. */
+  /** Returns a promise only if it yields to the event loop, between entries or within one. */
   onApply(iterator: ApplyIterator<Proposal>): Promise<void> | undefined {
     while (iterator.valid()) {
-      const index = iterator.index();
-      if (index <= this.#appliedIndex) fail(`cannot apply ${index} after ${this.#appliedIndex}`);
-      const command = this.#decode(iterator);
-      if (command === undefined) return undefined;
-      if (command.type === 'configure' && this.#isSlowToConfigure) {
-        return this.#configureInSteps(command, iterator);
-      }
-      const problem = this.#execute(command, index, iterator.context());
-      if (problem !== undefined) {
-        iterator.setErrorAndRollback(1, problem);
-        return undefined;
-      }
-      this.#finishEntry(iterator);
+      const applying = this.#turns.run(this.#applyEntry(iterator));
+      if (applying !== undefined) return applying.then(() => this.onApply(iterator));
     }
     return undefined;
   }
@@ -245,10 +243,6 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return message;
   }
 
-  get #isSlowToConfigure(): boolean {
-    return this.#state.settings === undefined && this.#state.usage().keys > REHASH_AT_ONCE_MAX;
-  }
-
   /** Decodes the current entry. If it cannot be applied, stops the node and returns undefined. */
   #decode(iterator: ApplyIterator<Proposal>): Command | undefined {
     try {
@@ -261,33 +255,25 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     }
   }
 
-  #finishEntry(iterator: ApplyIterator<Proposal>): void {
+  /** Applies the current entry and advances the iterator, or stops the node. */
+  *#applyEntry(iterator: ApplyIterator<Proposal>): Steps {
+    const index = iterator.index();
+    if (index <= this.#appliedIndex) fail(`cannot apply ${index} after ${this.#appliedIndex}`);
+    const command = this.#decode(iterator);
+    if (command === undefined) return;
     const proposal = iterator.context();
+    const problem = yield* this.#execute(command, index, proposal);
+    if (problem !== undefined) {
+      iterator.setErrorAndRollback(1, problem);
+      return;
+    }
     if (proposal !== undefined) proposal.applied = true;
-    this.#appliedIndex = iterator.index();
+    this.#appliedIndex = index;
     iterator.next();
   }
 
-  /** Applies the first `configure` entry in steps, so that heartbeats continue, and then the rest. */
-  async #configureInSteps(
-    { seed, settings }: CommandOf<'configure'>,
-    iterator: ApplyIterator<Proposal>,
-  ): Promise<void> {
-    const budget = new TurnBudget(this.#clock);
-    const steps = this.#state.configure(seed, settings);
-    let step = steps.next();
-    for (; step.done !== true; step = steps.next()) if (budget.spent) await budget.pause();
-    if (!step.value) {
-      iterator.setErrorAndRollback(1, this.#reportCorruption(CORRUPT_AT_REHASH));
-      return;
-    }
-    this.#lastWriteIndex = iterator.index();
-    this.#finishEntry(iterator);
-    await this.onApply(iterator);
-  }
-
   /** Executes a command. Returns the reason if this member must stop. */
-  #execute(command: Command, index: number, proposal: Proposal | undefined): string | undefined {
+  *#execute(command: Command, index: number, proposal?: Proposal): Steps<string | undefined> {
     const state = this.#state;
     const { timeMs } = state;
     switch (command.type) {
@@ -297,16 +283,17 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       case 'verdict':
         return this.#applyVerdict(command, index);
       case 'writes':
-        this.#applyWrites(command, index, proposal?.results);
+        yield* this.#applyWrites(command, index, proposal?.results);
         break;
       case 'evaluated':
-        this.#applyEvaluated(command, index, proposal);
+        yield* this.#applyEvaluated(command, index, proposal);
         break;
       case 'tick':
-        this.#applyTick(command, proposal);
+        state.applyStamp(command.stampMs);
+        yield* this.#sweep(command.sweeps, proposal);
         break;
       case 'configure':
-        if (state.configureNow(command.seed, command.settings)) break;
+        if (yield* state.configure(command.seed, command.settings)) break;
         return this.#reportCorruption(CORRUPT_AT_REHASH);
       case 'registerSession':
         this.#register(command, index, proposal);
@@ -330,6 +317,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   #deleteKeyspace(name: string, proposal: Proposal | undefined): void {
     const existed = this.#state.keyspaces.delete(name);
+    this.outputs.delete(name);
     if (proposal !== undefined) proposal.existed = existed;
   }
 
@@ -338,18 +326,21 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return difference === undefined ? undefined : this.#reportCorruption(difference, verdict.index);
   }
 
-  #applyTick({ stampMs, sweep }: CommandOf<'tick'>, proposal: Proposal | undefined): void {
-    this.#state.applyStamp(stampMs);
-    const reclaimed = this.#state.keyspaces.sweep(sweep);
+  *#sweep(sweeps: readonly Sweep[], proposal: Proposal | undefined): Steps {
+    const reclaimed: number[] = [];
+    for (const sweep of sweeps) {
+      yield;
+      reclaimed.push(this.#state.keyspaces.sweep(sweep));
+    }
     if (proposal !== undefined) proposal.reclaimed = reclaimed;
   }
 
   /** Stops at the first batch that is not executed, because the later ones have read its writes. */
-  #applyEvaluated(
+  *#applyEvaluated(
     { stampMs, batches }: CommandOf<'evaluated'>,
     index: number,
     proposal: Proposal | undefined,
-  ): void {
+  ): Steps {
     const results = proposal?.results ?? new Results(batches.length);
     this.#state.applyStamp(stampMs);
     if (this.#state.timeMs !== stampMs) {
@@ -358,6 +349,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       return;
     }
     for (const [at, batch] of batches.entries()) {
+      yield;
       const written = executeEvaluated(this.#state.keyspaces, { batch, index, results, at });
       if (written === undefined) return;
       if (proposal !== undefined) proposal.executed = at + 1;
@@ -368,11 +360,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     }
   }
 
-  #applyWrites(
+  *#applyWrites(
     { stampMs, batches }: CommandOf<'writes'>,
     index: number,
     requested: Results | undefined,
-  ): void {
+  ): Steps {
     let operations = 0;
     for (const { rows } of batches) operations += rows.count;
     if (requested !== undefined && requested.statuses.length !== operations) {
@@ -380,7 +372,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     }
     const results = requested ?? (this.#logAppliedTask ? new Results(operations) : undefined);
     this.#state.applyStamp(stampMs);
-    this.#state.applyWrites(batches, index, results);
+    yield* this.#state.applyWrites(batches, index, results);
     this.#appliedOperations += operations;
     if (this.#logAppliedTask && results) logWrites(this.#logger, { batches, index, results });
   }

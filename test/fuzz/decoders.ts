@@ -15,6 +15,7 @@ import {
   encodeCloseSession,
   encodeDeleteKeyspace,
   encodeRegisterSession,
+  encodeKeyspaceTick,
   encodeTick,
   encodeVerdict,
 } from '../../server/atomic/state/command.ts';
@@ -38,6 +39,7 @@ import { mutated, randomMessage } from './random-bytes.ts';
 import { encodeBraftCommand } from '../support/counters/braft-command.ts';
 import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
+import { allSteps } from '../support/counters/all-steps.ts';
 
 /** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -107,13 +109,16 @@ function logCommands(): Decoder {
       encodeVerdict(1, 2n),
       ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),
+      encodeKeyspaceTick(9, [{ keyspace: 'default', from: 0, to: 2 ** 32 }]),
       encodeCloseSession(DEFAULT_KEYSPACE, 2),
     ]),
     // An entry that decodes must not make the state machine throw or hang.
     decode: (bytes) => {
       const command = decodeCommand(bytes);
-      if (command.type === 'writes') sampleState().applyWrites(command.batches, 5, undefined);
-      if (command.type === 'tick') sampleState().keyspaces.sweep(command.sweep);
+      if (command.type === 'writes')
+        allSteps(sampleState().applyWrites(command.batches, 5, undefined));
+      if (command.type !== 'tick') return;
+      for (const sweep of command.sweeps) sampleState().keyspaces.sweep(sweep);
     },
     rejection: EntryError,
   };
@@ -128,7 +133,7 @@ function memberOnlyRows(): Decoder {
     decode: (bytes) => {
       const parsed = parseRows(bytes, 'member');
       assert.deepEqual(asBuffer(encodeRows(decodeRows(parsed)).bytes), asBuffer(bytes));
-      sampleState().applyWrites(inDefault([{ rows: parsed }]), 5, undefined);
+      allSteps(sampleState().applyWrites(inDefault([{ rows: parsed }]), 5, undefined));
     },
     rejection: RowError,
   };

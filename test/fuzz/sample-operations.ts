@@ -9,6 +9,7 @@ import {
 } from '../../server/atomic/state/command.ts';
 import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
 import { inDefault } from '../support/counters/default-keyspace.ts';
+import { allSteps } from '../support/counters/all-steps.ts';
 
 /** Every kind of operation, with every optional field. */
 export const OPERATIONS: readonly Operation[] = [
@@ -70,9 +71,9 @@ export function sampleEntries(): readonly Uint8Array[] {
 /** Returns a state like the one that `sampleEntries` produce. */
 export function sampleState(): AtomicState {
   const state = new AtomicState();
-  state.configureNow({ low: 1, high: 2 }, SETTINGS);
+  allSteps(state.configure({ low: 1, high: 2 }, SETTINGS));
   for (const session of SESSIONS) state.register(DEFAULT_KEYSPACE, session, session.sessionId);
   state.advanceTime(5);
-  state.applyWrites(LOGGED, 4, undefined);
+  allSteps(state.applyWrites(LOGGED, 4, undefined));
   return state;
 }

@@ -14,6 +14,7 @@ import type { Decoder } from './decoder.ts';
 import { sampleState } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';
 import { openDefault, inDefault } from '../support/counters/default-keyspace.ts';
+import { allSteps } from '../support/counters/all-steps.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 
@@ -63,10 +64,12 @@ function usedState(): AtomicState {
     { type: 'get', key: 1n },
     { type: 'get', key: 10n },
   ]);
-  state.applyWrites(
-    inDefault([{ rows, writeId: { sessionId: 5, sequence: 1, lowestPending: 1 } }]),
-    6,
-    undefined,
+  allSteps(
+    state.applyWrites(
+      inDefault([{ rows, writeId: { sessionId: 5, sequence: 1, lowestPending: 1 } }]),
+      6,
+      undefined,
+    ),
   );
   return state;
 }

@@ -4,14 +4,14 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, MembershipClient, type MemberStatus } from '../../client/index.ts';
-import { FIRST_FORMAT } from '../../proto/counters/format.ts';
+import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { programFile } from '../support/processes/programs.ts';
 import { SequentialWriter } from '../support/client/sequential-writer.ts';
 
 type Build = 'old' | 'new';
 
-const NEXT_FORMAT = FIRST_FORMAT + 1;
+const NEXT_FORMAT = NEWEST_FORMAT + 1;
 const NEXT_SERVER = join(import.meta.dirname, '../support/processes/next-format-server.ts');
 const MEMBERS = [0, 1, 2];
 const WRITERS_PER_CLIENT = 3;
@@ -94,7 +94,7 @@ it('allows a downgrade before the last member is upgraded', async () => {
   await transferLeadership(0);
   await stop(0);
   await start(0, 'new');
-  expect((await statusOf(0)).formatVersion).toBe(FIRST_FORMAT);
+  expect((await statusOf(0)).formatVersion).toBe(NEWEST_FORMAT);
 });
 
 it('serves new operations at every member once the last one is upgraded', async () => {
@@ -125,7 +125,7 @@ it('does not start the old build on an upgraded directory, and says why', async 
     await cluster.until('the old build exits', () => Promise.resolve(!isRunning(1)));
     expect(server.child.exitCode).not.toBe(0);
     expect(readFileSync(server.log, 'utf8').slice(logged)).toContain(
-      `the group writes format version ${NEXT_FORMAT}; this program supports up to ${FIRST_FORMAT}: upgrade it`,
+      `the group writes format version ${NEXT_FORMAT}; this program supports up to ${NEWEST_FORMAT}: upgrade it`,
     );
     await start(1, 'new');
   }

@@ -19,7 +19,12 @@ const BATCH_HEADER_BYTES = 52;
 const OWN_ENTRIES_MAX = 1_024;
 
 /** The capacity that a write holds until it completes. */
-export type AdmittedLoad = { readonly operations: number; readonly bytes: number };
+export type AdmittedLoad = {
+  readonly operations: number;
+  /** What the operations count as, in units of one plain operation; see `Keyspace.costOf`. */
+  readonly cost: number;
+  readonly bytes: number;
+};
 
 /** Limits of one group's service. */
 export type ServiceLimits = {

@@ -13,7 +13,7 @@ import { IF_EARLIER, type Rows } from '../../../proto/counters/rows.ts';
 import type { WriteBatch } from '../../../proto/counters/write-batch.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { Counters } from '../state/counters.ts';
-import { KeyVersions } from '../state/key-versions.ts';
+import type { KeyVersions } from '../state/key-versions.ts';
 import { dueReservations } from '../state/reservations.ts';
 import { Results } from '../state/results.ts';
 import { TableOverlay } from '../state/table-overlay.ts';
@@ -67,14 +67,13 @@ export class Draft implements DraftTime {
     const { keyspaces } = state;
     const keyspace = keyspaces.view(name);
     const { table, reservationTable, versions } = keyspace.counters;
-    KeyVersions.limit(keyspaces.all.map(({ counters }) => counters.versions));
     this.timeMs = timeMs;
     this.wallTimeMs = wallTimeMs;
     this.#appliedTimeMs = state.timeMs;
     this.#versions = versions;
     const counters = new TableOverlay(table, timeMs);
     const reservations = new TableOverlay(reservationTable, timeMs);
-    const quota = keyspaces.refreshQuota(keyspace);
+    const quota = keyspaces.quotaOf(keyspace);
     this.#counters = new Counters({ counters, reservations }, { timeMs, quota });
     // The stamp of the round's entry will end the same reservations.
     const holdsMax = keyspaces.holdsMaxAt(timeMs);
@@ -144,13 +143,17 @@ export class Draft implements DraftTime {
     return needsLog || shortensTtl(rows) ? undefined : results.columns(0, rows.count);
   }
 
-  /** Returns a word that changes when the key is written or expires, and differs at other members. */
-  versionOf(key: Key): string {
+  /**
+   * Returns a word that changes when the key is written or expires, and differs at other members.
+   *
+   * @param keysMax - how many keys the keyspace may watch before the older half gets new versions.
+   */
+  versionOf(key: Key, keysMax: number): string {
     const exists = this.execute([{ type: 'get', key }])[0]?.exists;
     const { isChanged, position } = this.#counters.table;
-    const unused = `${PROCESS_ID}.${++versionsDrawn}`;
-    const version = isChanged ? unused : this.#versions.versionAt(position, unused);
-    return exists === true ? version : `${version}.absent`;
+    const unused = ++versionsDrawn;
+    const version = isChanged ? unused : this.#versions.versionAt(position, unused, keysMax);
+    return `${PROCESS_ID}.${version}${exists === true ? '' : '.absent'}`;
   }
 
   /** Undoes everything since `mark`, including an operation that was interrupted. */

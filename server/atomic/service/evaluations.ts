@@ -101,7 +101,7 @@ export class Evaluations {
     });
     const batches = this.#evaluate(candidates, draft, keyspace);
     this.#waiting.recordRound(keyspace, startedAt, draft.wasBlocked);
-    if (draft.wasFull) this.#deps.expiry.hurry();
+    if (draft.wasFull) this.#deps.expiry.hurry(keyspace);
     const isWriting = batches.some(({ rows }) => rows !== undefined);
     const load = loadOf(batches.map(({ pending }) => pending));
     const done = isWriting
@@ -179,7 +179,7 @@ export class Evaluations {
     try {
       const data = encodeEvaluated(draft.timeMs, logged);
       const applying = node.apply({ data, context: proposal, expectedTerm: term });
-      expiry.recordWrites(operations);
+      for (const { keyspace, rows } of logged) expiry.recordWrites(keyspace, rows.count);
       await applying;
     } catch (error) {
       for (const { pending, rows } of batches) {

@@ -1,10 +1,12 @@
+import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
 import type { Clock, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
-import { encodeTick } from '../state/command.ts';
-import { POSITIONS, type PositionRange } from '../state/key-table.ts';
+import { encodeKeyspaceTick, encodeTick } from '../state/command.ts';
+import type { Usage } from '../state/keyspace.ts';
 import type { GroupClock } from './group-clock.ts';
 import type { ServiceNode } from './service-node.ts';
+import { INTERVAL_MS_MIN, SWEEP_ITEMS, SweepPace, itemsOf } from './sweep-pace.ts';
 
 export type ExpiryDependencies = {
   readonly node: ServiceNode;
@@ -13,33 +15,26 @@ export type ExpiryDependencies = {
   readonly groupClock: GroupClock;
 };
 
-const INTERVAL_MS_MIN = 25;
-const INTERVAL_MS_MAX = 1_000;
-/** Keys and request IDs that one tick examines, on average. This bounds the time to apply it. */
-const SWEEP_ITEMS = 16_384;
-/** A table that has been emptied still takes time to scan, so its memory counts as items too. */
-const ALLOCATED_BYTES_PER_ITEM = 128;
-/** A tick that reclaims this many items shows that more are waiting. */
-const RECLAIMED_MANY = SWEEP_ITEMS / 16;
-/** While many items expire, the sweep examines two items for every operation written. */
-const OPERATIONS_PER_SWEEP = SWEEP_ITEMS / 2;
+/** The name of a keyspace, or undefined for all of them. */
+type Scope = string | undefined;
+
+/** A tick takes no further keyspace once it examines this many items, because writes wait for it. */
+const TICK_ITEMS = 4 * SWEEP_ITEMS;
 const NEARLY_FULL = 0.9;
-/** Spreads the terms' first positions evenly, so that frequent elections starve no range. */
-const GOLDEN_RATIO_32 = 0x9e3779b9;
 const NO_SWEEP = { from: 0, to: 0 };
 
-/** Proposes the leader's ticks, which advance group time and reclaim what has expired. */
+/**
+ * Proposes the leader's ticks, which advance group time and reclaim what has expired. An expired key
+ * counts towards its keyspace's limit until then, so each keyspace is swept at its own pace. A group
+ * that still has the first format can only sweep all of them at one.
+ */
 export class Expiry {
   readonly #deps: ExpiryDependencies;
+  /** The term of the last poll as the leader, to which the next two fields apply. */
   #term: Term | undefined;
-  #position = 0;
-  /** The positions swept and the most items seen since the current pass over all positions began. */
-  #pass = { positions: 0, itemsMax: 0 };
-  #intervalMs = INTERVAL_MS_MAX;
-  #sweptAt = -Infinity;
-  #sweepsInFlight = 0;
+  #sweepsSeparately = false;
+  #paces = new Map<Scope, SweepPace>();
   #isEndingReservations = false;
-  #operationsSinceSweep = 0;
   #stamp: { readonly ms: number; readonly applied: Promise<unknown> } | undefined;
 
   constructor(deps: ExpiryDependencies) {
@@ -48,26 +43,26 @@ export class Expiry {
 
   /** Proposes a tick if one is due. Returns the longest delay, in ms, until the next call. */
   poll(): number {
-    const { clock, groupClock } = this.#deps;
+    const { clock, groupClock, stateMachine } = this.#deps;
     // Start the term's clock even if nothing is stamped yet.
     groupClock.now();
-    const term = this.#sweepingTerm();
+    const term = stateMachine.leaderTerm;
     if (term === undefined) return Infinity;
+    this.#updatePaces(term);
     this.endPendingReservations();
-    const isDue = clock.now() - this.#sweptAt >= this.#intervalMs;
-    if (isDue && this.#sweepsInFlight === 0) void this.#sweep(term);
-    return Math.max(INTERVAL_MS_MIN, this.#sweptAt + this.#intervalMs - clock.now());
+    const due = this.#duePaces();
+    if (due.length > 0) void this.#sweep(term, due);
+    const dueAt = Math.min(...Array.from(this.#paces.values(), (pace) => pace.dueAt));
+    return Math.max(INTERVAL_MS_MIN, dueAt - clock.now());
   }
 
-  /** Keeps the sweep ahead of the writes, which a timer alone cannot do under heavy load. */
-  recordWrites(operations: number): void {
-    if (this.#intervalMs === INTERVAL_MS_MAX) return;
-    this.#operationsSinceSweep += operations;
-    const term = this.#sweepingTerm();
-    if (term === undefined) this.#operationsSinceSweep = 0;
-    while (term !== undefined && this.#operationsSinceSweep >= OPERATIONS_PER_SWEEP) {
-      this.#operationsSinceSweep -= OPERATIONS_PER_SWEEP;
-      void this.#sweep(term);
+  /** Keeps the sweeps of a keyspace ahead of its writes. */
+  recordWrites(keyspace: string, operations: number): void {
+    const scope = this.#scopeOf(keyspace);
+    const pace = this.#paces.get(scope);
+    if (pace === undefined || this.#term === undefined) return;
+    for (let left = pace.recordWrites(operations); left > 0; left--) {
+      void this.#sweep(this.#term, [[scope, pace]]);
     }
   }
 
@@ -94,9 +89,9 @@ export class Expiry {
     } while (stateMachine.state.hasReleasesPending);
   }
 
-  /** Sweeps sooner, because a write was rejected for memory that expired items may hold. */
-  hurry(): void {
-    this.#intervalMs = INTERVAL_MS_MIN;
+  /** See `SweepPace.hurry`. */
+  hurry(keyspace: string): void {
+    this.#paces.get(this.#scopeOf(keyspace))?.hurry();
   }
 
   /**
@@ -117,58 +112,65 @@ export class Expiry {
     }
   }
 
-  /** Returns the term if this member is the leader and something can expire. */
-  #sweepingTerm(): Term | undefined {
-    const { leaderTerm, state } = this.#deps.stateMachine;
-    if (leaderTerm === undefined) return undefined;
-    const { expiringKeys, reservations, requestIds } = state.usage();
-    return expiringKeys + reservations + requestIds > 0 ? leaderTerm : undefined;
+  #scopeOf(keyspace: string): Scope {
+    return this.#sweepsSeparately ? keyspace : undefined;
   }
 
-  async #sweep(term: Term): Promise<void> {
-    const { node, clock, groupClock } = this.#deps;
-    const data = encodeTick(groupClock.now(), this.#nextRange(term));
-    const proposal: Proposal = { applied: false };
-    this.#sweptAt = clock.now();
-    this.#sweepsInFlight++;
-    try {
-      await node.apply({ data, context: proposal, expectedTerm: term });
-      this.#adaptInterval(proposal.reclaimed ?? 0);
-    } catch {
-      // The group is read-only, busy or has another leader. The next pass covers this range.
-      this.#intervalMs = INTERVAL_MS_MAX;
-    } finally {
-      this.#sweepsInFlight--;
+  #usageOf(scope: Scope): Usage {
+    const { state } = this.#deps.stateMachine;
+    return (scope === undefined ? state : state.keyspaces.view(scope)).usage();
+  }
+
+  /** Keeps one pace for each scope in which something can expire. */
+  #updatePaces(term: Term): void {
+    const { node, stateMachine } = this.#deps;
+    const known = term === this.#term ? this.#paces : undefined;
+    this.#term = term;
+    this.#sweepsSeparately = node.formatStatus().version >= SECOND_FORMAT;
+    this.#paces = new Map();
+    const names = stateMachine.state.keyspaces.all.map(({ name }) => name);
+    for (const scope of this.#sweepsSeparately ? names : [undefined]) {
+      const { expiringKeys, reservations, requestIds } = this.#usageOf(scope);
+      if (expiringKeys + reservations + requestIds === 0) continue;
+      this.#paces.set(scope, known?.get(scope) ?? new SweepPace(term));
     }
   }
 
-  #nextRange(term: Term): PositionRange {
-    if (term !== this.#term) this.#position = Math.imul(term, GOLDEN_RATIO_32) >>> 0;
-    this.#term = term;
-    const { keys, requestIds, allocatedBytes } = this.#deps.stateMachine.state.usage();
-    const items = Math.max(keys + requestIds, allocatedBytes / ALLOCATED_BYTES_PER_ITEM);
-    if (this.#pass.positions >= POSITIONS) this.#pass = { positions: 0, itemsMax: 0 };
-    const pass = this.#pass;
-    // Sweeping lowers the count, but not the density of the ranges that are still ahead.
-    pass.itemsMax = Math.max(pass.itemsMax, items, SWEEP_ITEMS);
-    const width = Math.ceil((POSITIONS * SWEEP_ITEMS) / pass.itemsMax);
-    const from = width === POSITIONS ? 0 : this.#position;
-    const to = Math.min(POSITIONS, from + width);
-    pass.positions += to - from;
-    this.#position = to % POSITIONS;
-    return { from, to };
+  /** Returns as many as one tick holds, starting with the one that has waited longest. */
+  #duePaces(): (readonly [Scope, SweepPace])[] {
+    const now = this.#deps.clock.now();
+    const due = [...this.#paces].filter(([, pace]) => pace.dueAt <= now && !pace.isSweeping);
+    due.sort(([, first], [, second]) => first.sweptAt - second.sweptAt);
+    let items = 0;
+    return due.filter(([scope]) => {
+      const fits = items < TICK_ITEMS;
+      items += Math.min(SWEEP_ITEMS, itemsOf(this.#usageOf(scope)));
+      return fits;
+    });
   }
 
-  #adaptInterval(reclaimed: number): void {
-    const isUrgent = reclaimed >= RECLAIMED_MANY || (reclaimed > 0 && this.#isNearlyFull());
-    this.#intervalMs = isUrgent ? INTERVAL_MS_MIN : Math.min(INTERVAL_MS_MAX, 2 * this.#intervalMs);
+  async #sweep(term: Term, paces: readonly (readonly [Scope, SweepPace])[]): Promise<void> {
+    const { node, clock, groupClock } = this.#deps;
+    const sweeps = paces.map(([scope, pace]) => ({
+      keyspace: scope ?? '',
+      ...pace.start(this.#usageOf(scope), clock.now()),
+    }));
+    const data = this.#sweepsSeparately
+      ? encodeKeyspaceTick(groupClock.now(), sweeps)
+      : encodeTick(groupClock.now(), sweeps[0] ?? NO_SWEEP);
+    const proposal: Proposal = { applied: false };
+    // If the group is read-only, busy or has another leader, the next pass covers these ranges.
+    await node.apply({ data, context: proposal, expectedTerm: term }).catch(() => undefined);
+    for (const [at, [scope, pace]] of paces.entries()) {
+      pace.finish(proposal.reclaimed?.[at], () => this.#isNearlyFull(scope));
+    }
   }
 
-  #isNearlyFull(): boolean {
+  #isNearlyFull(scope: Scope): boolean {
     const { keyspaces, settings } = this.#deps.stateMachine.state;
     if (settings === undefined) return false;
-    return keyspaces.all.some((keyspace) => {
-      const { keyBytesMax, requestBytesMax } = keyspaces.refreshQuota(keyspace);
+    return keyspaces.selected(scope).some((keyspace) => {
+      const { keyBytesMax, requestBytesMax } = keyspaces.quotaOf(keyspace);
       return (
         keyspace.keyBytes >= NEARLY_FULL * keyBytesMax ||
         keyspace.requestBytes >= NEARLY_FULL * requestBytesMax

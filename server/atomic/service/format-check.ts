@@ -1,4 +1,5 @@
 import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
+import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
 import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
 import { formatOfRows } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
@@ -6,7 +7,10 @@ import type { Term } from '../../raft/index.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** The newest format version that this build reads and writes. */
-export const NEWEST_FORMAT = Math.max(...Object.values(OPERATIONS).map(({ since }) => since));
+export const NEWEST_FORMAT = Math.max(
+  SECOND_FORMAT,
+  ...Object.values(OPERATIONS).map(({ since }) => since),
+);
 
 /** The format versions of a build. */
 export type Formats = {

@@ -50,7 +50,7 @@ export class PendingWrite<Value, Request extends Call<Value>> implements Waiting
   }
 
   #finish(): void {
-    this.#deps.admission.release(this.keyspace, this.load.operations, this.load.bytes);
+    this.#deps.admission.release(this.keyspace, this.load.cost, this.load.bytes);
     this.#deps.deadlines.remove(this.#deadlineLink);
   }
 }

@@ -4,6 +4,7 @@ import type { BatcherDependencies } from './batching.ts';
 import type { Call, ListQuery, ReadCall } from '../../../proto/counters/service.ts';
 import { FairQueue } from '../../../proto/model/fair-queue.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
+import { TurnQueue } from '../../../proto/model/turn-queue.ts';
 import type { Waiting } from './deadlines.ts';
 import { DEADLINE_PASSED, type Failure } from '../../../proto/counters/failure.ts';
 import { RELEASE_PENDING, failureOfRead, notLeader } from './failures.ts';
@@ -37,9 +38,12 @@ export class ReadBatcher {
   };
   /** Confirmed list calls that wait for their turn. */
   readonly #lists = new FairQueue<readonly [PendingRead, PageRequest]>();
+  /** One confirmation can release all admitted reads, which take longer than a turn. */
+  readonly #turns: TurnQueue;
 
   constructor(deps: BatcherDependencies) {
     this.#deps = deps;
+    this.#turns = new TurnQueue(deps.clock);
   }
 
   /** Queues an admitted request. */
@@ -53,7 +57,7 @@ export class ReadBatcher {
   }
 
   async #confirm(consistency: ReadConsistency): Promise<void> {
-    const { node, stateMachine, clock, groupClock, leader, onLatency } = this.#deps;
+    const { node, clock, leader, onLatency } = this.#deps;
     const reads = this.#turn[consistency];
     this.#turn[consistency] = [];
     const startedAt = clock.now();
@@ -65,18 +69,35 @@ export class ReadBatcher {
       for (const read of reads) read.fail(failure);
       return;
     }
-    const term = stateMachine.leaderTerm;
-    const nowMs = groupClock.now();
-    const due: PendingRead[] = [];
     let operations = 0;
     for (const read of reads) {
       if (read.isFinished) continue;
       operations += operationsOf(read.request);
-      if (this.#serve(read, nowMs) === 'due') due.push(read);
+      this.#inTurn(read, this.#serveConfirmed);
     }
     onLatency?.(clock.now() - startedAt, operations);
-    if (term !== undefined && due.length > 0) await this.#serveAfterStamp(due, term, nowMs);
   }
+
+  /** Calls `serve` in a turn that has time left, and in which no entry is partly applied. */
+  #inTurn(read: PendingRead, serve: (read: PendingRead) => void): void {
+    this.#turns.run(read.keyspace, () => {
+      if (read.isFinished) return;
+      const { interruption } = this.#deps.stateMachine;
+      if (interruption === undefined) serve(read);
+      else
+        void interruption.then(() => {
+          this.#inTurn(read, serve);
+        });
+    });
+  }
+
+  readonly #serveConfirmed = (read: PendingRead): void => {
+    const term = this.#deps.stateMachine.leaderTerm;
+    const nowMs = this.#deps.groupClock.now();
+    if (this.#serve(read, nowMs) === 'due' && term !== undefined) {
+      void this.#serveAfterStamp(read, term, nowMs);
+    }
+  };
 
   /**
    * Responds to a confirmed read, unless one of its keys should have expired by `nowMs`. That is
@@ -122,6 +143,11 @@ export class ReadBatcher {
    * would delay heartbeats for longer than the election timeout. The keyspaces take turns.
    */
   readonly #serveList = (): void => {
+    const { interruption } = this.#deps.stateMachine;
+    if (interruption !== undefined) {
+      void interruption.then(this.#serveList);
+      return;
+    }
     for (let next = this.#lists.take(); next !== undefined; next = this.#lists.take()) {
       const [read, request] = next;
       this.#lists.charge(1);
@@ -136,25 +162,21 @@ export class ReadBatcher {
   };
 
   /** Commits a stamp first, so that a key that was read as absent stays absent after a failover. */
-  async #serveAfterStamp(reads: readonly PendingRead[], term: Term, nowMs: number): Promise<void> {
+  async #serveAfterStamp(read: PendingRead, term: Term, nowMs: number): Promise<void> {
     const { stateMachine, expiry, leader } = this.#deps;
     try {
       await expiry.commitStamp(term, nowMs);
     } catch (error) {
       const failure = failureOfRead(error, leader());
-      for (const read of reads) {
-        if (!CANNOT_STAMP.has(failure.reason)) read.fail(failure);
-        else if (!read.isFinished) this.#serve(read, undefined);
-      }
+      if (CANNOT_STAMP.has(failure.reason)) this.#inTurn(read, () => this.#serve(read, undefined));
+      else read.fail(failure);
       return;
     }
     expiry.endPendingReservations();
-    // By the applied time, only reservations can be due: more of them than one entry ends.
-    for (const read of reads) {
-      if (!read.isFinished && this.#serve(read, stateMachine.state.timeMs) === 'due') {
-        read.fail(RELEASE_PENDING);
-      }
-    }
+    this.#inTurn(read, () => {
+      // By the applied time, only reservations can be due: more of them than one entry ends.
+      if (this.#serve(read, stateMachine.state.timeMs) === 'due') read.fail(RELEASE_PENDING);
+    });
   }
 }
 

@@ -253,12 +253,17 @@ export class AtomicServiceCore implements GroupService {
 
   #write(keyspace: string, call: WriteCall): void {
     const { batch } = call;
-    const load = { operations: batch.rows.count, bytes: batchBytes(keyspace, batch) };
+    const operations = batch.rows.count;
+    const view = this.#options.stateMachine.state.keyspaces.view(keyspace);
+    // A costly batch counts at most like the largest one, so that it is admitted on its own.
+    const costMax = Math.max(operations, this.#limits.batchOperationsMax);
+    const cost = Math.min(view.costOf(batch.rows), costMax);
+    const load = { operations, cost, bytes: batchBytes(keyspace, batch) };
     const rejection =
       this.#checkLeader(call.deadline) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
       checkBatch(batch) ??
-      this.#admission.admit(keyspace, load.operations, load.bytes);
+      this.#admission.admit(keyspace, load.cost, load.bytes);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#writes.add(keyspace, call, load);
   }
@@ -266,7 +271,11 @@ export class AtomicServiceCore implements GroupService {
   /** Evaluates a member's procedures once the earlier writes are applied, and logs their writes. */
   evaluate(keyspace: string, call: EvaluateCall): void {
     const { procedures, writeId } = call;
-    const load = { operations: procedures.length, bytes: packedBytes(procedures) };
+    const load = {
+      operations: procedures.length,
+      cost: procedures.length,
+      bytes: packedBytes(procedures),
+    };
     const rejection =
       this.#checkLeader(call.deadline) ??
       (this.#options.evaluator ? undefined : invalid('this server evaluates no procedures')) ??

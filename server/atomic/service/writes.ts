@@ -24,6 +24,9 @@ import type { Failure } from '../../../proto/counters/failure.ts';
 /** Bytes of batches in one entry. A larger batch is not split; it gets an entry of its own. */
 const ENTRY_BYTES_MAX = 512 * 1024;
 
+/** Bounds the work on drafts in one turn. A costlier batch goes to the log, where applying yields. */
+const DRAFT_COST_MAX = 8_192;
+
 type PendingBatch = PendingWrite<ResultColumns, WriteCall>;
 
 export type WriteBatcherDependencies = BatcherDependencies & {
@@ -118,11 +121,12 @@ export class WriteBatcher {
     if (this.#unchanged < this.#waiting.length) this.#schedule();
   }
 
-  /** Tries as many waiting writes as one entry holds, which bounds the work of an event loop turn. */
+  /** Tries the next waiting writes, up to `DRAFT_COST_MAX`. */
   #resultsIfUnchanged(from: number): readonly ResultColumns[] | undefined {
     let to = from;
-    let left = this.#deps.entryOperationsMax;
-    while (left > 0 && to < this.#waiting.length) left -= this.#waiting[to++]?.load.operations ?? 0;
+    let left = DRAFT_COST_MAX;
+    while (to < this.#waiting.length && (left -= this.#waiting[to]?.load.cost ?? 0) >= 0) to++;
+    if (to === from && left < 0) return undefined;
     return resultsIfUnchanged(this.#waiting.slice(from, to), this.#deps);
   }
 
@@ -209,7 +213,7 @@ export class WriteBatcher {
   }
 
   async #proposeEntry(writes: readonly PendingBatch[], operations: number): Promise<void> {
-    const { apply, clock, leader, onLatency } = this.#deps;
+    const { apply, clock, expiry, leader, onLatency } = this.#deps;
     if (this.#admittedTerm() === undefined) {
       failAll(writes, notLeader(leader()));
       return;
@@ -222,7 +226,7 @@ export class WriteBatcher {
     this.#started(load, 1);
     try {
       const applying = apply({ data, context: proposal });
-      this.#deps.expiry.recordWrites(operations);
+      for (const write of writes) expiry.recordWrites(write.keyspace, write.load.operations);
       await applying;
     } catch (error) {
       const failure = failureOfWrite(error, leader());
@@ -265,7 +269,9 @@ export class WriteBatcher {
       const columns = results.columns(at, write.load.operations);
       const { statuses } = columns;
       counts.record(write.keyspace, write.request.batch.rows, statuses);
-      if (statuses[0] === REQUEST_TABLE_FULL || statuses.includes(MEMORY_FULL)) expiry.hurry();
+      if (statuses[0] === REQUEST_TABLE_FULL || statuses.includes(MEMORY_FULL)) {
+        expiry.hurry(write.keyspace);
+      }
       const failure = BATCH_FAILURES.get(statuses[0]);
       if (failure === undefined) write.succeed(columns, position);
       else write.fail(failure);

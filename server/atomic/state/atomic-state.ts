@@ -10,6 +10,7 @@ import { Keyspaces } from './keyspaces.ts';
 import { Results } from './results.ts';
 import type { Registration } from './sessions.ts';
 import type { Settings } from './settings.ts';
+import type { Steps } from './steps.ts';
 
 /** The seed until the first `configure` entry. Only imported counters exist before it. */
 const NO_SEED: Seed = { low: 0, high: 0 };
@@ -115,12 +116,17 @@ export class AtomicState {
    * Executes the batches of the entry at `index` in order. `results` is undefined if no caller
    * waits for them.
    */
-  applyWrites(batches: readonly LoggedBatch[], index: number, results: Results | undefined): void {
+  *applyWrites(
+    batches: readonly LoggedBatch[],
+    index: number,
+    results: Results | undefined,
+  ): Steps {
     let at = 0;
     for (const batch of batches) {
       const { count } = batch.rows;
       const target = results ?? this.#scratchResults(count);
-      executeBatch(this.keyspaces, { batch, index, results: target, at });
+      yield;
+      yield* executeBatch(this.keyspaces, { batch, index, results: target, at });
       if (results !== undefined) at += count;
     }
   }
@@ -136,11 +142,10 @@ export class AtomicState {
 
   /**
    * Applies a `configure` entry. The first one sets the seed, and moves every imported counter to
-   * its position under it. The generator yields after each chunk of that work and
-   * changes the state only in its last step, so reads may run between the steps. Writes may not.
+   * its position under it. Only the last step changes the state.
    * Returns false, and changes nothing, if the counters do not match their running hash.
    */
-  *configure(seed: Seed, settings: Settings): Generator<void, boolean> {
+  *configure(seed: Seed, settings: Settings): Steps<boolean> {
     if (this.settings === undefined) {
       const tables = new Map<Keyspace, KeyTable>();
       for (const keyspace of this.keyspaces.all) {
@@ -157,14 +162,6 @@ export class AtomicState {
     return true;
   }
 
-  /** Runs all steps of `configure` at once. */
-  configureNow(seed: Seed, settings: Settings): boolean {
-    const steps = this.configure(seed, settings);
-    let step = steps.next();
-    while (step.done !== true) step = steps.next();
-    return step.value;
-  }
-
   /** Sets the group's seed. Every existing keyspace must then be reseeded. */
   setSeed(seed: Seed): void {
     this.seed = seed;
@@ -178,7 +175,7 @@ export class AtomicState {
 }
 
 /** Yields after each chunk. Returns false if the records do not match their running hash. */
-function* copyTable(from: KeyTable, to: KeyTable): Generator<void, boolean> {
+function* copyTable(from: KeyTable, to: KeyTable): Steps<boolean> {
   const copied = new TableDigest(from.digest.hashing);
   for (const chunk of from.chunks()) {
     copyRecords(chunk, to, copied);

@@ -5,12 +5,12 @@ import {
   MEMORY_FULL,
   RELEASE_PENDING,
 } from '../../../proto/counters/results.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { EvaluatedWrites } from './command.ts';
 import { fingerprintOf, type LoggedBatch } from './fingerprint.ts';
 import type { Keyspace } from './keyspace.ts';
 import type { Keyspaces } from './keyspaces.ts';
 import { Results } from './results.ts';
+import type { Steps } from './steps.ts';
 
 /** A batch, the index of its log entry, and the position of its first result in `results`. */
 export type Execution = {
@@ -21,7 +21,7 @@ export type Execution = {
 };
 
 /** Executes a batch unless its sequence numbers or its request ID show that it is a duplicate. */
-export function executeBatch(keyspaces: Keyspaces, execution: Execution): void {
+export function* executeBatch(keyspaces: Keyspaces, execution: Execution): Steps {
   const { batch, index, results, at } = execution;
   const { writeId, rows } = batch;
   // A numbered batch cannot create a keyspace: an absent one has no session, and rejects it.
@@ -37,14 +37,14 @@ export function executeBatch(keyspaces: Keyspaces, execution: Execution): void {
     return;
   }
   if (writeId === undefined) {
-    executeRequest(keyspaces, keyspace, execution);
+    yield* executeRequest(keyspaces, keyspace, execution);
     return;
   }
   const fingerprint = batch.fingerprint ?? fingerprintOf(batch);
   const numbered = { sequence: writeId.sequence, count: rows.count, fingerprint, results, at };
   const session = keyspace.sessions.admit(writeId, numbered, index);
   if (session === undefined) return;
-  executeRequest(keyspaces, keyspace, execution);
+  yield* executeRequest(keyspaces, keyspace, execution);
   keyspace.sessions.record(session, numbered);
   keyspaces.limitSessions(keyspace, session.isMember);
 }
@@ -75,7 +75,7 @@ export function executeEvaluated(
   return written;
 }
 
-function executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Execution): void {
+function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Execution): Steps {
   const { counters, requests } = keyspace;
   const { batch, results, at } = execution;
   const { requestId, rows } = batch;
@@ -83,7 +83,7 @@ function executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Exe
   if (requestId !== undefined && !requests.admit(requestId, batch, results, at)) return;
   const { changes } = counters;
   if (batch.transaction === true) counters.executeAtomically(rows, results, at, 'atAnyFailure');
-  else counters.execute(new RowReader(rows.bytes), rows.count, results, at);
+  else yield* counters.executeInSteps(rows, results, at);
   if (requestId === undefined) return;
   // A request that only lacked memory is not recorded, so that its retry can succeed.
   const mayRetry =

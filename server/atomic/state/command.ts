@@ -22,6 +22,7 @@ import {
 import type { LoggedBatch } from './fingerprint.ts';
 import { SEED_BYTES, type Seed } from './hashing.ts';
 import { POSITIONS, type PositionRange } from './key-table.ts';
+import type { Sweep } from './keyspaces.ts';
 import type { Settings } from './settings.ts';
 import type { Registration } from './sessions.ts';
 
@@ -40,6 +41,8 @@ const REGISTER_SESSION = 53;
 const CLOSE_SESSION = 54;
 const EVALUATED = 55;
 const DELETE_KEYSPACE = 56;
+/** Since `SECOND_FORMAT`. */
+const KEYSPACE_TICK = 57;
 
 // The flags of a batch.
 const HAS_WRITE_ID = 1;
@@ -80,7 +83,7 @@ export type Command =
   | { readonly type: 'checkpoint' }
   | { readonly type: 'verdict'; readonly index: number; readonly hash: bigint }
   | { readonly type: 'configure'; readonly seed: Seed; readonly settings: Settings }
-  | { readonly type: 'tick'; readonly stampMs: number; readonly sweep: PositionRange }
+  | { readonly type: 'tick'; readonly stampMs: number; readonly sweeps: readonly Sweep[] }
   | { readonly type: 'closeSession'; readonly keyspace: string; readonly sessionId: number }
   | { readonly type: 'deleteKeyspace'; readonly keyspace: string };
 
@@ -159,6 +162,17 @@ export function encodeTick(stampMs: number, sweep: PositionRange): Uint8Array {
   return writer.byte(TICK).number(stampMs).number(sweep.from).number(sweep.to).data;
 }
 
+/** As `encodeTick`, with a range for each of at most `KEYSPACES_MAX` keyspaces. Needs `SECOND_FORMAT`. */
+export function encodeKeyspaceTick(
+  stampMs: number,
+  sweeps: readonly (PositionRange & { readonly keyspace: string })[],
+): Uint8Array {
+  const bytes = TYPE_BYTES + FIELD_BYTES + 1 + namesBytes(sweeps) + sweeps.length * 2 * FIELD_BYTES;
+  const writer = new FieldWriter(bytes).byte(KEYSPACE_TICK).number(stampMs).byte(sweeps.length);
+  for (const { keyspace, from, to } of sweeps) writer.keyspace(keyspace).number(from).number(to);
+  return writer.data;
+}
+
 /** Encodes the registration of a session. It has no effect if one in the keyspace has that ID. */
 export function encodeRegisterSession(keyspace: string, registration: Registration): Uint8Array {
   const { sessionId, isMember, sessionsMax } = registration;
@@ -231,7 +245,9 @@ function readCommand(reader: FieldReader): Command {
     case CONFIGURE:
       return { type: 'configure', seed: reader.seed(), settings: reader.settings() };
     case TICK:
-      return { type: 'tick', stampMs: reader.number(), sweep: readRange(reader) };
+      return { type: 'tick', stampMs: reader.number(), sweeps: [readRange(reader)] };
+    case KEYSPACE_TICK:
+      return { type: 'tick', stampMs: reader.number(), sweeps: readSweeps(reader) };
     case CLOSE_SESSION:
       return { type: 'closeSession', keyspace: reader.keyspace(), sessionId: reader.number() };
     case DELETE_KEYSPACE:
@@ -262,6 +278,11 @@ function checkedIdLength(length: number): number {
 
 function readRange(reader: FieldReader): PositionRange {
   return { from: reader.number(), to: Math.min(reader.number(), POSITIONS) };
+}
+
+function readSweeps(reader: FieldReader): Sweep[] {
+  const length = reader.byte();
+  return Array.from({ length }, () => ({ keyspace: reader.keyspace(), ...readRange(reader) }));
 }
 
 function readBatches(reader: FieldReader): LoggedBatch[] {

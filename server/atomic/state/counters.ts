@@ -33,6 +33,7 @@ import type { KeyVersions } from './key-versions.ts';
 import { NEVER, isExpired } from './record.ts';
 import { Reservations, reportPlain } from './reservations.ts';
 import { Results } from './results.ts';
+import type { Steps } from './steps.ts';
 import { UndoLog } from './undo-log.ts';
 
 export type ReadResult = {
@@ -60,6 +61,9 @@ const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
   'settlement',
   'extend',
 ]);
+
+/** A step of this many of the costliest rows takes about 10 ms. */
+const STEP_ROWS = 128;
 
 /** When a unit of rows is undone. */
 type Atomicity = 'atAnyFailure' | 'atMemoryFull';
@@ -105,6 +109,19 @@ export class Counters<Table extends RecordTable = KeyTable> {
   execute(row: RowReader, count: number, results: Results, at: number): void {
     checkCapacity(results, at, count);
     for (let index = 0; index < count;) {
+      index += this.#executeNext(row, count - index, results, at + index);
+    }
+  }
+
+  /** As `execute` for all rows. A step never ends within an operation or between linked ones. */
+  *executeInSteps({ bytes, count }: Rows, results: Results, at: number): Steps {
+    checkCapacity(results, at, count);
+    const row = new RowReader(bytes);
+    for (let index = 0, stepEnd = STEP_ROWS; index < count;) {
+      if (index >= stepEnd) {
+        yield;
+        stepEnd = index + STEP_ROWS;
+      }
       index += this.#executeNext(row, count - index, results, at + index);
     }
   }

@@ -55,6 +55,8 @@ export type FrozenTable = {
  */
 export class KeyTable {
   readonly digest: TableDigest;
+  /** The size of the largest record since the table was last empty, or loaded on this member. */
+  recordWordsMax = 0;
   readonly #hashing: Hashing;
   #directory: KeyChunk[];
   #depth: number;
@@ -143,6 +145,7 @@ export class KeyTable {
       this.#writableChunk().write(this.#slot, words, at);
     } else {
       this.remove();
+      this.recordWordsMax = Math.max(this.recordWordsMax, length);
       while (!this.#chunk.fits(length)) this.#grow(length);
       this.#writableChunk().insert(this.#hash, words, at);
       this.digest.countIndexed(this.#hash, 1);
@@ -243,6 +246,7 @@ export class KeyTable {
     this.digest.count(this.found, this.#chunk.recordAt(slot), -1);
     this.digest.countIndexed(this.#chunk.hashAt(slot), -1);
     this.#writableChunk().remove(slot);
+    if (this.digest.size === 0) this.recordWordsMax = 0;
   }
 
   #sweepChunk({ from, to }: PositionRange, timeMs: number): void {

@@ -1,3 +1,4 @@
+import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
 import { fail } from '../../raft/index.ts';
@@ -10,6 +11,11 @@ import { Quota } from './quota.ts';
 import { Requests } from './requests.ts';
 import { dueReservations } from './reservations.ts';
 import { Sessions } from './sessions.ts';
+
+/** Working on this many words of a reservation takes about as long as a plain operation. */
+const WORDS_PER_OPERATION = 16;
+/** The rows whose work grows with the stored reservation, which their own size does not show. */
+const ON_STORED_RESERVATION: ReadonlySet<string> = new Set(['extend', 'settle', 'settlement']);
 
 /** The size of a state. Keys and request IDs include expired ones that have not been swept. */
 export type Usage = {
@@ -108,6 +114,19 @@ export class Keyspace {
       requests: this.requests.table.digest,
       sessions: this.sessions.digest,
     };
+  }
+
+  /**
+   * Estimates the work of executing rows, in units of one plain operation. It assumes the keyspace's
+   * largest reservation, so it needs no lookups. It is not replicated.
+   */
+  costOf({ bytes, count }: Rows): number {
+    const extra = Math.floor(this.counters.reservationTable.recordWordsMax / WORDS_PER_OPERATION);
+    let cost = count;
+    for (const row = new RowReader(bytes); extra > 0 && row.next();) {
+      if (ON_STORED_RESERVATION.has(row.layout.type)) cost += extra;
+    }
+    return cost;
   }
 
   /** Reads the keys of `rows`, as of the applied time. Remaining TTLs count from `nowMs`. */

@@ -4,7 +4,7 @@ import type { StateScalars } from './digest.ts';
 import { KeyedHashing } from './hashing.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { Keyspace } from './keyspace.ts';
-import { MemoryPlan, evictMemberSessions, type Quota } from './quota.ts';
+import { MemoryPlan, Quota, evictMemberSessions } from './quota.ts';
 import { ENTRY_HOLDS_MAX } from './reservations.ts';
 
 /** A keyspace as an administrator sees it. */
@@ -16,6 +16,9 @@ export type KeyspaceSummary = {
   /** The active limit, or undefined if the keyspace shares the remainder of the budget. */
   readonly limitBytes: number | undefined;
 };
+
+/** A range of hash positions to sweep, in one keyspace or, in the first format, in all. */
+export type Sweep = PositionRange & { readonly keyspace?: string | undefined };
 
 /** The keyspaces of one group, and their parts of its memory and of the work of an entry. */
 export class Keyspaces {
@@ -50,6 +53,11 @@ export class Keyspaces {
   /** Returns a keyspace for reading. One that does not exist is empty. */
   view(name: string): Keyspace {
     return this.#byName.get(name) ?? this.#absent;
+  }
+
+  /** Returns the keyspace with this name if it exists, or all if the name is undefined. */
+  selected(name: string | undefined): readonly Keyspace[] {
+    return name === undefined ? this.#all : this.#all.filter((each) => each.name === name);
   }
 
   /** Returns a keyspace for writing, which it may create. Returns undefined if there are too many. */
@@ -88,10 +96,16 @@ export class Keyspaces {
     this.#reassign();
   }
 
-  /** Updates a keyspace's quota and returns it. Call it before each batch of writes. */
-  refreshQuota(keyspace: Keyspace): Readonly<Quota> {
-    this.#plan.refresh(keyspace, this.#all);
-    return keyspace.quota;
+  /** Updates a keyspace's quota. Call it before each batch of writes, and never within one. */
+  refreshQuota(keyspace: Keyspace): void {
+    this.#plan.refresh(keyspace, this.#all, keyspace.quota);
+  }
+
+  /** Returns the quota that a batch would have now. An interrupted batch keeps its own. */
+  quotaOf(keyspace: Keyspace): Readonly<Quota> {
+    const quota = Object.assign(new Quota(), keyspace.quota);
+    this.#plan.refresh(keyspace, this.#all, quota);
+    return quota;
   }
 
   /** Evicts sessions after those of one kind have grown in `keyspace`. */
@@ -111,10 +125,10 @@ export class Keyspaces {
    * Removes the expired keys and request IDs in a range, and returns their number. A keyspace that
    * loses its last data is removed too.
    */
-  sweep(range: PositionRange): number {
+  sweep(sweep: Sweep): number {
     let total = 0;
-    for (const keyspace of this.#all) {
-      const removed = keyspace.sweep(range);
+    for (const keyspace of this.selected(sweep.keyspace)) {
+      const removed = keyspace.sweep(sweep);
       if (removed > 0) this.#removeIfEmpty(keyspace);
       total += removed;
     }

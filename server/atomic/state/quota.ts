@@ -74,8 +74,8 @@ export class MemoryPlan {
     }
   }
 
-  /** Updates the quota of one of `tenants` from what they hold now. It allocates nothing. */
-  refresh(tenant: Tenant, tenants: readonly Tenant[]): void {
+  /** Sets `quota` to that of one of `tenants`, from what they hold now. It allocates nothing. */
+  refresh(tenant: Tenant, tenants: readonly Tenant[], quota: Quota): void {
     let sharedKeyBytes = 0;
     let sharedRequestBytes = 0;
     let limitedBytes = 0;
@@ -93,7 +93,6 @@ export class MemoryPlan {
     }
     // It is below the keyspace's own part only while another still holds more than a lowered limit.
     const unusedBytes = this.#budgetBytes - sharedKeyBytes - limitedBytes;
-    const { quota } = tenant;
     if (quota.limitBytes === undefined) {
       quota.keyBytesMax = Math.min(unusedBytes, this.remainderBytes - sharedKeyBytes);
       quota.requestBytesMax = this.sharedRequestBytes - sharedRequestBytes;

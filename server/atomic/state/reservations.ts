@@ -1,4 +1,4 @@
-import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { NAME_BYTES_MAX, type Key } from '../../../proto/counters/operation.ts';
 import { saturatedSum } from '../../../proto/counters/operations/add.ts';
 import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
 import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
@@ -11,7 +11,7 @@ import {
   NOT_APPLIED,
 } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
-import { FLAGS_AT, NAME, type Rows } from '../../../proto/counters/rows.ts';
+import { FLAGS_AT, LINKED, NAME, type Rows } from '../../../proto/counters/rows.ts';
 import { readInt64, readWord, writeUint16 } from '../../../proto/counters/words.ts';
 import type { CounterCursor, Environment } from './counter-cursor.ts';
 import { fingerprintOf } from './fingerprint.ts';
@@ -108,6 +108,8 @@ export class Reservations {
   /** A record with the ID of the current operation. */
   readonly #record = new Int32Array(RECORD_WORDS_MAX);
   readonly #lastGeneration = new Int32Array(KEY_AT + 1 + INT64_WORDS);
+  /** See `lastExtendsOf`, for each reader of rows that has had an `extend`. */
+  readonly #lastExtends = new WeakMap<RowReader, ReadonlyMap<Key, number>>();
 
   constructor({ table, counter, environment, undo }: Dependencies) {
     this.#table = table;
@@ -134,7 +136,8 @@ export class Reservations {
   }
 
   settle(row: RowReader, results: Results, at: number): number {
-    const record = this.#findLive(row);
+    const foundAt = this.#find(row);
+    const record = this.#isLive(foundAt) ? this.#copyOf(foundAt) : undefined;
     const amounts: bigint[] = [];
     for (let left = row.parts; left > 0 && row.next(); left--) {
       amounts.push(readInt64(row.bytes, row.offsetOf(SETTLEMENT.amount)));
@@ -153,12 +156,15 @@ export class Reservations {
   }
 
   extend(row: RowReader, results: Results, at: number): number {
-    const record = this.#findLive(row);
-    if (record !== undefined) {
+    const foundAt = this.#find(row);
+    const status = this.#isLive(foundAt) ? DONE : NOT_APPLIED;
+    if (status === DONE && this.#isExtendedAgain(row)) {
+      this.#counter.changes++;
+    } else if (status === DONE) {
+      const record = this.#copyOf(foundAt);
       setExpiry(record, 0, this.#deadlineOf(row));
       this.#put(record);
     }
-    const status = record === undefined ? NOT_APPLIED : DONE;
     reportPlain(results, at, status);
     return status;
   }
@@ -170,13 +176,14 @@ export class Reservations {
 
   /** Makes the reservation, unless its ID is live. */
   #reserveOnce(head: RowReader, fingerprint: number): Rejection | undefined {
-    const existing = this.#find(head);
-    if (existing !== undefined && !this.#hasExpired(existing)) {
-      const isRepeated = numberAt(existing, valueAt(existing, 0) + FINGERPRINT_AT) === fingerprint;
+    const foundAt = this.#find(head);
+    if (this.#isLive(foundAt)) {
+      const { found } = this.#table;
+      const isRepeated = numberAt(found, valueAt(found, foundAt) + FINGERPRINT_AT) === fingerprint;
       return isRepeated ? undefined : { status: MISMATCH };
     }
     const start = this.#undo.begin();
-    if (existing !== undefined) this.expire(existing);
+    if (foundAt !== NO_RECORD) this.expire(this.#copyOf(foundAt));
     const failure = this.#create(head, fingerprint);
     this.#undo.end(start, failure === undefined ? 'keep' : 'undo');
     return failure;
@@ -267,21 +274,31 @@ export class Reservations {
     return this.#environment.timeMs + Math.max(1, ttlMs);
   }
 
-  /** Returns a copy of the record with the row's ID, which may have expired. */
-  #find(row: RowReader): Int32Array | undefined {
+  /**
+   * Whether a later row of the batch replaces this deadline. Time stands still in between, so nothing
+   * depends on it, and storing it would hash the whole record twice.
+   */
+  #isExtendedAgain(row: RowReader): boolean {
+    if (row.endAt === row.bytes.length) return false;
+    const offsets = this.#lastExtends.get(row) ?? lastExtendsOf(row.bytes);
+    this.#lastExtends.set(row, offsets);
+    return (offsets.get(row.key()) ?? 0) > row.startAt;
+  }
+
+  /** Returns the offset in the table's `found` of the record with the row's ID, or `NO_RECORD`. */
+  #find(row: RowReader): number {
     setRowKey(this.#record, row, 0);
-    const at = this.#table.find(this.#record);
+    return this.#table.find(this.#record);
+  }
+
+  #isLive(foundAt: number): boolean {
+    const { timeMs } = this.#environment;
+    return foundAt !== NO_RECORD && !isExpired(expiryOf(this.#table.found, foundAt), timeMs);
+  }
+
+  #copyOf(foundAt: number): Int32Array {
     const { found } = this.#table;
-    return at === NO_RECORD ? undefined : found.slice(at, recordEnd(found, at));
-  }
-
-  #findLive(row: RowReader): Int32Array | undefined {
-    const record = this.#find(row);
-    return record === undefined || this.#hasExpired(record) ? undefined : record;
-  }
-
-  #hasExpired(record: Int32Array): boolean {
-    return isExpired(expiryOf(record, 0), this.#environment.timeMs);
+    return found.slice(foundAt, recordEnd(found, foundAt));
   }
 
   #put(record: Int32Array): void {
@@ -306,6 +323,19 @@ export class Reservations {
 export function reportPlain(results: Results, at: number, status: number, value = 0): void {
   results.set(at, status, value, 0);
   results.setTtl(at, KEY_ABSENT);
+}
+
+/**
+ * Returns the offset of the last `extend` of each ID. It is empty if rows are linked, because that
+ * last one could then be undone without the earlier ones.
+ */
+function lastExtendsOf(bytes: Uint8Array): ReadonlyMap<Key, number> {
+  const offsets = new Map<Key, number>();
+  for (const row = new RowReader(bytes); row.next();) {
+    if (row.has(LINKED)) return new Map();
+    if (row.layout.type === 'extend') offsets.set(row.key(), row.startAt);
+  }
+  return offsets;
 }
 
 /** Advances `row` over its parts, and returns it together with them. */

@@ -31,6 +31,7 @@ export class Users {
   #identities: ReadonlyMap<string, Identity> = new Map();
   #anonymous: Identity | undefined = new Identity(ANONYMOUS);
   #hasFile = false;
+  #keyspaceCount = 1;
 
   constructor(clock: Pick<Clock, 'now' | 'after'>) {
     this.#throttle = new PasswordThrottle(clock);
@@ -39,6 +40,11 @@ export class Users {
 
   get hasFile(): boolean {
     return this.#hasFile;
+  }
+
+  /** The number of keyspaces that have a user, including that of anonymous callers. */
+  get keyspaceCount(): number {
+    return this.#keyspaceCount;
   }
 
   /** The users of the active file. */
@@ -54,6 +60,7 @@ export class Users {
     this.#identities = new Map(users.map((user) => [user.name, this.#identityOf(user)]));
     this.#anonymous = allowAnonymous ? (this.#anonymous ?? new Identity(ANONYMOUS)) : undefined;
     const active = new Set([...this.#identities.values(), this.#anonymous]);
+    this.#keyspaceCount = new Set([...active].flatMap((each) => each?.keyspace ?? [])).size;
     for (const identity of previous) if (!active.has(identity)) identity?.revoke();
   }
 

@@ -5,12 +5,20 @@ import type { Failure } from '../../../proto/counters/failure.ts';
 import type { OperationsPlan } from './commands/command.ts';
 import { error, utf8Bytes, type Reply } from './protocol/reply.ts';
 
+/** A connection plans no further command in one step once it has built this many bytes of replies. */
+export const READY_BYTES_MAX = 64 * 1_024;
+
 /** Consecutive commands of one connection whose operations are executed together, in order. */
 export class CommandBatch {
   readonly operations: RowOperation[] = [];
   readonly #plans: (Reply | OperationsPlan)[] = [];
-  /** False after a command whose result decides how the next one is planned. */
-  isOpen = true;
+  #readyBytes = 0;
+  #changesClient = false;
+
+  /** False after large replies, or after a command whose result decides how the next is planned. */
+  get isOpen(): boolean {
+    return !this.#changesClient && this.#readyBytes < READY_BYTES_MAX;
+  }
 
   get commands(): number {
     return this.#plans.length;
@@ -23,8 +31,11 @@ export class CommandBatch {
 
   add(plan: Reply | OperationsPlan): void {
     this.#plans.push(plan);
-    if (typeof plan === 'string') return;
-    if (plan.changesClient === true) this.isOpen = false;
+    if (typeof plan === 'string') {
+      this.#readyBytes += plan.length;
+      return;
+    }
+    this.#changesClient ||= plan.changesClient === true;
     for (const operation of plan.operations) this.operations.push(operation);
   }
 

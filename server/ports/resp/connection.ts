@@ -10,10 +10,10 @@ import {
   type CallerMemory,
   type MemoryHolder,
 } from '../resources/caller-memory.ts';
-import type { TurnQueues } from '../resources/turn-queue.ts';
+import type { TurnQueues } from '../../../proto/model/turn-queue.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
 import type { Clock } from '../../raft/index.ts';
-import { CommandBatch, failureReply } from './command-batch.ts';
+import { CommandBatch, READY_BYTES_MAX, failureReply } from './command-batch.ts';
 import type { LoginPlan, OperationsPlan, ScanPlan, ServerFacts } from './commands/command.ts';
 import { Interpreter, type InterpreterEvents } from './interpreter.ts';
 import { Login, TOO_MANY_CLIENTS } from './login.ts';
@@ -382,7 +382,7 @@ export class Connection implements MemoryHolder {
   /** Takes the leading commands that do not need the counters, such as MULTI. */
   #takeReadyReplies(): Reply {
     let replies = '';
-    for (let left = this.#batchSize(); left > 0; left--) {
+    for (let left = this.#batchSize(); left > 0 && replies.length < READY_BYTES_MAX; left--) {
       const plan = this.#plans.peek();
       if (typeof plan !== 'string') break;
       replies += plan;

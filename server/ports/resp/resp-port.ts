@@ -5,7 +5,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 import { SOCKET_BUFFER_BYTES, type ConnectionLimit } from '../resources/connection-memory.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
 import type { ServerTls } from '../tls/tls-acceptor.ts';
-import { TurnQueues } from '../resources/turn-queue.ts';
+import { TurnQueues } from '../../../proto/model/turn-queue.ts';
 import type { Clock } from '../../raft/index.ts';
 import { createAcceptor } from './acceptor.ts';
 import { ClientSlots, type Slot } from './client-slots.ts';

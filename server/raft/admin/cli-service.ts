@@ -35,7 +35,7 @@ export type CliServiceOptions = {
    */
   readonly joinFresh?: (group: string, old: Incarnation) => Promise<void>;
   /** Returns the current state hash of the group's only node. */
-  readonly stateHash?: (group: string) => StateHashAt | undefined;
+  readonly stateHash?: (group: string) => Promise<StateHashAt | undefined>;
   /** Returns the part of the status that describes the server's users file. */
   readonly usersStatus?: () => Pick<wire.GetStatusResponse, 'usersRevision' | 'memoryBudgetBytes'>;
   /** Returns the origin metadata to send with GetLeader and ListPeers responses. */
@@ -204,7 +204,7 @@ function inspectionHandlers(options: CliServiceOptions, guarded: Guarded, find: 
     getReplica: guarded(async ({ groupId, peerId, verify }: wire.GetReplicaRequest) => {
       const node = find(groupId, peerId);
       const corruption = verify ? await node.verifyDisk() : '';
-      const stateHash = options.stateHash?.(groupId);
+      const stateHash = await options.stateHash?.(groupId);
       const { version } = options;
       return replicaToWire(node.status(), { version, corruption, verified: verify, stateHash });
     }),

@@ -11,6 +11,11 @@ export function checkReadable(peer: PeerId, supported: number, effects: readonly
   );
   for (const entry of entries) {
     const command = entry.kind === 'data' ? decodeCommand(entry.data) : undefined;
+    check(
+      command?.type !== 'tick' || command.sweeps.every(({ keyspace }) => keyspace === undefined),
+      'readable log',
+      () => `${peer} is not upgraded, but got the sweep of one keyspace at ${entry.id.index}`,
+    );
     if (command?.type !== 'writes') continue;
     check(
       command.batches.every(({ rows }) => NEXT_RELEASE.ofRows(rows) <= supported),

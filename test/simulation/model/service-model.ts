@@ -1,6 +1,7 @@
 import { MEMORY_FULL, type Result } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { decodeCommand, type Command } from '../../../server/atomic/state/command.ts';
+import type { Sweep } from '../../../server/atomic/state/keyspaces.ts';
 import type { Settings } from '../../../server/atomic/state/settings.ts';
 import type { LoggedBatch } from '../../../server/atomic/state/fingerprint.ts';
 import { check } from '../checkers/violation.ts';
@@ -54,7 +55,7 @@ export class ServiceModel {
       case 'evaluated':
         throw new Error('the simulator sends no procedures');
       case 'tick':
-        this.#sweep(command.sweep.to - command.sweep.from);
+        for (const sweep of command.sweeps) this.#sweep(sweep);
         break;
       case 'configure':
         this.#settings = command.settings;
@@ -122,7 +123,8 @@ export class ServiceModel {
   }
 
   /** The model has no key hash. It needs none, because a leader sweeps a small table as a whole. */
-  #sweep(positions: number): void {
+  #sweep({ keyspace: name, from, to }: Sweep): void {
+    const positions = to - from;
     if (positions === 0) return;
     check(
       positions === POSITIONS,
@@ -130,6 +132,7 @@ export class ServiceModel {
       () => 'a tick sweeps a part of a small table',
     );
     for (const keyspace of this.keyspaces.values()) {
+      if (name !== undefined && name !== keyspace.name) continue;
       keyspace.keys.sweep();
       keyspace.sweepRequests();
     }

@@ -118,6 +118,8 @@ export class FakeAtomicNode implements Pick<
   held = false;
   #waiting: (() => void)[] = [];
   #index = 0;
+  /** The last entry, if the state machine has yielded before its end. */
+  #applying: Promise<void> | undefined;
 
   constructor(machine: AtomicStateMachine) {
     this.machine = machine;
@@ -160,7 +162,10 @@ export class FakeAtomicNode implements Pick<
     const index = ++this.#index;
     const entry = new OneEntry(index, task);
     for (const follower of this.followers) applyData(follower, index, task.data);
-    void this.machine.onApply(entry);
+    const applying = this.#applying?.then(() => this.machine.onApply(entry));
+    const last = (this.#applying = applying ?? this.machine.onApply(entry));
+    if (last !== undefined) await last;
+    if (this.#applying === last) this.#applying = undefined;
     if (entry.failure !== undefined) {
       throw new RaftError('ESTATEMACHINE', entry.failure, { outcome: 'unknown' });
     }

@@ -18,12 +18,14 @@ type WriteOptions = Omit<WriteBatch, 'rows'> & Pick<WriteCall, 'isOnlyCopy'> & I
 
 /** A leader's service on an in-memory node, with a clock that only the test advances. */
 export class ServiceRig {
-  readonly machine = new AtomicStateMachine();
-  readonly node = new FakeAtomicNode(this.machine);
+  readonly machine: AtomicStateMachine;
+  readonly node: FakeAtomicNode;
   readonly clock = new ManualClock();
   readonly core: AtomicServiceCore;
 
   constructor(options: Partial<AtomicServiceOptions> = {}) {
+    this.machine = options.stateMachine ?? new AtomicStateMachine();
+    this.node = new FakeAtomicNode(this.machine);
     const { machine: stateMachine, node, clock } = this;
     this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
   }

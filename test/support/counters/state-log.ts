@@ -80,7 +80,7 @@ export class StateLog {
   tick(sweep: PositionRange = { from: 0, to: POSITIONS }): number | undefined {
     const proposal: Proposal = { applied: false };
     this.apply(encodeTick(this.nowMs, sweep), proposal);
-    return proposal.reclaimed;
+    return proposal.reclaimed?.[0];
   }
 
   /** Replaces the state machine with one that is loaded from a snapshot of it. */

@@ -14,11 +14,14 @@ import { createServerMetrics } from '../../../server/ports/http/metrics.ts';
 import { LEADER_STATUS } from '../raft/leader-status.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { allSteps } from '../counters/all-steps.ts';
 
 const state = new AtomicState();
-state.configureNow(
-  { low: 1, high: 2 },
-  { ...DEFAULT_SETTINGS, keyspaceLimits: new Map([['shop', 1 << 20]]) },
+allSteps(
+  state.configure(
+    { low: 1, high: 2 },
+    { ...DEFAULT_SETTINGS, keyspaceLimits: new Map([['shop', 1 << 20]]) },
+  ),
 );
 
 /** Returns the metrics text of a leader that has a sample of every metric. */

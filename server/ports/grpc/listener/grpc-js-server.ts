@@ -24,7 +24,7 @@ import type { GrpcPortLimits } from './port-limits.ts';
 import { RequestReader, heldBytesOf, type RequestLimits } from './request-reader.ts';
 import type { ServedCall } from './served-call.ts';
 import { withLimitedTimeout } from './timeout-header.ts';
-import { TurnQueues } from '../../resources/turn-queue.ts';
+import { TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import { undecodable } from './unary-call.ts';
 
 type Method = MethodDefinition<unknown, unknown>;

@@ -20,8 +20,12 @@ export type CommandTraits = Omit<Command, 'plan'>;
 export function commandInfoCommands(described: () => ReadonlyMap<string, CommandTraits>): Commands {
   const names = (): string[] => [...described().keys()];
   const parents = (): string[] => names().filter((name) => !name.includes('|'));
-  const infoOf = (selected: readonly string[], protocol: Protocol): Reply =>
-    array(selected.map((name) => describe(name.toLowerCase(), described(), protocol)));
+  // One request can name a command thousands of times.
+  let descriptions: ReadonlyMap<string, Reply> | undefined;
+  const infoOf = (selected: readonly string[], protocol: Protocol): Reply => {
+    const all = (descriptions ??= describeAll(described()));
+    return array(selected.map((name) => all.get(name.toLowerCase()) ?? nil(protocol)));
+  };
   return {
     command: { arity: -1, plan: (_request, { protocol }) => infoOf(parents(), protocol) },
     'command|count': { arity: 2, plan: () => integer(parents().length) },
@@ -37,19 +41,20 @@ export function commandInfoCommands(described: () => ReadonlyMap<string, Command
   };
 }
 
+function describeAll(all: ReadonlyMap<string, CommandTraits>): ReadonlyMap<string, Reply> {
+  return new Map(Array.from(all, (named) => [named[0], describe(named, all)]));
+}
+
 /** The ACL categories, tips and key specifications are empty. */
 function describe(
-  name: string,
+  [name, command]: readonly [string, CommandTraits],
   all: ReadonlyMap<string, CommandTraits>,
-  protocol: Protocol,
 ): Reply {
-  const command = all.get(name);
-  if (command === undefined) return nil(protocol);
   const { arity, access, keys } = command;
   const flags = access === undefined ? [] : [access === 'read' ? 'readonly' : 'write'];
   if (name.startsWith('eval')) flags.push('movablekeys');
   const positions = keys === undefined ? [0, 0, 0] : [keys.first ?? 1, keys.last, keys.step];
-  const subcommands = [...all.keys()].filter((other) => other.startsWith(`${name}|`));
+  const subcommands = [...all].filter(([other]) => other.startsWith(`${name}|`));
   return array([
     bulk(name),
     integer(arity),
@@ -58,7 +63,7 @@ function describe(
     array([]),
     array([]),
     array([]),
-    array(subcommands.map((subcommand) => describe(subcommand, all, protocol))),
+    array(subcommands.map((subcommand) => describe(subcommand, all))),
   ]);
 }
 

@@ -1,14 +1,15 @@
 import { Buffer } from 'node:buffer';
 import { hash } from 'node:crypto';
+import { cachePartOf } from '../../../../proto/model/fair-share.ts';
 import { SizedCache } from './sized-cache.ts';
 
 /** The start of the error for a script that does not compile. */
 export const COMPILE_ERROR = 'ERR Error compiling script (new function): ';
 
-/** The total leaves each of 128 keyspaces room for the largest script. */
-const CACHE_BYTES = { keyspaceSizeMax: 4 << 20, totalSizeMax: 32 << 20 };
-/** Limits a keyspace to 1,024 scripts. */
-const SCRIPT_BYTES_MIN = 4_096;
+/** It leaves each of 128 keyspaces room for the largest script. */
+const CACHE_BYTES = 32 << 20;
+/** Covers the memory of an entry besides its source. */
+const SCRIPT_BYTES_MIN = 1_024;
 
 /** Returns the SHA-1 digest of a byte string, in lowercase hex. */
 export function digestOf(source: string): string {
@@ -42,9 +43,15 @@ export class ScriptCache {
 
 /** The script caches of all keyspaces at one member. */
 export class ScriptCaches {
-  readonly #sources = new SizedCache<string>(CACHE_BYTES, ({ length }) =>
-    Math.max(SCRIPT_BYTES_MIN, length),
-  );
+  readonly #sources: SizedCache<string>;
+
+  /** @param keyspaceCount - returns the number of keyspaces that have users. */
+  constructor(keyspaceCount = () => 1) {
+    const keyspaceSizeMax = (): number => cachePartOf(CACHE_BYTES, keyspaceCount());
+    this.#sources = new SizedCache({ keyspaceSizeMax, totalSizeMax: CACHE_BYTES }, ({ length }) =>
+      Math.max(SCRIPT_BYTES_MIN, length),
+    );
+  }
 
   /** The result holds no scripts itself, so a connection may keep it. */
   of(keyspace: string): ScriptCache {

@@ -9,7 +9,7 @@ type Partition<Value> = {
   size: number;
 };
 
-export type CacheLimits = { readonly keyspaceSizeMax: number; readonly totalSizeMax: number };
+export type CacheLimits = { readonly keyspaceSizeMax: () => number; readonly totalSizeMax: number };
 
 /**
  * A cache with separate values for each keyspace. Above its own limit, a keyspace loses its least
@@ -44,7 +44,7 @@ export class SizedCache<Value> {
     const partition = { entries: entries.set(entry.key, entry), newest: entry, size: 0 };
     for (const each of entries.values()) partition.size += this.#sizeOf(each.value);
     this.#partitions.set(keyspace, partition);
-    while (partition.size > this.#limits.keyspaceSizeMax) this.#evictOldest(keyspace, partition);
+    while (partition.size > this.#limits.keyspaceSizeMax()) this.#evictOldest(keyspace, partition);
     for (let largest = this.#excess(); largest !== undefined; largest = this.#excess()) {
       this.#evictOldest(...largest);
     }

@@ -18,7 +18,7 @@ export type CommandRunner = (request: Request, protocol: Protocol) => Reply;
 export type ScriptEnd = { readonly reply: Reply; readonly hasRaised: boolean };
 
 /** An image takes about 90 KiB. */
-const IMAGES_BYTES = { keyspaceSizeMax: 4 << 20, totalSizeMax: 16 << 20 };
+const IMAGES_BYTES = { keyspaceSizeMax: () => 4 << 20, totalSizeMax: 16 << 20 };
 /** An error message can be any string that fits in the heap. */
 const MESSAGE_BYTES_MAX = 16_384;
 const FULL_COLLECTION = 2;

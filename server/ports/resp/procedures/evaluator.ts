@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { messageOf } from '../../../../proto/model/error.ts';
+import { cachePartOf } from '../../../../proto/model/fair-share.ts';
 import type { Clock, Logger } from '../../../raft/index.ts';
 import { ReleasePending } from '../../../atomic/service/draft.ts';
 import type { Evaluated, Evaluator } from '../../../atomic/service/evaluations.ts';
@@ -21,6 +22,9 @@ const SECOND_TRY_INTERVAL_MS = 10_000;
 
 const BUG_LOG_INTERVAL_MS = 10_000;
 
+/** The keys whose versions the leader keeps for WATCH, in all keyspaces. */
+const WATCHED_KEYS_MAX = 262_144;
+
 const USES_LUA = /^(?:eval|script)/i;
 
 const TIMED_OUT = aborted(
@@ -39,6 +43,8 @@ type QueuedStep = { readonly step: Step | undefined; readonly owner: number };
 
 export type StepEvaluatorOptions = {
   readonly scripts: ScriptCaches;
+  /** Returns the number of keyspaces that have users. Default: 1. */
+  readonly keyspaceCount?: () => number;
   /** The largest log entry that the node accepts. It holds a round's writes and outputs. */
   readonly entryBytesMax: number;
   readonly clock: Pick<Clock, 'now'>;
@@ -60,6 +66,8 @@ export class StepEvaluator {
 
   readonly evaluate: Evaluator = (procedures, draft, keyspace) => {
     const scripts = this.#options.scripts.of(keyspace);
+    const watchedKeysMax = cachePartOf(WATCHED_KEYS_MAX, this.#options.keyspaceCount?.() ?? 1);
+    const deps = { keyspace, draft, scripts, watchedKeysMax, engine: this.#loadEngine };
     const queue = procedures.flatMap((procedure, owner) => this.#decode(procedure, owner));
     const done: Progress[] = [];
     const stop = (outcome: string): void => {
@@ -73,7 +81,7 @@ export class StepEvaluator {
       if (this.#engine === undefined && queue.some(usesLua)) this.#loadEngine();
       this.#timeLimit ??= new TimeLimit();
       const cpuMs = this.#timeLimit.run(() => {
-        this.#runSteps(queue, { keyspace, draft, scripts, engine: this.#loadEngine }, done);
+        this.#runSteps(queue, deps, done);
       }, TIME_LIMIT_MS);
       if (cpuMs !== undefined)
         stop(this.#grantsRetry(keyspace, cpuMs) ? '' : encodeOutcome(TIMED_OUT));

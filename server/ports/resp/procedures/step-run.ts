@@ -42,6 +42,8 @@ export type StepRunDependencies = {
   readonly keyspace: string;
   readonly draft: Draft;
   readonly scripts: ScriptCache;
+  /** The keys whose versions the leader keeps for the keyspace. */
+  readonly watchedKeysMax: number;
   readonly engine: () => LuaEngine;
 };
 
@@ -92,7 +94,7 @@ export class StepRun implements Leader {
   }
 
   versionOf(key: string): string {
-    return this.#deps.draft.versionOf(key);
+    return this.#deps.draft.versionOf(key, this.#deps.watchedKeysMax);
   }
 
   compile(script: Script): void {

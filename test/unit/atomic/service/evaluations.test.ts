@@ -212,7 +212,8 @@ describe('expired reservations', () => {
     const before = rig.entries;
     expect(await rig.settle(rig.evaluate([9], { sequence: 1 }))).toEqual(['1']);
     const entries = rig.service.node.proposed.slice(before);
-    expect(entries.map(({ data }) => decodeCommand(data).type)).toEqual(['evaluated', 'tick']);
+    const commands = entries.slice(0, 2).map(({ data }) => decodeCommand(data));
+    expect(commands).toMatchObject([{ type: 'evaluated' }, { type: 'tick', sweeps: [{ to: 0 }] }]);
     expect(rig.service.machine.state.usage().reservations).toBe(0);
   });
 

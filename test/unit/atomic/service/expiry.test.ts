@@ -1,5 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
 import type { Operation } from '../../../../proto/counters/operation.ts';
+import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
 import { OTHER } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
@@ -23,8 +25,9 @@ describe('ticks', () => {
     await rig.write([add('total')]);
     expect(await entriesDuring(rig, 10_000)).toBe(0);
     await rig.write([add('window', 15_000)]);
+    await entriesDuring(rig, 1_000);
     expect(await entriesDuring(rig, 10_000)).toBe(10);
-    await entriesDuring(rig, 7_000);
+    await entriesDuring(rig, 6_000);
     expect(rig.machine.state.usage()).toMatchObject({ keys: 1, expiringKeys: 0 });
     expect(await entriesDuring(rig, 10_000)).toBe(0);
   });
@@ -43,7 +46,7 @@ describe('ticks', () => {
     for (let batch = 0; batch < 4; batch++) await rig.write(manyAdds(`${batch}`, 50_000, 500));
     await rig.clock.advance(3_000, 25);
     expect(rig.machine.state.usage().keys).toBe(0);
-    const reclaimed = rig.node.proposed.map(({ context }) => context?.reclaimed ?? 0);
+    const reclaimed = rig.node.proposed.flatMap(({ context }) => context?.reclaimed ?? []);
     expect(Math.max(...reclaimed)).toBeLessThan(20_000);
   });
 
@@ -102,5 +105,57 @@ describe('a read of a key that is due', () => {
     rig.node.leader = OTHER;
     expect(await reading).toMatchObject({ outcome: 'notProposed', leader: OTHER });
     expect(rig.core.operationsInFlight).toBe(0);
+  });
+});
+
+describe('the expired keys of a small keyspace beside a large one', () => {
+  /** Returns how many are left two seconds after they have expired, and the entries since. */
+  async function sweptBeside(version: number) {
+    const rig = await ServiceRig.configured();
+    rig.node.formats = { ...rig.node.formats, version };
+    for (let batch = 0; batch < 4; batch++) {
+      await rig.write(manyAdds(`${batch}`, 50_000, 3_600_000), { keyspace: 'large' });
+    }
+    await rig.write(manyAdds('window', 5_000, 100), { keyspace: 'small' });
+    await rig.clock.advance(2_100, 25);
+    const { keys } = rig.machine.state.keyspaces.view('small').usage();
+    const commands = rig.node.proposed.map(({ data }) => decodeCommand(data));
+    return { keys, sweeps: commands.flatMap((each) => (each.type === 'tick' ? each.sweeps : [])) };
+  }
+
+  it('are reclaimed as soon as if it were alone', async () => {
+    expect((await sweptBeside(SECOND_FORMAT)).keys).toBe(0);
+  });
+
+  it('are swept with entries of the first format until all members are upgraded', async () => {
+    const { keys, sweeps } = await sweptBeside(FIRST_FORMAT);
+    expect(keys).toBeLessThan(5_000);
+    expect(sweeps.filter(({ keyspace }) => keyspace !== undefined)).toEqual([]);
+  });
+});
+
+describe('the sweeps of many keyspaces', () => {
+  async function rigWith(keyspaces: number, keys: number, ttlMs: number): Promise<ServiceRig> {
+    const rig = await ServiceRig.configured();
+    rig.node.formats = { ...rig.node.formats, version: SECOND_FORMAT };
+    for (let at = 0; at < keyspaces; at++) {
+      await rig.write(manyAdds('key', keys, ttlMs), { keyspace: `k${at}` });
+      if (keys === 1) await rig.clock.advance(30);
+    }
+    return rig;
+  }
+
+  it('share one entry a second while they are quiet', async () => {
+    const rig = await rigWith(100, 1, 3_600_000);
+    await entriesDuring(rig, 2_000);
+    expect(await entriesDuring(rig, 10_000)).toBe(10);
+  });
+
+  it('take turns if one entry would reclaim too much', async () => {
+    const rig = await rigWith(12, 16_000, 10);
+    await entriesDuring(rig, 1_000);
+    expect(rig.machine.state.usage().keys).toBe(0);
+    const sweeps = rig.node.proposed.map(({ context }) => context?.reclaimed?.length ?? 0);
+    expect(Math.max(...sweeps)).toBeLessThanOrEqual(5);
   });
 });

@@ -1,5 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { CounterPage } from '../../../../proto/counters/service.ts';
+import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { systemClock } from '../../../../server/raft/index.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 
@@ -89,5 +92,62 @@ describe('a keyspace that floods the leader', () => {
     };
     await Promise.all([...Array<string>(50).fill('flood'), 'shop'].map(list));
     expect(pages.indexOf('shop')).toBe(1);
+  });
+});
+
+describe('operations on a large reservation', () => {
+  const EXTEND = { type: 'extend', key: 'id', ttlMs: 60_000 } as const;
+  const times = (length: number, row: RowOperation) => Array.from({ length }, () => row);
+
+  async function rigWithReservation(keyBytes: number): Promise<ServiceRig> {
+    const rig = await ServiceRig.configured();
+    const holds = Array.from({ length: 16 }, (_, at): RowOperation => {
+      return { type: 'hold', key: `k${at}`.padEnd(keyBytes, '.'), amount: 1n, max: 1n };
+    });
+    await rig.write([{ type: 'reserve', key: 'id', parts: 16n, ttlMs: 60_000 }, ...holds]);
+    return rig;
+  }
+
+  it.each([
+    [4, undefined],
+    [512, 'EBUSY'],
+  ])('count by its size at admission: keys of %i bytes', async (keyBytes, reason) => {
+    const rig = await rigWithReservation(keyBytes);
+    const flood = Array.from({ length: 10 }, () => rig.write(times(1_000, EXTEND)));
+    const other = rig.write(times(1_000, EXTEND), { keyspace: 'shop' });
+    expect(Reflect.get((await flood.at(-1)) ?? {}, 'reason')).toBe(reason);
+    expect(await other).toHaveLength(1_000);
+    await Promise.all(flood);
+    expect(rig.core.operationsInFlight).toBe(0);
+  });
+
+  it('are admitted in the largest batch, and not in a larger one', async () => {
+    const rig = await rigWithReservation(512);
+    expect(await rig.write(times(65_536, EXTEND))).toHaveLength(65_536);
+    expect(await rig.write(times(65_537, EXTEND))).toMatchObject({ code: 'invalid' });
+  });
+
+  it('are not tried on a draft if that could take long', async () => {
+    const rig = await rigWithReservation(512);
+    const entriesFor = async (length: number): Promise<number> => {
+      const before = rig.node.proposed.length;
+      await rig.write(times(length, { ...EXTEND, key: 'absent' }), { isOnlyCopy: true });
+      return rig.node.proposed.length - before;
+    };
+    expect([await entriesFor(10), await entriesFor(1_000)]).toEqual([0, 1]);
+  });
+});
+
+describe('many reads that are confirmed together', () => {
+  it('are served over several turns, in which the keyspaces alternate', async () => {
+    let now = 0;
+    const clock = { ...systemClock, now: () => MonotonicMs((now += 1)) };
+    const rig = new ServiceRig({ clock });
+    let served = 0;
+    const flood = Array.from({ length: 500 }, () => rig.get('k').then(() => served++));
+    await rig.get('k', { keyspace: 'shop' });
+    expect(served).toBeLessThan(100);
+    await Promise.all(flood);
+    rig.core.close();
   });
 });

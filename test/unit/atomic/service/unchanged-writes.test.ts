@@ -88,13 +88,14 @@ describe('a write that changes nothing', () => {
     expect(entriesOf(rig)).toBe(1);
   });
 
-  it('shares an event loop turn with no more operations than an entry has', async () => {
-    const rig = await ServiceRig.configured({ limits: { entryOperationsMax: 2 } });
+  it('shares an event loop turn with a bounded number of operations', async () => {
+    const rig = await ServiceRig.configured();
     await settle(rig, rig.write([ADD]));
     const readIndex = jest.spyOn(rig.node, 'readIndex');
-    const writes = Array.from({ length: 5 }, () => rig.write([ADD], ONLY_COPY));
+    const batch = Array.from({ length: 3_000 }, () => ADD);
+    const writes = Array.from({ length: 5 }, () => rig.write(batch, ONLY_COPY));
     const results = await settle(rig, Promise.all(writes));
-    expect(results).toMatchObject(writes.map(() => [{ status: NOT_APPLIED }]));
+    expect(results).toMatchObject(writes.map(() => batch.map(() => ({ status: NOT_APPLIED }))));
     expect([entriesOf(rig), readIndex.mock.calls.length]).toEqual([0, 3]);
   });
 

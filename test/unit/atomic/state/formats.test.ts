@@ -102,11 +102,11 @@ describe('the first configure entry', () => {
     expect(await log.configure().snapshot()).toEqual(await importedState().configure().snapshot());
   });
 
-  it('of a large table yields to the event loop, serves reads and then continues', async () => {
+  it('of a large table yields to the event loop, keeps the counters and then continues', async () => {
     // Every reading of this clock exhausts the turn budget.
     let now = 0;
     const clock = { ...systemClock, now: () => MonotonicMs((now += 10)) };
-    const log = new StateLog(new AtomicStateMachine({ clock }));
+    const log = new StateLog(new AtomicStateMachine({ clock, applyTurnMs: 20 }));
     for (let id = 1n; id <= 25_000n; id++) openDefault(log.state).counters.set(id, id);
     const entries = [
       encodeConfigure(SEED, SETTINGS),

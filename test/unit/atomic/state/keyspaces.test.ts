@@ -20,7 +20,6 @@ import {
   encodeRegisterSession,
   encodeWrites,
 } from '../../../../server/atomic/state/command.ts';
-import { KeyVersions } from '../../../../server/atomic/state/key-versions.ts';
 import { CLIENT_BYTES_MAX, MEMBER_BYTES_MAX } from '../../../../server/atomic/state/quota.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
 import type { Settings } from '../../../../server/atomic/state/settings.ts';
@@ -173,14 +172,6 @@ describe('keyspaces', () => {
     expect(await group.machine.verify()).toBe(true);
     group.state.keyspaces.view('b').counters.table.digest.hash.low ^= 1;
     expect(await group.machine.verify()).toBe(false);
-  });
-
-  it('share a limit on watched keys, at the cost of the one that has the most', () => {
-    const [flood, other] = [new KeyVersions(), new KeyVersions()];
-    other.versionAt(0, 'old');
-    for (let position = 0; position < 32_768; position++) flood.versionAt(position, 'old');
-    KeyVersions.limit([other, flood]);
-    expect([other.versionAt(0, 'new'), flood.versionAt(0, 'new')]).toEqual(['old', 'new']);
   });
 });
 

@@ -1,4 +1,5 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
 import { INT64_MAX, type RowOperation } from '../../../../proto/counters/operation.ts';
 import {
   extendOperations,
@@ -254,4 +255,40 @@ it.each<[string, RowOperation[]]>([
   ['a count of 0', [{ type: 'throttle', key: 'k', count: 0n, periodMs: 1, cost: 1n }]],
 ])('rejects rows with %s, even from a member', (_, operations) => {
   expect(() => parseRows(encodeRows(operations).bytes, 'member')).toThrow(RowError);
+});
+
+describe('many extends in one batch', () => {
+  it('store each reservation once', () => {
+    const group = new Group();
+    for (const id of ['a', 'b']) group.reserve(id, [on('k')]);
+    const put = jest.spyOn(defaultOf(group.state).counters.reservationTable, 'put');
+    const ids = Array.from({ length: 1_000 }, (_, at) => (at % 2 === 0 ? 'a' : 'b'));
+    group.write(ids.flatMap((id, at) => extendOperations(id, 1_000 - at, DIALECT)));
+    expect(put).toHaveBeenCalledTimes(2);
+    expect([0, 1, 2].map((nowMs) => group.valueAt(nowMs))).toEqual([600n, 300n, undefined]);
+  });
+
+  it('have the results and the effect that they have in separate batches', () => {
+    const id = fc.constantFrom('a', 'b', '7');
+    const extend = fc
+      .tuple(id, fc.integer({ min: 1, max: 200 }))
+      .map(([name, ttlMs]) => extendOperations(name, ttlMs, DIALECT));
+    const tooLarge = rowsOf('large', [on('k'.repeat(512)), on('l'.repeat(512))]);
+    const unit = fc.oneof(
+      { arbitrary: extend, weight: 5 },
+      id.map((name) => rowsOf(name, [on('k', 1n)])),
+      id.map((name) => settleOperations(name, [1n], DIALECT)),
+      // This run is undone, because its reservation exceeds the budget.
+      extend.map((rows) => [...rows.map((row) => ({ ...row, modifiers: LINKED })), ...tooLarge]),
+    );
+    fc.assert(
+      fc.property(fc.array(unit, { minLength: 1, maxLength: 20, size: 'max' }), (units) => {
+        const [together, apart] = [new Group(), new Group()];
+        for (const group of [together, apart]) group.configure({ memoryBudgetBytes: 2_000 });
+        expect(together.write(units.flat())).toEqual(units.flatMap((rows) => apart.write(rows)));
+        expect(together.state.hash()).toBe(apart.state.hash());
+      }),
+      { numRuns: 300 },
+    );
+  });
 });

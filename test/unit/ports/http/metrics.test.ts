@@ -11,9 +11,10 @@ import { openDefault } from '../../../support/counters/default-keyspace.ts';
 import { MEMORY_FULL } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { STOPPING } from '../../../../proto/counters/failure.ts';
+import { allSteps } from '../../../support/counters/all-steps.ts';
 
 const state = new AtomicState();
-state.configureNow({ low: 1, high: 2 }, DEFAULT_SETTINGS);
+allSteps(state.configure({ low: 1, high: 2 }, DEFAULT_SETTINGS));
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5].map((host) => peerId(`10.0.0.${String(host)}:8100`)) as [
   ...[PeerId, PeerId, PeerId, PeerId, PeerId],

@@ -12,10 +12,11 @@ import { leaderSender } from '../../../support/counters/leader-sender.ts';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { Users } from '../../../../server/ports/access/users.ts';
 import { PLAINTEXT_CALLER } from '../../../../server/ports/tls/caller-role.ts';
-import { TurnQueue, TurnQueues } from '../../../../server/ports/resources/turn-queue.ts';
+import { TurnQueue, TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 import { serverFacts } from '../../../support/resp/server-facts.ts';
 import { defaultOf, inDefault } from '../../../support/counters/default-keyspace.ts';
+import { allSteps } from '../../../support/counters/all-steps.ts';
 
 const BARRIER = 'write get';
 const SETTINGS = {
@@ -36,7 +37,7 @@ class Server {
 
   constructor(batchBytesMax = Infinity) {
     const { clock } = this;
-    this.#state.configureNow({ low: 1, high: 2 }, SETTINGS);
+    allSteps(this.#state.configure({ low: 1, high: 2 }, SETTINGS));
     const service: Partial<CounterService> = {
       write: (call) => this.calls.push({ ...call, kind: 'write', rows: call.batch.rows }),
       read: (call) => this.calls.push({ ...call, kind: 'read' }),
@@ -62,7 +63,7 @@ class Server {
   async commit(): Promise<void> {
     const { rows, succeeded } = this.#oldest();
     const results = new Results(rows.count);
-    this.#state.applyWrites(inDefault([{ rows }]), 1, results);
+    allSteps(this.#state.applyWrites(inDefault([{ rows }]), 1, results));
     succeeded(results);
     await settled();
   }

@@ -55,6 +55,20 @@ describe('the script cache of a keyspace', () => {
     expect(caches.of('shop').get(digestOf(SOURCE))).toBe(SOURCE);
   });
 
+  it.each([2, 9, 100])('holds the same whatever the others of %i keyspaces load', (keyspaces) => {
+    const keptBeside = (others: number): number => {
+      const caches = new ScriptCaches(() => keyspaces);
+      const digests = Array.from({ length: 20 }, (_, at) => `digest-${at}`);
+      const source = largeScript(0);
+      for (let at = 0; at <= others; at++) {
+        for (const digest of digests) caches.of(`k${at}`).add(source, digest);
+      }
+      return digests.filter((digest) => caches.of('k0').get(digest) !== undefined).length;
+    };
+    expect(keptBeside(0)).toBe(Math.min(16, Math.floor(128 / keyspaces)));
+    expect(keptBeside(keyspaces - 1)).toBe(keptBeside(0));
+  });
+
   it('keeps a script of the largest size while all others fill a bounded total', () => {
     const caches = new ScriptCaches();
     caches.of('shop').add(largeScript(0));

@@ -41,7 +41,7 @@ describe('a script', () => {
 
   it('is evicted from the cache by many others', () => {
     const session = new MemorySession();
-    const sources = Array.from({ length: 1_025 }, (_, n) => `return ${n}`);
+    const sources = Array.from({ length: 1_025 }, (_, n) => `return ${n}`.padEnd(4_096));
     for (const source of sources) {
       const load = (): string => session.call('SCRIPT', 'LOAD', source);
       const reply = load();

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { TurnQueue } from '../../../../server/ports/resources/turn-queue.ts';
+import { TurnQueue } from '../../../../proto/model/turn-queue.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
 /** A queue whose current turn is used up. */

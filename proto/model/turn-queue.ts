@@ -1,5 +1,6 @@
-import { FairQueue } from '../../../proto/model/fair-queue.ts';
-import type { Clock } from '../../raft/clock/clock.ts';
+import { FairQueue } from './fair-queue.ts';
+
+type Clock = { now(): number; afterPendingInput(callback: () => void): void };
 
 /** Far below any election timeout, and long enough for a thousand single commands. */
 const TURN_MS_MAX = 20;
@@ -29,8 +30,8 @@ export class TurnQueues {
 }
 
 /**
- * Limits the time that connections together take of one event loop turn. Input that arrives on
- * many connections at once would otherwise delay the heartbeats and cause an election. The keyspaces
+ * Limits the time that callers together take of one event loop turn. Work that arrives from
+ * many of them at once would otherwise delay the heartbeats and cause an election. The keyspaces
  * that have to wait get equal time, however many connections each has.
  */
 export class TurnQueue {

@@ -1,0 +1,66 @@
+import type { Clock } from '../raft/index.ts';
+import type { Steps } from './state/steps.ts';
+
+/** The time for which a server applies entries before it handles other events. */
+export const APPLY_TURN_MS = 20;
+
+/**
+ * Spreads the applying of entries over event loop turns, so that neither a costly entry nor a backlog
+ * delays heartbeats. The clock decides only where the pauses are, and never what an entry does.
+ */
+export class ApplyTurns {
+  /**
+   * Defined while an entry is partly applied, which no caller may observe. When it resolves, the
+   * state is that after the entry.
+   */
+  interruption: Promise<void> | undefined;
+  readonly #clock: Clock;
+  readonly #turnMs: number;
+  /** Since the last pause. It adds up across calls, because one turn can have many. */
+  #spentMs = 0;
+
+  constructor(clock: Clock, turnMs: number) {
+    this.#clock = clock;
+    this.#turnMs = turnMs;
+  }
+
+  /**
+   * Applies one entry. Returns a promise if that has to pause, and the caller must wait for it before
+   * the next entry.
+   */
+  run(entry: Steps): Promise<void> | undefined {
+    if (this.#spentMs >= this.#turnMs) return this.#pause().then(() => this.run(entry));
+    return this.#advance(entry) ? undefined : this.#finish(entry);
+  }
+
+  async #finish(entry: Steps): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    this.interruption = promise;
+    try {
+      do await this.#pause();
+      while (!this.#advance(entry));
+    } finally {
+      this.interruption = undefined;
+      resolve(undefined);
+    }
+    // The next entry then pauses first, which lets the waiting readers see this state.
+    this.#spentMs = Infinity;
+  }
+
+  /** Runs steps until the turn's time is spent, and returns whether the entry is complete. */
+  #advance(entry: Steps): boolean {
+    const startedAt = this.#clock.now() - this.#spentMs;
+    for (;;) {
+      const isComplete = entry.next().done === true;
+      this.#spentMs = this.#clock.now() - startedAt;
+      if (isComplete || this.#spentMs >= this.#turnMs) return isComplete;
+    }
+  }
+
+  async #pause(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#clock.afterPendingInput(resolve);
+    });
+    this.#spentMs = 0;
+  }
+}
