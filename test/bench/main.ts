@@ -21,6 +21,7 @@ import type { ModeOptions, Outcome } from './modes/mode.ts';
 import { measureOverload } from './modes/overload.ts';
 import { measureRestart } from './modes/restart.ts';
 import { DIMENSIONS, measureScale, type Dimension } from './modes/scale.ts';
+import { measureTurns } from './modes/turns.ts';
 import { measureUsers } from './modes/users.ts';
 import { svgOf } from './report/chart.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
@@ -43,6 +44,7 @@ type Flags = {
   readonly of: Dimension;
   readonly overload?: number;
   readonly users?: true;
+  readonly turns?: RegExp;
   readonly goals?: true;
   readonly counters: number;
   readonly servers: number;
@@ -81,6 +83,14 @@ function words<Word extends string>(choices: readonly Word[]): (text: string) =>
     });
 }
 
+function pattern(text: string): RegExp {
+  try {
+    return new RegExp(text, 'i');
+  } catch {
+    throw new InvalidArgumentError("expected a regular expression, such as 'extend|command'.");
+  }
+}
+
 function positiveSeconds(text: string): number {
   const value = seconds(text);
   if (value === 0) throw new InvalidArgumentError('expected more than 0 seconds.');
@@ -99,6 +109,7 @@ const MODES = [
   'snapshot',
   'scale',
   'users',
+  'turns',
   'overload',
 ] as const;
 /** Modes that have no equivalent for etcd. */
@@ -109,6 +120,7 @@ const OWN_MODES: readonly string[] = [
   'snapshot',
   'scale',
   'users',
+  'turns',
   'overload',
 ];
 /** The comparison with Valkey has fixed workloads. It runs unless one of these or --peer is set. */
@@ -166,6 +178,13 @@ function modeOptions(): readonly Option[] {
       '--users',
       "compare authenticated with anonymous INCR, and measure one caller beside another user's flood; the first build requires Go",
     ),
+    new Option(
+      '--turns [cases]',
+      'send the most expensive requests of every kind, and fail if a server answers nothing for 250 ms of CPU time; a regular expression selects cases by name',
+    )
+      .preset('.')
+      .argParser(pattern)
+      .conflicts('servers'),
     new Option(
       '--overload <times>',
       'measure goodput when the offered load is this multiple of the peak',
@@ -289,7 +308,7 @@ function comparisonFlags(command: Command): Flags {
   return { ...flags, peer: 'valkey', baseline };
 }
 
-/** Returns the measurement of key memory, of users or the comparison that the flags select, if any. */
+/** Returns the measurement of key memory, users or turns, or the comparison that the flags select, if any. */
 function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outcome> | undefined {
   const { peer, names, churn, requestIds } = flags;
   if (peer === 'valkey') {
@@ -298,6 +317,7 @@ function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outc
     return measureComparison({ ...options, workloads, baselineCommit });
   }
   if (flags.users === true) return measureUsers(options);
+  if (flags.turns !== undefined) return measureTurns({ ...options, filter: flags.turns });
   if (names !== undefined) return measureNames({ ...options, keys: names });
   if (churn !== undefined) return measureChurn({ ...options, keys: churn });
   if (requestIds === undefined) return undefined;

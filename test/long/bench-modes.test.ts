@@ -2,6 +2,7 @@ import { afterAll, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Run } from '../bench/modes/turns.ts';
 import type { Result } from '../bench/report/results.ts';
 import { holds, type Goal } from '../bench/report/verdict.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
@@ -79,6 +80,29 @@ it('measures users, and fails only if the goal is missed', async () => {
     readonly goals: readonly Goal[];
   };
   expect(Object.values(slots)).toMatchObject(Array(5).fill([{ failures: 0, discrepancy: 0 }]));
+  expect(code).toBe(goals.every(holds) ? 0 : 1);
+});
+
+it('measures turns, and fails only if a goal is missed', async () => {
+  const json = join(folder, 'turns.json');
+  const { code, stderr } = await runProgram('test/bench/main.ts', [
+    '--turns=extend: (single|multi|script|write ID)|extend rows: frozen',
+    '--port=25200',
+    `--json=${json}`,
+  ]);
+  expect(stderr).toBe('');
+  const { runs, goals } = JSON.parse(readFileSync(json, 'utf8')) as {
+    readonly runs: readonly Run[];
+    readonly goals: readonly Goal[];
+  };
+  expect(runs.filter(({ verdict }) => verdict === 'wrong')).toEqual([]);
+  expect(runs.filter(({ name }) => name === 'session extend: single')).toMatchObject([
+    { caller: 'read-only at the leader', verdict: 'denied' },
+    { caller: 'limited at the leader', verdict: 'done' },
+    { caller: 'read-only at the follower', verdict: 'denied' },
+    { caller: 'limited at the follower', verdict: 'done' },
+  ]);
+  expect(runs.at(-1)).toMatchObject({ verdict: 'done', followerMs: atLeast(1) });
   expect(code).toBe(goals.every(holds) ? 0 : 1);
 });
 

@@ -1,6 +1,6 @@
 import { run } from '../../../scripts/local-kubernetes/command.ts';
 import type { ModeOptions, Outcome } from '../modes/mode.ts';
-import { orderIn } from '../modes/turns.ts';
+import { orderIn } from '../modes/alternation.ts';
 import { holds, type Goal } from '../report/verdict.ts';
 import { MemoryWatch } from '../systems/process-usage.ts';
 import type { SlotLength } from '../systems/slot.ts';

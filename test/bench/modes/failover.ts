@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { spreadTable, type Spread } from '../report/spread.ts';
 import type { Target } from '../systems/target.ts';
 import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
-import { inTurns } from './turns.ts';
+import { alternately } from './alternation.ts';
 
 /** Attempt timeout of the Go client. Our client detects a lost leader by itself. */
 const TRY_MS = 50;
@@ -34,7 +34,7 @@ export async function measureFailover(
   await using running = new AsyncDisposableStack();
   const targets = await startTargets(running, options);
   let endless = 0;
-  const spreads = await inTurns(targets, { times, stop }, async (target, turn) => {
+  const spreads = await alternately(targets, { times, stop }, async (target, turn) => {
     const gapMs = await outageOf(target, signal);
     const isEndless = gapMs >= ENDLESS_MS;
     // An unfinished outage of the peer system is underestimated, but does not fail the run.

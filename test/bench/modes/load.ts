@@ -10,7 +10,7 @@ import { cpuUsOf, failuresOf, measureSlot, type Slot, type SlotKind } from '../s
 import { atomicraftUnary, buildPeers } from '../systems/targets.ts';
 import type { Target } from '../systems/target.ts';
 import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
-import { orderIn } from './turns.ts';
+import { orderIn } from './alternation.ts';
 
 /**
  * Number of callers for the initial warm-up. Without it, the first round would measure JIT

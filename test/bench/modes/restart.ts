@@ -1,7 +1,7 @@
 import { spreadTable, type Spread } from '../report/spread.ts';
 import type { FillableTarget } from '../systems/target.ts';
 import { startPeers, startWithLog, type ModeOptions, type Outcome } from './mode.ts';
-import { inTurns } from './turns.ts';
+import { alternately } from './alternation.ts';
 
 const MILLISECONDS = 1_000;
 
@@ -31,16 +31,20 @@ export async function restartBeside(
   const { times, counters, stop, print } = options;
   await using running = new AsyncDisposableStack();
   const targets = [await startWithLog(running, options, { entries: counters, counters }), ...peers];
-  const spreads = await inTurns(targets, { times, stop }, async ({ servers, firstRead }, turn) => {
-    await servers.killAll();
-    const start = performance.now();
-    servers.startAll();
-    await firstRead();
-    const seconds = Math.round(performance.now() - start) / MILLISECONDS;
-    print(`restart ${turn}: ${String(seconds)} s`);
-    await servers.healthy();
-    return seconds;
-  });
+  const spreads = await alternately(
+    targets,
+    { times, stop },
+    async ({ servers, firstRead }, turn) => {
+      await servers.killAll();
+      const start = performance.now();
+      servers.startAll();
+      await firstRead();
+      const seconds = Math.round(performance.now() - start) / MILLISECONDS;
+      print(`restart ${turn}: ${String(seconds)} s`);
+      await servers.healthy();
+      return seconds;
+    },
+  );
   return {
     table: spreadTable('s to the first read', spreads),
     data: { counters, downtimesSeconds: spreads },

@@ -6,7 +6,7 @@ import { failuresOf, measureSlot, type Slot, type SlotKind } from '../systems/sl
 import { QUICK_FILL_IN_FLIGHT, type Target } from '../systems/target.ts';
 import { atomicraft } from '../systems/targets.ts';
 import { NO_SNAPSHOTS, startWithLog, type ModeOptions, type Outcome } from './mode.ts';
-import { orderIn } from './turns.ts';
+import { orderIn } from './alternation.ts';
 
 /** What to vary: the number of counters or of log entries. */
 export const DIMENSIONS = ['counters', 'entries'] as const;

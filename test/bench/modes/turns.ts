@@ -1,30 +1,160 @@
-import type { Spread } from '../report/spread.ts';
-import type { FillableTarget } from '../systems/target.ts';
-import type { ModeOptions } from './mode.ts';
+import { once } from 'node:events';
+import { messageOf } from '../../../proto/model/error.ts';
+import { table } from '../report/table.ts';
+import { holds, verdictTable, type Goal } from '../report/verdict.ts';
+import { BACKLOG_CASES, type BacklogCase } from '../turns/backlog-cases.ts';
+import { verdictOf, type Case, type Verdict } from '../turns/case.ts';
+import { CASES } from '../turns/cases.ts';
+import { ProbedGroup, readerOf, type Measurement } from '../turns/group.ts';
+import { NO_SNAPSHOTS, type ModeOptions, type Outcome } from './mode.ts';
+
+const TURN_MS_MAX = 250;
+const CASE_MS_MAX = 120_000;
+/** The final table has this many of the runs with the longest turns, besides all that fail. */
+const LONGEST_SHOWN = 20;
+const RESPONSE_LENGTH_MAX = 160;
+
+export type TurnsOptions = ModeOptions & { readonly filter: RegExp };
+
+/** One case, as one user at one member. */
+export type Run = Measurement & {
+  readonly name: string;
+  readonly caller: string;
+  readonly verdict: Verdict;
+};
+
+const UNMEASURED = { leaderMs: 0, followerMs: 0, elections: 0, overloaded: 0, failed: 0 };
+
+const turnOf = ({ leaderMs, followerMs }: Run): number => Math.max(leaderMs, followerMs);
+const isWrong = ({ verdict }: Run): boolean => verdict === 'wrong';
+const fails = (run: Run): boolean => turnOf(run) > TURN_MS_MAX || run.elections > 0 || isWrong(run);
+const total = (runs: readonly Run[], field: 'elections' | 'overloaded' | 'failed'): number =>
+  runs.reduce((sum, run) => sum + run[field], 0);
 
 /**
- * Reverses the order in even rounds, so that one item's cleanup work does not always affect the
- * same successor.
+ * Sends the most expensive requests that users can make, and measures the longest turn of any member:
+ * the processor time for which it answers nothing. The cases are in ../turns.
  */
-export function orderIn<Item>(round: number, items: readonly Item[]): readonly Item[] {
-  return round % 2 === 1 ? items : items.toReversed();
+export async function measureTurns(options: TurnsOptions): Promise<Outcome> {
+  const { filter, firstPort, stop, print } = options;
+  const selected = [...CASES, ...BACKLOG_CASES].filter(({ name }) => filter.test(name));
+  if (selected.length === 0) throw new Error(`no case matches ${String(filter)}; try 'extend'`);
+  const runs: Run[] = [];
+  let running = new AsyncDisposableStack();
+  let group: ProbedGroup | undefined;
+  try {
+    for (const each of selected) {
+      if (stop.aborted) break;
+      const isBacklog = 'run' in each;
+      if (group === undefined || isBacklog) {
+        await running.disposeAsync();
+        running = new AsyncDisposableStack();
+        group = await ProbedGroup.start(running, {
+          firstPort,
+          flags: isBacklog ? NO_SNAPSHOTS : [],
+        });
+      }
+      const startedAt = performance.now();
+      const own = await runCase(each, group, stop);
+      // The group may have lost a member.
+      if (own.some(({ caller }) => caller === '')) group = undefined;
+      if (own.length === 0) break;
+      runs.push(...own);
+      print(
+        `${lineOf(each.name, own)} (${((performance.now() - startedAt) / 1_000).toFixed(1)} s)`,
+      );
+    }
+  } finally {
+    await running.disposeAsync();
+  }
+  const goals: Goal[] = [
+    { what: 'longest turn in ms', measured: Math.max(...runs.map(turnOf)), atMost: TURN_MS_MAX },
+    { what: 'elections', measured: total(runs, 'elections'), atMost: 0 },
+    { what: 'runs with a wrong response', measured: runs.filter(isWrong).length, atMost: 0 },
+  ];
+  return {
+    table: `${tableOf(runs)}\n\n${verdictTable(goals)}`,
+    data: { runs, goals },
+    failures: goals.filter((goal) => !holds(goal)).length,
+  };
 }
 
-/**
- * Measures each target in turn, `times` times, so that a slow period of the machine affects all of
- * them.
- */
-export async function inTurns(
-  targets: readonly FillableTarget[],
-  { times, stop }: Pick<ModeOptions, 'stop'> & { readonly times: number },
-  take: (target: FillableTarget, turn: string) => Promise<number>,
-): Promise<readonly Spread[]> {
-  const spreads = targets.map((target) => ({ target, values: [] as number[] }));
-  for (let time = 1; time <= times; time++) {
-    for (const { target, values } of spreads) {
-      if (stop.aborted) break;
-      values.push(await take(target, `${String(time)} of ${String(times)}: ${target.system}`));
+/** Ends within `CASE_MS_MAX`. An error becomes a wrong run without a caller. */
+async function runCase(
+  each: Case | BacklogCase,
+  group: ProbedGroup,
+  stop: AbortSignal,
+): Promise<Run[]> {
+  const { name } = each;
+  const signal = AbortSignal.any([stop, AbortSignal.timeout(CASE_MS_MAX)]);
+  const runs: Run[] = [];
+  const work = async (): Promise<void> => {
+    if ('send' in each) {
+      for await (const run of runsOf(each, group, signal)) runs.push(run);
+      return;
+    }
+    const measured = await each.run(group, signal);
+    const verdict = measured.response === 'OK' ? 'done' : 'wrong';
+    runs.push({ ...measured, name, caller: 'unlimited at the leader', verdict });
+  };
+  try {
+    await Promise.race([work(), once(signal, 'abort')]);
+    signal.throwIfAborted();
+    return runs;
+  } catch (error) {
+    if (stop.aborted) return runs;
+    const response = messageOf(error);
+    return [...runs, { ...UNMEASURED, name, caller: '', verdict: 'wrong', response }];
+  }
+}
+
+async function* runsOf(each: Case, group: ProbedGroup, signal: AbortSignal): AsyncGenerator<Run> {
+  for (const role of ['leader', 'follower'] as const) {
+    const writer = await group.prepare(each);
+    // The reader is first, because it leaves the data as it is.
+    for (const user of [readerOf(writer), writer]) {
+      const measured = await group.measure((roles) =>
+        each.send({ server: roles[role], user, writer }, signal),
+      );
+      yield {
+        ...measured,
+        name: each.name,
+        caller: `${user === writer ? 'limited' : 'read-only'} at the ${role}`,
+        verdict: verdictOf(each, { user, writer }, measured.response),
+        response: measured.response.slice(0, RESPONSE_LENGTH_MAX),
+      };
     }
   }
-  return spreads.map(({ target: { system }, values }) => ({ system, values }));
+}
+
+function lineOf(name: string, runs: readonly Run[]): string {
+  const counts = {
+    elections: total(runs, 'elections'),
+    'failed calls of the bystander': total(runs, 'failed'),
+    'overload errors of the bystander': total(runs, 'overloaded'),
+  };
+  const notes = [
+    `${Math.max(...runs.map(turnOf))} ms`,
+    ...new Set(runs.map(outcomeOf)),
+    ...Object.entries(counts).flatMap(([what, count]) => (count > 0 ? [`${what}: ${count}`] : [])),
+  ];
+  return `${runs.some(fails) ? 'FAILED ' : ''}${name}: ${notes.join(', ')}`;
+}
+
+function outcomeOf(run: Run): string {
+  return isWrong(run) ? `wrong: ${JSON.stringify(run.response)}` : run.verdict;
+}
+
+function tableOf(runs: readonly Run[]): string {
+  const shown = runs
+    .toSorted((one, other) => turnOf(other) - turnOf(one))
+    .filter((run, at) => at < LONGEST_SHOWN || fails(run) || run.failed > 0);
+  const head = ['case', 'user', 'outcome', 'turn in ms: leader', 'followers', 'elections'];
+  return table([
+    [...head, 'bystander: failed', 'overloaded'],
+    ...shown.map((run) => [
+      ...[run.name, run.caller, run.verdict],
+      ...[run.leaderMs, run.followerMs, run.elections, run.failed, run.overloaded],
+    ]),
+  ]);
 }

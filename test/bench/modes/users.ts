@@ -12,7 +12,7 @@ import type { CountingOutcome } from '../systems/closed-loop.ts';
 import { GoClient, type IncrPlan } from '../systems/go-client.ts';
 import { buildPeers } from '../systems/targets.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
-import { orderIn } from './turns.ts';
+import { orderIn } from './alternation.ts';
 
 const PASSWORD = 'a-password-for-the-benchmark';
 const SHOP = ['shop', PASSWORD] as const;

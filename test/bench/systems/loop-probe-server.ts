@@ -1,3 +1,4 @@
+import { subscribe } from 'node:diagnostics_channel';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
@@ -32,6 +33,14 @@ function probe(folder: string): void {
     busy.record(Math.max(1, now - used));
     used = now;
   }, RESOLUTION_MS).unref();
+  // Loading the program delays nobody, because no port is open yet.
+  let isListening = false;
+  subscribe('tracing:net.server.listen:asyncEnd', () => {
+    if (isListening) return;
+    isListening = true;
+    used = cpuTimeUs();
+    busy.reset();
+  });
   process.on('SIGUSR2', () => {
     const late = (nanoseconds: number): number =>
       Math.max(0, rounded(nanoseconds / 1_000_000) - RESOLUTION_MS);

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
+import { setTimeout as pause } from 'node:timers/promises';
 import { PROBE_FOLDER, type LoopDelay } from './loop-probe-server.ts';
 
 export type { LoopDelay };
@@ -22,11 +22,9 @@ export class LoopProbe implements Disposable {
   async take(pid: number): Promise<LoopDelay> {
     const file = join(this.#folder, String(pid));
     process.kill(pid, 'SIGUSR2');
-    await eventually(
-      'the server reports its delays',
-      () => Promise.resolve(existsSync(file)),
-      RESPONSE_TIMEOUT_MS,
-    );
+    // A benchmark takes thousands of measurements, so this polls more often than other waits.
+    const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
+    while (!existsSync(file)) await pause(1, undefined, { signal });
     const delay = JSON.parse(readFileSync(file, 'utf8')) as LoopDelay;
     rmSync(file);
     return delay;

@@ -1,0 +1,106 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { status } from '@grpc/grpc-js';
+import {
+  AtomicServiceService,
+  SessionRequest,
+  SessionResponse,
+  type BatchResult,
+  type OperationBatch,
+} from '../../../proto/gen/atomic/v1/atomic.ts';
+import { grpcFrame } from '../../support/network/greedy-callers.ts';
+import { GrpcCaller, endingOf, type CallEnding } from '../../support/network/grpc-caller.ts';
+import type { Caller } from './case.ts';
+import { times } from './data.ts';
+import { LOAD_MS_MAX, PASSWORD } from './group-settings.ts';
+
+const PREFIX_BYTES = 5;
+
+/** Calls that start at once on one connection. */
+export type Calls = {
+  readonly path: string;
+  /** The gRPC frames of each call. */
+  readonly bodies: readonly Buffer[];
+  /** Converts the responses of the first call to text, once they decide its verdict. */
+  readonly describe?: (message: Buffer) => string | undefined;
+};
+
+export function headersOf(user: string): object {
+  return { authorization: `Bearer ${user}:${PASSWORD}`, 'grpc-encoding': 'gzip' };
+}
+
+export function textOf({ code, details }: Omit<CallEnding, 'response'>): string {
+  return code === 0 ? 'OK' : `${status[code] ?? 'no response'}: ${details}`;
+}
+
+/** Returns what `describe` makes of the first call's responses, or else its status. */
+export async function sendCalls(
+  { server, user }: Omit<Caller, 'writer'>,
+  { path, bodies, describe }: Calls,
+  signal: AbortSignal,
+): Promise<string> {
+  using connection = new GrpcCaller(server);
+  // A connection may have only a few calls that wait for the check of their password.
+  await connection.call(AtomicServiceService.get.path, new Uint8Array(), headersOf(user));
+  const judged = Promise.withResolvers<string>();
+  const endings = bodies.map(async (body, index) => {
+    const stream = connection.begin(path, headersOf(user)).end(body);
+    if (index === 0) {
+      const onMessage = (message: Buffer): void => {
+        const text = describe?.(message);
+        if (text !== undefined) judged.resolve(text);
+      };
+      stream.on('data', messageReader(onMessage));
+    }
+    const text = await endingOf(stream).then(textOf, (error: unknown) => {
+      return `no response: ${String(error)}`;
+    });
+    if (index === 0) judged.resolve(text);
+  });
+  const cutOff = judged.promise.then(() => pause(LOAD_MS_MAX, undefined, { signal }));
+  await Promise.race([Promise.all(endings), cutOff]);
+  return await judged.promise;
+}
+
+function messageReader(onMessage: (message: Buffer) => void): (chunk: Buffer) => void {
+  let input = Buffer.alloc(0);
+  return (chunk) => {
+    input = Buffer.concat([input, chunk]);
+    while (input.length >= PREFIX_BYTES) {
+      const end = PREFIX_BYTES + input.readUInt32BE(1);
+      if (input.length < end) return;
+      onMessage(input.subarray(PREFIX_BYTES, end));
+      input = input.subarray(end);
+    }
+  };
+}
+
+/** Encodes a message of a Session stream. It numbers the batches from 1. */
+export function sessionMessage(batches: readonly OperationBatch[]): Uint8Array {
+  const numbered = batches.map((batch, at) => ({ ...batch, number: at + 1 }));
+  return SessionRequest.encode({ batches: numbered }).finish();
+}
+
+/** How often a message is sent. */
+export type Repetition = {
+  readonly streams?: number;
+  /** On each stream. */
+  readonly messages?: number;
+  /** With compression, one read from the socket holds many messages. */
+  readonly gzip?: boolean;
+};
+
+/** Returns streams whose verdict is the result of batch 1, such as `OK status 1`. */
+export function sessionCalls(message: Uint8Array, repetition: Repetition = {}): Calls {
+  const { streams = 1, messages = 1, gzip = false } = repetition;
+  const frame = grpcFrame(message, { gzip });
+  const body = Buffer.concat(times(messages, () => frame));
+  let first: BatchResult | undefined;
+  const describe = (response: Buffer): string | undefined => {
+    first ??= SessionResponse.decode(response).results.find(({ number }) => number === 1);
+    if (first === undefined) return undefined;
+    const { failure, statuses } = first;
+    if (failure === undefined) return `OK status ${statuses[0] ?? 'none'}`;
+    return textOf({ code: failure.status, details: failure.message });
+  };
+  return { path: AtomicServiceService.session.path, bodies: times(streams, () => body), describe };
+}

@@ -1,0 +1,175 @@
+// Every gRPC method that a user may call, except Session, with its most expensive request.
+import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
+import { TRANSACTION_OPERATIONS_MAX } from '../../../proto/counters/operation.ts';
+import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
+import * as braft from '../../../proto/gen/example/atomic.ts';
+import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';
+import { DEFAULT_GRPC_PORT_LIMITS } from '../../../server/ports/grpc/listener/port-limits.ts';
+import { grpcFrame } from '../../support/network/greedy-callers.ts';
+import type { Case, Setup } from './case.ts';
+import {
+  FEW,
+  FEW_RESERVATIONS,
+  HELD_KEYS,
+  KEY,
+  LONG_KEYS,
+  PLENTY,
+  ROOMY,
+  idOf,
+  longKey,
+  times,
+} from './data.ts';
+import { sendCalls } from './grpc-sender.ts';
+import { newRequestId } from './session-shapes.ts';
+
+type Method<Request> = {
+  readonly path: string;
+  readonly requestSerialize: (request: Request) => Uint8Array;
+};
+
+type MethodOptions = Setup & {
+  /** Distinguishes several rows of one method. */
+  readonly title?: string;
+  /** Matches the first call's status, which is `OK` as soon as it has a response. */
+  readonly result?: RegExp;
+  /** The number of requests in each call of a streaming method. */
+  readonly messages?: number;
+};
+
+const CALLS = { single: 1, concurrent: DEFAULT_GRPC_PORT_LIMITS.concurrentStreamsMax };
+
+/** Returns the cases of one row. The requests are compressed, so that many arrive in one read. */
+function method<Request>(
+  { path, requestSerialize }: Method<Request>,
+  request: (n: number) => NoInfer<Request>,
+  { title, result = /^OK/, messages = 1, ...setup }: MethodOptions = {},
+): Case[] {
+  return Object.entries(CALLS).map(([shape, calls]) => ({
+    ...setup,
+    name: `grpc ${[path.slice(1), title].join(' ').trim()}: ${shape}`,
+    covers: () => [path],
+    expected: result,
+    isSingle: calls === 1,
+    send: (caller, signal) => {
+      const bodies = times(calls, (n) => {
+        const frame = grpcFrame(requestSerialize(request(n)), { gzip: true });
+        return Buffer.concat(times(messages, () => frame));
+      });
+      return sendCalls(caller, { path, bodies, describe: () => 'OK' }, signal);
+    },
+  }));
+}
+
+/** Returns the cases of a write without and with request IDs. */
+function write<Request extends { readonly requestId: string }>(
+  definition: Method<Request>,
+  request: (n: number) => NoInfer<Request>,
+  options: MethodOptions = {},
+): Case[] {
+  const title = `${options.title ?? ''} with request IDs`.trim();
+  const identified = (n: number): Request => ({ ...request(n), requestId: newRequestId() });
+  return [
+    ...method(definition, request, options),
+    ...method(definition, identified, { ...options, title }),
+  ];
+}
+
+/** A method whose requests are given as bytes. */
+const raw = (path: string): Method<Uint8Array> => ({ path, requestSerialize: (bytes) => bytes });
+const textField = (field: number, text: string): Uint8Array =>
+  new BinaryWriter().tag(field, WireType.LengthDelimited).string(text).finish();
+const filled = (bytes: number, ...field: number[]): Buffer =>
+  Buffer.alloc(bytes, Buffer.from(field));
+
+const COUNTERS = api.AtomicServiceService;
+const BRAFT = braft.AtomicServiceService;
+const name = KEY;
+const ttl = { seconds: 3_600n, nanos: 0 };
+const bucket = { name: longKey(1), count: 999_983n, period: ttl, burst: 10n ** 9n };
+const holds = HELD_KEYS.map((key) => ({ name: key, amount: 1n, max: PLENTY }));
+
+const transaction = (request: (n: number) => api.Operation['request']) => () =>
+  api.TransactionRequest.create({
+    operations: times(TRANSACTION_OPERATIONS_MAX, (n) => ({ request: request(n) })),
+  });
+
+const COUNTER_CASES = [
+  method(COUNTERS.get, () => api.GetRequest.create({ name })),
+  write(COUNTERS.add, () => api.AddRequest.create({ name, delta: 1n, max: PLENTY, ttl })),
+  write(COUNTERS.exchange, (n) => api.ExchangeRequest.create({ name: longKey(n), value: 2n, ttl })),
+  write(COUNTERS.compareExchange, (n) =>
+    api.CompareExchangeRequest.create({ name: longKey(n + 1), expectedValue: 0n, newValue: 1n }),
+  ),
+  write(COUNTERS.delete, (n) => api.DeleteRequest.create({ name: longKey(n) }), LONG_KEYS),
+  write(COUNTERS.expire, () => api.ExpireRequest.create({ name, ttl })),
+  write(COUNTERS.throttle, () => api.ThrottleRequest.create(bucket)),
+  write(
+    COUNTERS.reserve,
+    (n) => api.ReserveRequest.create({ reservationId: longKey(n), ttl, holds }),
+    ROOMY,
+  ),
+  write(
+    COUNTERS.settle,
+    (n) => api.SettleRequest.create({ reservationId: idOf(n % FEW), amounts: [2n] }),
+    FEW_RESERVATIONS,
+  ),
+  write(COUNTERS.extend, () => api.ExtendRequest.create({ reservationId: idOf(0), ttl })),
+  write(
+    COUNTERS.transaction,
+    transaction(() => ({ $case: 'throttle', throttle: api.ThrottleRequest.create(bucket) })),
+  ),
+  method(
+    COUNTERS.transaction,
+    transaction((n) => ({ $case: 'get', get: api.GetRequest.create({ name: longKey(n) }) })),
+    { ...LONG_KEYS, title: 'of reads' },
+  ),
+  method(COUNTERS.list, () => api.ListRequest.create({ pageSize: 1_000 }), LONG_KEYS),
+  method(COUNTERS.registerSession, () => ({})),
+  method(COUNTERS.closeSession, (n) => ({ sessionId: n + 1 })),
+  method(BRAFT.get, () => ({ id: 1n })),
+  method(BRAFT.exchange, (n) => ({ id: BigInt(n), value: 1n })),
+  method(BRAFT.compareExchange, (n) => ({ id: BigInt(n), expectedValue: 0n, newValue: 1n })),
+];
+
+const INVALID = /^INVALID_ARGUMENT/;
+
+/** Requests of the largest size that consist of the smallest fields. */
+const DECODING_CASES = [
+  method(
+    raw(COUNTERS.get.path),
+    () => Buffer.concat([filled(16_000, 0x1a, 0), textField(3, 'k')]),
+    {
+      title: 'with repeated names',
+    },
+  ),
+  method(raw(COUNTERS.reserve.path), () => filled(16_000, 0x22, 0), {
+    title: 'with too many holds',
+    result: INVALID,
+  }),
+  method(raw(COUNTERS.settle.path), () => filled(16_000, 0x10, 1), {
+    title: 'with too many amounts',
+    result: INVALID,
+  }),
+  method(raw(COUNTERS.transaction.path), () => filled(131_000, 0x12, 0), {
+    title: 'with repeated request IDs',
+    result: INVALID,
+  }),
+];
+
+const PUBLIC_CASES = [
+  method(CliServiceService.getLeader, () => ({ groupId: 'Atomic' })),
+  method(CliServiceService.listPeers, () => ({ groupId: 'Atomic' })),
+  ...['Check', 'List', 'Watch'].map((each) =>
+    method(raw(`/grpc.health.v1.Health/${each}`), () => filled(16_000, 0x0a, 0)),
+  ),
+  // Field 4 asks for the file that defines a symbol.
+  ...['v1', 'v1alpha'].map((version) =>
+    method(
+      raw(`/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`),
+      () => textField(4, 'atomic.v1.AtomicService'),
+      { messages: 100 },
+    ),
+  ),
+];
+
+export const METHOD_CASES: readonly Case[] = [COUNTER_CASES, DECODING_CASES, PUBLIC_CASES].flat(2);

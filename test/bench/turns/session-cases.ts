@@ -1,0 +1,166 @@
+// Every row type and batch kind of the Session stream. session-shapes.ts multiplies each row.
+import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
+import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import {
+  ListRequest,
+  OperationBatch_Kind as Kind,
+  type OperationBatch,
+} from '../../../proto/gen/atomic/v1/atomic.ts';
+import type { Case } from './case.ts';
+import {
+  FEW,
+  FEW_RESERVATIONS,
+  HELD_KEYS,
+  HOUR_MS,
+  KEY,
+  LONG_KEYS,
+  MANY,
+  MANY_RESERVATIONS,
+  MIB,
+  PLENTY,
+  ROOMY,
+  idOf,
+  longKey,
+  shortKey,
+  times,
+} from './data.ts';
+import { batchOf, batchesOf, kind, message, operations, type Rows } from './session-shapes.ts';
+
+const ttlMs = HOUR_MS;
+const SHORT_KEYS = times(HOLDS_MAX, shortKey);
+const MEMBERS_ONLY = { result: /^INVALID_ARGUMENT.*member/ };
+const IN_ONE_BATCH = { shapes: ['batch', 'batch that ends with a write'] } as const;
+
+export function reserve(id: string, keys: readonly Key[], lastMax = PLENTY): RowOperation[] {
+  const holds = keys.map((key, at): RowOperation => {
+    return { type: 'hold', key, amount: 1n, max: at === keys.length - 1 ? lastMax : PLENTY };
+  });
+  return [{ type: 'reserve', key: id, parts: BigInt(keys.length), ttlMs }, ...holds];
+}
+
+export const settle = (id: string): RowOperation[] => [
+  { type: 'settle', key: id, parts: 1n },
+  { type: 'settlement', key: 0n, amount: 2n },
+];
+
+export const extend: Rows = (n) => [{ type: 'extend', key: idOf(0), ttlMs: ttlMs + n }];
+const add: Rows = () => [{ type: 'add', key: 'k', delta: 1n }];
+const get: Rows = () => [{ type: 'get', key: 'k' }];
+
+export const throttle: Rows = () => [
+  { type: 'throttle', key: 't', count: 999_983n, periodMs: 86_399_999, burst: 10n ** 9n, cost: 1n },
+];
+
+// A short key allows the most rows in a message, and a long one has the highest cost for each row.
+const ROW_CASES = [
+  operations('get', () => [{ type: 'get', key: shortKey(0) }]),
+  operations('get a long key', () => [{ type: 'get', key: KEY }], IN_ONE_BATCH),
+  operations('add', () => [
+    { type: 'add', key: 'k', delta: 1n, max: PLENTY, saturate: true, ttlMs },
+  ]),
+  operations(
+    'add to new keys',
+    (n) => [{ type: 'add', key: shortKey(n), delta: 1n, ttlMs }],
+    ROOMY,
+  ),
+  operations('add beyond the limit', (n) => [{ type: 'add', key: longKey(n), delta: 1n }]),
+  operations('exchange', (n) => [{ type: 'exchange', key: 'k', value: BigInt(n), ttlMs }]),
+  operations('compareExchange', () => [
+    { type: 'compareExchange', key: shortKey(0), expectedValue: 1n, newValue: 1n },
+  ]),
+  operations('delete', () => [
+    { type: 'delete', key: shortKey(0) },
+    { type: 'exchange', key: shortKey(0), value: 1n },
+  ]),
+  operations('delete long keys', (n) => [{ type: 'delete', key: longKey(n) }], {
+    ...LONG_KEYS,
+    ...IN_ONE_BATCH,
+  }),
+  operations('expire', (n) => [{ type: 'expire', key: shortKey(0), ttlMs: ttlMs + n }]),
+  operations('throttle', throttle),
+  operations('count', () => [{ type: 'count', key: 0n }], { ...MEMBERS_ONLY, shapes: ['batch'] }),
+  operations('reserve', (n) => reserve(idOf(n + 1), HELD_KEYS), ROOMY),
+  operations('reserve one key', (n) => reserve(idOf(n + 1), [shortKey(n)]), ROOMY),
+  operations('reserve again', () => reserve(idOf(0), HELD_KEYS)),
+  operations('reserve with other arguments', () => reserve(idOf(0), ['k']), {
+    ...IN_ONE_BATCH,
+    result: /^OK status 11$/,
+  }),
+  operations('reserve that fails at the last key', () => reserve(idOf(1), SHORT_KEYS, 0n), {
+    ...IN_ONE_BATCH,
+    result: /^OK status 2$/,
+  }),
+  operations('reserve and settle', () => [...reserve(idOf(1), SHORT_KEYS), ...settle(idOf(1))]),
+  operations('settle a few', (n) => settle(idOf(n % FEW)), FEW_RESERVATIONS),
+  operations('settle', (n) => settle(idOf(n % MANY)), { ...MANY_RESERVATIONS, shapes: ['batch'] }),
+  operations('extend', extend),
+];
+
+const list = (prefix: string): Partial<OperationBatch> => ({
+  kind: Kind.KIND_LIST,
+  list: ListRequest.create({ prefix, pageSize: 1_000 }),
+});
+
+const KIND_CASES = [
+  kind('register', { kind: Kind.KIND_REGISTER_SESSION }),
+  kind('close', { kind: Kind.KIND_CLOSE_SESSION, sessionId: 1 }),
+  kind('list', list(''), LONG_KEYS),
+  kind('list an absent prefix', list(longKey(9_999)), LONG_KEYS),
+  kind('ping', { kind: Kind.KIND_PING }),
+  kind('register a member', { kind: Kind.KIND_REGISTER_MEMBER }, MEMBERS_ONLY),
+  kind('evaluate', { kind: Kind.KIND_EVALUATE }, MEMBERS_ONLY),
+  kind('empty batch', {}, { result: /is empty/ }),
+];
+
+const one = (rows: Rows) => () => [batchOf({ operations: encodeRows(rows(0)).bytes })];
+const largest = (rows: Rows) => () => batchesOf(rows, Infinity);
+/** The server decompresses a message of up to 16 KiB at once. */
+const small = (rows: Rows) => () => batchesOf(rows, 600).slice(0, 1);
+const filled =
+  (...field: number[]) =>
+  () =>
+    Buffer.alloc(4 * MIB - 1_024, Buffer.from(field));
+
+const MESSAGE_CASES = [
+  ...Object.entries({ get, add, extend }).flatMap(([name, rows]) => [
+    message(`${name}: largest batches in many streams`, largest(rows), { streams: 16, gzip: true }),
+    message(`${name}: tiny messages`, one(rows), { messages: 20_000 }),
+    message(`${name}: compressed messages`, small(rows), { messages: 1_000, gzip: true }),
+  ]),
+  message(
+    'too many rows',
+    () => [
+      batchOf({
+        operations: filled(
+          ...encodeRows(get(0)).bytes,
+          ...encodeRows([{ type: 'get', key: 'kkk' }]).bytes,
+        )(),
+      }),
+    ],
+    {
+      result: /the limit is|at most/,
+    },
+  ),
+  message('unknown fields', one(get), { padding: filled(0x78, 0), messages: 4 }),
+  message('repeated positions', one(get), { padding: filled(0x12, 0), messages: 4 }),
+  message('too many batches', one(get), { padding: filled(0x0a, 0), result: /more than/ }),
+  // A batch of 4 MiB - 1 KiB, which repeats its field `request_id` or `list`.
+  ...Object.entries({ 'request IDs': 0x5a, lists: 0x72 }).map(([name, tag]) =>
+    message(`a batch with repeated ${name}`, one(get), {
+      padding: () => Buffer.concat([Buffer.of(0x0a, 0x80, 0xf8, 0xff, 0x01), filled(tag, 0)()]),
+    }),
+  ),
+  message('compressed unknown fields', one(get), {
+    padding: () => filled(0x78, 0)().subarray(0, 16_000),
+    messages: 1_000,
+    gzip: true,
+  }),
+  message('compressed repeated positions', one(get), {
+    padding: () => filled(0x12, 0)().subarray(0, 16_000),
+    messages: 1_000,
+    gzip: true,
+  }),
+];
+
+export const SESSION_CASES: readonly Case[] = [ROW_CASES, KIND_CASES, MESSAGE_CASES].flat(2);

@@ -1,0 +1,165 @@
+// The ways in which the benchmark sends each row of session-cases.ts.
+import { randomUUID } from 'node:crypto';
+import {
+  REQUEST_ID_BYTES_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+  type RowOperation,
+} from '../../../proto/counters/operation.ts';
+import { DONE } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import {
+  AtomicServiceService,
+  OperationBatch,
+  OperationBatch_Kind as Kind,
+  RegisterSessionResponse,
+} from '../../../proto/gen/atomic/v1/atomic.ts';
+import { DEFAULT_SERVICE_LIMITS } from '../../../server/atomic/service/admission.ts';
+import { MESSAGE_BATCHES_MAX } from '../../../server/ports/grpc/counters/definition.ts';
+import { GrpcCaller } from '../../support/network/grpc-caller.ts';
+import type { Caller, Case, Setup } from './case.ts';
+import { PLENTY, times } from './data.ts';
+import {
+  headersOf,
+  sendCalls,
+  sessionCalls,
+  sessionMessage,
+  type Repetition,
+} from './grpc-sender.ts';
+
+/** Returns the rows that a shape repeats, given the number of the repetition. The first is judged. */
+export type Rows = (n: number) => readonly RowOperation[];
+
+export type RowOptions = Setup & {
+  /** Matches the result of the first row. Default: its status is DONE. */
+  readonly result?: RegExp;
+  /** Default: all. */
+  readonly shapes?: readonly (keyof typeof SHAPES)[];
+};
+
+const { batchOperationsMax, messageBytesMax } = DEFAULT_SERVICE_LIMITS;
+/** Leaves room for the batches' other fields, and for longer numbers in later repetitions. */
+const ROW_BYTES_MAX = messageBytesMax * 0.9;
+const WRITE: RowOperation = { type: 'add', key: 'w', delta: 1n };
+const FAILING: RowOperation = {
+  type: 'compareExchange',
+  key: 'w',
+  expectedValue: PLENTY,
+  newValue: 1n,
+};
+
+export const batchOf = (fields: Partial<OperationBatch>): OperationBatch => ({
+  ...OperationBatch.create(),
+  ...fields,
+});
+
+export const newRequestId = (): string => randomUUID().padEnd(REQUEST_ID_BYTES_MAX, '-');
+
+/** Fills a message with batches of up to `size` rows, each of which ends with `last`. */
+export function batchesOf(rows: Rows, size: number, ...last: RowOperation[]): OperationBatch[] {
+  const { count, bytes } = encodeRows(rows(0));
+  const total = Math.floor(Math.min(batchOperationsMax / count, ROW_BYTES_MAX / bytes.length));
+  const each = Math.max(1, Math.min(total, Math.floor((size - last.length) / count)));
+  return times(Math.min(MESSAGE_BATCHES_MAX, Math.floor(total / each)), (batch) => {
+    const operations = times(each, (n) => rows(batch * each + n)).flat();
+    return batchOf({ operations: encodeRows([...operations, ...last]).bytes });
+  });
+}
+
+const transactionsOf = (rows: Rows, last: RowOperation): OperationBatch[] =>
+  batchesOf(rows, TRANSACTION_OPERATIONS_MAX, last).map((one) => ({ ...one, transaction: true }));
+
+async function registerSession({ server, writer }: Caller): Promise<number> {
+  using connection = new GrpcCaller(server);
+  const { path } = AtomicServiceService.registerSession;
+  const { response } = await connection.call(path, new Uint8Array(), headersOf(writer));
+  return RegisterSessionResponse.decode(response).sessionId;
+}
+
+type Shape = (rows: Rows, caller: Caller) => OperationBatch[] | Promise<OperationBatch[]>;
+
+const SHAPES = {
+  single: (rows) => [batchOf({ operations: encodeRows(rows(0)).bytes })],
+  batch: (rows) => batchesOf(rows, batchOperationsMax),
+  // Reads then go through the log, and the leader tries writes that change nothing in vain.
+  'batch that ends with a write': (rows) => batchesOf(rows, batchOperationsMax, WRITE),
+  'small batches': (rows) => batchesOf(rows, batchOperationsMax / MESSAGE_BATCHES_MAX),
+  transactions: (rows) => transactionsOf(rows, WRITE),
+  'undone transactions': (rows) => transactionsOf(rows, FAILING),
+  'request IDs': (rows) =>
+    batchesOf(rows, TRANSACTION_OPERATIONS_MAX).map((one) => ({
+      ...one,
+      requestId: newRequestId(),
+    })),
+  'write ID': async (rows, caller) => {
+    const firstWriteId = {
+      sessionId: await registerSession(caller),
+      sequence: 1,
+      lowestPending: 1,
+    };
+    const batches = batchesOf(rows, batchOperationsMax, WRITE);
+    return batches.map((one) => ({ ...one, firstWriteId, onlyCopy: true }));
+  },
+} satisfies Record<string, Shape>;
+
+const ALL_SHAPES = Object.keys(SHAPES).filter(
+  (name): name is keyof typeof SHAPES => name in SHAPES,
+);
+
+/** Returns the cases of one row of operations. */
+export function operations(title: string, rows: Rows, options: RowOptions = {}): Case[] {
+  const { result, shapes = ALL_SHAPES, ...setup } = options;
+  return shapes.map((shape) => ({
+    ...setup,
+    name: `session ${title}: ${shape}`,
+    covers: () => [
+      AtomicServiceService.session.path,
+      `kind ${Kind.KIND_UNSPECIFIED}`,
+      ...rows(0).map(({ type }) => `row ${type}`),
+    ],
+    expected: result ?? (shape === 'undone transactions' ? /^OK status [25]$/ : SUCCEEDED),
+    isSingle: shape === 'single',
+    send: async (caller, signal) => {
+      const message = sessionMessage(await SHAPES[shape](rows, caller));
+      return sendCalls(caller, sessionCalls(message), signal);
+    },
+  }));
+}
+
+const SUCCEEDED = new RegExp(`^OK status ${DONE}$`);
+
+export type MessageOptions = Setup &
+  Repetition & {
+    readonly result?: RegExp;
+    /** Encoded fields that follow the batches. */
+    readonly padding?: () => Uint8Array;
+  };
+
+/** Returns the case of one message, which `options` can repeat. */
+export function message(
+  title: string,
+  batches: () => readonly OperationBatch[],
+  options: MessageOptions = {},
+): Case[] {
+  const { result = /^OK/, padding = () => new Uint8Array() } = options;
+  const send: Case['send'] = (caller, signal) => {
+    const bytes = Buffer.concat([sessionMessage(batches()), padding()]);
+    return sendCalls(caller, sessionCalls(bytes, options), signal);
+  };
+  const covers = (): string[] => batches().map(({ kind }) => `kind ${kind}`);
+  const isSingle = title.endsWith(': single');
+  return [{ ...options, name: `session ${title}`, covers, expected: result, isSingle, send }];
+}
+
+/** Returns the cases of a batch without operations. */
+export function kind(
+  title: string,
+  batch: Partial<OperationBatch>,
+  options?: MessageOptions,
+): Case[] {
+  const most = (): OperationBatch[] => times(MESSAGE_BATCHES_MAX, () => batchOf(batch));
+  return [
+    ...message(`${title}: single`, () => [batchOf(batch)], options),
+    ...message(`${title}: messages`, most, { ...options, messages: 16, gzip: true }),
+    ...message(`${title}: streams`, () => most().slice(0, 64), { ...options, streams: 256 }),
+  ];
+}
