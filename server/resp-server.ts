@@ -9,10 +9,10 @@ import type { CallerMemory } from './ports/resources/caller-memory.ts';
 import { DEFAULT_GRPC_PORT_LIMITS } from './ports/grpc/listener/port-limits.ts';
 import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { RaftError, systemClock, type Logger } from './raft/index.ts';
-import { TrafficLog } from './raft/transport/peer/traffic-log.ts';
 import type { ServerFacts } from './ports/resp/commands/command.ts';
 import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
 import type { RespStats } from './ports/resp/stats.ts';
+import { LogLimiter } from '../proto/model/log-limiter.ts';
 
 /** Clients and tools try these commands and work without them. The alert ignores them too. */
 const PROBES: ReadonlySet<string> = new Set(
@@ -20,7 +20,6 @@ const PROBES: ReadonlySet<string> = new Set(
     ' ',
   ),
 );
-const BUG_LOG_INTERVAL_MS = 10_000;
 const LOGGED_NAME_BYTES = 64;
 
 type RespDependencies = Pick<ServerFacts, 'version'> & {
@@ -111,33 +110,32 @@ function reporters({
   RespPortOptions,
   'onRejected' | 'onWrongPassword' | 'onUnsupported' | 'onUnencrypted'
 > {
-  const traffic = new TrafficLog(systemClock, logger);
+  const connections = new LogLimiter(systemClock, logger);
   // Has limits of its own, so that a misconfigured application does not hide denied logins.
-  const commands = new TrafficLog(systemClock, logger);
-  let bugLoggedAt = -Infinity;
+  const commands = new LogLimiter(systemClock, logger);
+  const exceptions = new LogLimiter(systemClock, logger);
   return {
     onRejected: (reason, peer, detail) => {
       if (reason === 'limit') onConnectionLimit(detail);
       if (reason !== 'bug') {
-        traffic.warn('denied', 'rejected a RESP connection', peer, detail);
-      } else if (systemClock.now() - bugLoggedAt >= BUG_LOG_INTERVAL_MS) {
-        bugLoggedAt = systemClock.now();
-        logger.error('closed a RESP connection after an exception', { peer, error: detail });
+        connections.warn('rejected a RESP connection', peer, detail);
+      } else {
+        exceptions.error('closed a RESP connection after an exception', { peer, error: detail });
       }
     },
     onWrongPassword: (peer) => {
-      traffic.warn('denied', 'denied a RESP login', peer, 'the user name or the password is wrong');
+      connections.warn('denied a RESP login', peer, 'the user name or the password is wrong');
     },
     onUnsupported: (command, peer, clientName = '') => {
       if (PROBES.has(command)) return;
       const fields = { peer, command, client: clientName.slice(0, LOGGED_NAME_BYTES) };
       const why =
         'a rate limiter that ignores the error allows every request; see docs/guides/redis.md';
-      commands.warn('incompatible', 'rejected an unsupported Redis command or value', fields, why);
+      commands.warn('rejected an unsupported Redis command or value', fields, why);
     },
     onUnencrypted: (peer) => {
       const why = 'it would be rejected with --tls_mode=require';
-      traffic.warn('unencrypted', 'accepted a RESP connection without TLS', peer, why);
+      connections.warn('accepted a RESP connection without TLS', peer, why);
     },
   };
 }

@@ -2,6 +2,7 @@ import { createLogger, format, type Logger as WinstonLogger } from 'winston';
 import { AUDIT_MESSAGE } from '../ports/grpc/listener/audit-log.ts';
 import { transportTo, type LogSink } from '../log-transport.ts';
 import type { LogFields, Logger } from '../raft/index.ts';
+import { RepeatLimit, type RepeatRule } from '../../proto/model/log-limiter.ts';
 
 /** The levels, most severe first. */
 const LEVELS = ['error', 'warn', 'info', 'debug'] as const;
@@ -15,11 +16,13 @@ export type LoggingOptions = {
   readonly sink: LogSink;
 };
 
-/** Maximum lines with the same level and message per window. Further lines are only counted. */
-const SAME_LINES_MAX = 20;
-const WINDOW_MS = 10_000;
-/** Maximum number of distinct messages tracked. When it is reached, all counts are reset. */
-const MESSAGES_WATCHED_MAX = 1000;
+/** Limits the lines with the same level and message, whatever their fields. */
+const SAME_LINES: RepeatRule = {
+  linesMax: 20,
+  intervalMs: 10_000,
+  keysMax: 1_000,
+  whenFull: 'log',
+};
 
 /** Creates the server's winston logger, which writes one human-readable or JSON line per event. */
 export function createServerLogger(options: LoggingOptions): Logger {
@@ -45,7 +48,7 @@ export function chosenFormat(
  * next window reports how many were omitted.
  */
 function limited(winston: WinstonLogger, { now, level: lowest }: LoggingOptions): Logger {
-  const seen = new Map<string, { since: number; count: number }>();
+  const limit = new RepeatLimit({ now }, SAME_LINES);
   const logAt =
     (level: LogLevel) =>
     (message: string, fields: LogFields = {}): void => {
@@ -54,17 +57,8 @@ function limited(winston: WinstonLogger, { now, level: lowest }: LoggingOptions)
         return;
       }
       if (LEVELS.indexOf(level) > LEVELS.indexOf(lowest)) return;
-      const key = `${level} ${message}`;
-      const at = now();
-      const line = seen.get(key);
-      if (line !== undefined && at - line.since < WINDOW_MS) {
-        line.count++;
-        if (line.count <= SAME_LINES_MAX) winston.log(level, message, { fields });
-        return;
-      }
-      const omitted = Math.max(0, (line?.count ?? 0) - SAME_LINES_MAX);
-      if (seen.size >= MESSAGES_WATCHED_MAX) seen.clear();
-      seen.set(key, { since: at, count: 1 });
+      const omitted = limit.admit(`${level} ${message}`);
+      if (omitted === undefined) return;
       winston.log(level, message, { fields: omitted === 0 ? fields : { ...fields, omitted } });
     };
   return { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') };

@@ -2,9 +2,7 @@ import { positionText, type CommitPosition } from '../../../proto/model/commit-p
 import type { Clock, Logger, Problems } from '../../raft/index.ts';
 import { notProposed, type Failure } from '../../../proto/counters/failure.ts';
 import type { ServiceNode } from './service-node.ts';
-
-/** Any client can claim any position, so the log gets at most one line in this time. */
-const LOG_INTERVAL_MS = 60_000;
+import { LogLimiter } from '../../../proto/model/log-limiter.ts';
 
 const CAUSE_AND_REMEDY =
   'Unless the position is wrong, acknowledged writes are missing, for example because an older ' +
@@ -24,10 +22,11 @@ type Dependencies = {
  */
 export class PositionCheck {
   readonly #deps: Dependencies;
-  #loggedAt = -Infinity;
+  readonly #limited: LogLimiter;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#limited = new LogLimiter(deps.clock, deps.logger);
   }
 
   /**
@@ -46,12 +45,10 @@ export class PositionCheck {
   }
 
   #report(message: string): void {
-    const { clock, logger, problems } = this.#deps;
+    const { problems } = this.#deps;
     // No event ends this problem. A resolved one expires when clients stop making the claim.
     problems?.raise('ClientAhead', message);
     problems?.resolve('ClientAhead');
-    if (clock.now() - this.#loggedAt < LOG_INTERVAL_MS) return;
-    this.#loggedAt = clock.now();
-    logger.error(message);
+    this.#limited.error('rejected a client that is ahead of the group', { reason: message });
   }
 }

@@ -58,7 +58,7 @@ export function raftService(transport: NetworkTransport) {
  * error is logged, because the caller gets only INTERNAL. `serve` receives the caller's IP address.
  */
 export function unaryHandler<Request, Response>(
-  logger: Logger,
+  logger: Pick<Logger, 'error'>,
   serve: (request: Request, caller: string) => Response | Promise<Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {

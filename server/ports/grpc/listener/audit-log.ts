@@ -7,25 +7,23 @@ import type { CallStatus } from './call-status.ts';
 import type { Http2Connection } from './http2-connection.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { ServedCall } from './served-call.ts';
+import { RepeatLimit, type RepeatRule } from '../../../../proto/model/log-limiter.ts';
 
 /** The message of an audit line. Neither the logger's level nor its rate limit may drop it. */
 export const AUDIT_MESSAGE = 'administrative call';
 
 /** Members, the operator and the status page send the same queries every few seconds. */
-const QUERY_INTERVAL_MS = 600_000;
-const QUERIES_MAX = 1_024;
+const QUERIES: RepeatRule = { linesMax: 1, intervalMs: 600_000, keysMax: 1_024, whenFull: 'log' };
 const TEXT_LENGTH_MAX = 1_024;
 
 /** Logs who has called an administrative method, and with which result. */
 export class AuditLog {
-  readonly #clock: Pick<Clock, 'now'>;
   readonly #logger: Logger;
-  /** The queries that were logged, oldest first, and how often each was repeated since. */
-  readonly #queries = new Map<string, { readonly loggedAt: number; repeated: number }>();
+  readonly #queries: RepeatLimit;
 
   constructor(clock: Pick<Clock, 'now'>, logger: Logger) {
-    this.#clock = clock;
     this.#logger = logger;
+    this.#queries = new RepeatLimit(clock, QUERIES);
   }
 
   /**
@@ -53,7 +51,8 @@ export class AuditLog {
   ): void {
     const result = status[ending.code];
     const { name } = caller.connection;
-    const repeated = isQuery ? this.#repeats([name, caller.host, call.path, result].join(' ')) : 0;
+    const query = [name, caller.host, call.path, result].join(' ');
+    const repeated = isQuery ? this.#queries.admit(query) : 0;
     if (repeated === undefined) return;
     this.#logger.info(AUDIT_MESSAGE, {
       caller: name,
@@ -67,20 +66,6 @@ export class AuditLog {
       relayTo: bounded(call.headers[RELAY_METADATA]),
       repeated: repeated || undefined,
     });
-  }
-
-  /** Returns how often a query was repeated since its last line, or undefined if it needs none. */
-  #repeats(query: string): number | undefined {
-    const now = this.#clock.now();
-    const known = this.#queries.get(query);
-    if (known !== undefined && now - known.loggedAt < QUERY_INTERVAL_MS) {
-      known.repeated++;
-      return undefined;
-    }
-    const [oldest = query] = this.#queries.keys();
-    this.#queries.delete(known === undefined && this.#queries.size >= QUERIES_MAX ? oldest : query);
-    this.#queries.set(query, { loggedAt: now, repeated: 0 });
-    return known?.repeated ?? 0;
   }
 }
 

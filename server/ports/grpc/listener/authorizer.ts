@@ -8,7 +8,6 @@ import {
 } from '../../../../proto/model/keyspace.ts';
 import { SECRET_METADATA } from '../../../../proto/security/secret-file.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
-import type { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { credentialsOfHeader, type Credentials } from '../../access/credentials.ts';
 import { Identity } from '../../access/identity.ts';
@@ -17,6 +16,7 @@ import { checkRole } from '../../tls/caller-role.ts';
 import type { CallStatus } from './call-status.ts';
 import type { Http2Connection } from './http2-connection.ts';
 import type { MethodRule } from './method-rules.ts';
+import type { LogLimiter } from '../../../../proto/model/log-limiter.ts';
 
 const MISSING_SECRET =
   'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
@@ -47,7 +47,7 @@ export type Verdict = Decision | { readonly type: 'logIn'; readonly credentials:
 const ADMIT: Decision = { type: 'admit' };
 
 export type AuthorizerDependencies = {
-  readonly traffic: TrafficLog;
+  readonly warnings: LogLimiter;
   readonly secret: SharedSecret | undefined;
   readonly users: Users;
   /** Returns the status of a call that a limit rejects and that may be retried. */
@@ -133,7 +133,7 @@ export class Authorizer {
     }
     const overLimit = caller.actAs(identity);
     if (overLimit === undefined) return { type: 'admit', identity };
-    this.#deps.traffic.warn('denied', 'rejected a connection', caller.host, overLimit);
+    this.#deps.warnings.warn('rejected a connection', caller.host, overLimit);
     return this.#closing(overLimit);
   }
 
@@ -149,7 +149,7 @@ export class Authorizer {
 
   #deny(caller: Http2Connection, headers: IncomingHttpHeaders, denial: CallStatus): Denial {
     const fields = { peer: caller.host, caller: caller.connection.name, method: headers[':path'] };
-    this.#deps.traffic.warn('denied', 'denied a call', fields, denial.details);
+    this.#deps.warnings.warn('denied a call', fields, denial.details);
     return { type: 'deny', status: denial, closesConnection: caller.logins.isExhausted };
   }
 

@@ -23,6 +23,7 @@ import type { GrpcPortLimits } from './port-limits.ts';
 import { ServedCall, type ServedCallDependencies } from './served-call.ts';
 import { timeoutMsOf } from './timeout-header.ts';
 import { UnaryCall, type UnaryHandler } from './unary-call.ts';
+import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
 
 const COUNTER_SERVICE_PATH = '/atomic.v1.AtomicService/';
 const UNSUPPORTED_MEDIA_TYPE = 415;
@@ -62,14 +63,13 @@ export class CallServer {
     this.#deps = deps;
     this.#audit = new AuditLog(clock, logger);
     this.#authorizer = new Authorizer(deps);
+    const exceptions = new LogLimiter(clock, logger);
     this.#callDeps = {
       stallMaxMs: limits.stallMaxMs,
       onException: (method, error) => {
         const stack = error instanceof Error ? error.stack : undefined;
-        logger.error('ended a call after an exception', {
-          method,
-          error: stack ?? messageOf(error),
-        });
+        const fields = { method, error: stack ?? messageOf(error) };
+        exceptions.error('ended a call after an exception', fields, method + messageOf(error));
       },
     };
     this.#grpc = new GrpcJsServer(limits, clock);
@@ -116,9 +116,9 @@ export class CallServer {
 
   /** Serves a new connection. With TLS, `stream` is a layer above `connection.socket`. */
   accept(stream: Socket, connection: CallerConnection): void {
-    const { clock, budgets, traffic, users } = this.#deps;
+    const { clock, budgets, warnings, users } = this.#deps;
     const onEvicted = (host: string, reason: string): void => {
-      traffic.warn('denied', 'closed a connection', host, reason);
+      warnings.warn('closed a connection', host, reason);
     };
     const onSession = (session: Http2Session): void => {
       const deps = { now: clock.now(), budgets, users, onEvicted };

@@ -7,7 +7,6 @@ import type { Clock } from '../../../raft/clock/clock.ts';
 import { silentLogger, type Logger } from '../../../../proto/model/logger.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/peer-channel-options.ts';
-import { TrafficLog } from '../../../raft/transport/peer/traffic-log.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { CallServer, type UnaryHandlers } from './call-server.ts';
 import { Users } from '../../access/users.ts';
@@ -21,6 +20,7 @@ import { CallerMemory } from '../../resources/caller-memory.ts';
 import { METHOD_RULES, type MethodRule, type MethodRules } from './method-rules.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
 import { TlsAcceptor, type ServerTls } from '../../tls/tls-acceptor.ts';
+import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
 
 /** How often the port enforces its limits on descriptors, memory and time. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -50,7 +50,7 @@ export type GrpcPortOptions = {
 /** One port for all gRPC services. It accepts connections and determines their callers' roles. */
 export class GrpcPort {
   readonly #clock: Clock;
-  readonly #traffic: TrafficLog;
+  readonly #warnings: LogLimiter;
   readonly #budgets: Budgets;
   readonly #calls: CallServer;
   readonly #limitStatus: (reason: string) => StatusObject;
@@ -64,12 +64,12 @@ export class GrpcPort {
   constructor(options: GrpcPortOptions) {
     const { clock, logger = silentLogger, tls, secret, memory = new CallerMemory() } = options;
     const limits = { ...DEFAULT_GRPC_PORT_LIMITS, ...options.limits };
-    const traffic = new TrafficLog(clock, logger);
+    const warnings = new LogLimiter(clock, logger);
     const peers = new CallerMemory(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
     const budgets = { callers: memory, peers };
     const { limitStatus = (text: string) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
     this.#clock = clock;
-    this.#traffic = traffic;
+    this.#warnings = warnings;
     this.#budgets = budgets;
     this.#limitStatus = limitStatus;
     this.#isPublic = options.isPublic ?? false;
@@ -78,7 +78,7 @@ export class GrpcPort {
     this.#calls = new CallServer({
       clock,
       logger,
-      traffic,
+      warnings,
       limits,
       budgets,
       secret,
@@ -215,7 +215,7 @@ export class GrpcPort {
     if (!isExpected) {
       const caller = socket.remoteAddress ?? 'unknown';
       const why = 'it would be rejected with --tls_mode=require';
-      this.#traffic.warn('unencrypted', 'accepted a connection without TLS', caller, why);
+      this.#warnings.warn('accepted a connection without TLS', caller, why);
     }
     this.#admit(socket, PLAINTEXT_CALLER, socket);
   }
@@ -237,7 +237,7 @@ export class GrpcPort {
   }
 
   #warn(address: string | undefined, reason: string): void {
-    this.#traffic.warn('denied', 'rejected a connection', address ?? 'unknown', reason);
+    this.#warnings.warn('rejected a connection', address ?? 'unknown', reason);
   }
 }
 

@@ -9,6 +9,7 @@ import { LuaEngine } from '../lua/engine.ts';
 import { StepRun, type StepRunDependencies } from './step-run.ts';
 import { decodeSteps, encodeOutcome, type Outcome, type Step } from './step.ts';
 import { TimeLimit } from './time-limit.ts';
+import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
 
 /** A round starts no further step after this time, or this size of writes and outputs. */
 const ROUND_MS = 20;
@@ -19,8 +20,6 @@ const TIME_LIMIT_MS = 100;
 const GUILTY_CPU_MS = 35;
 /** A garbage collection uses processor time too, so each keyspace gets a second try this often. */
 const SECOND_TRY_INTERVAL_MS = 10_000;
-
-const BUG_LOG_INTERVAL_MS = 10_000;
 
 /** The keys whose versions the leader keeps for WATCH, in all keyspaces. */
 const WATCHED_KEYS_MAX = 262_144;
@@ -54,14 +53,15 @@ export type StepEvaluatorOptions = {
 /** Evaluates the procedures of the Redis port at the leader. It loads Lua on first use. */
 export class StepEvaluator {
   readonly #options: StepEvaluatorOptions;
+  readonly #limited: LogLimiter;
   #timeLimit: TimeLimit | undefined;
   #engine: LuaEngine | undefined;
-  #bugLoggedAt = -Infinity;
   /** When each keyspace had its second try, if that was recently. */
   readonly #secondTries = new Map<string, number>();
 
   constructor(options: StepEvaluatorOptions) {
     this.#options = options;
+    this.#limited = new LogLimiter(options.clock, options.logger);
   }
 
   readonly evaluate: Evaluator = (procedures, draft, keyspace) => {
@@ -107,11 +107,8 @@ export class StepEvaluator {
   }
 
   #logBug(thrown: unknown): void {
-    const { clock, logger } = this.#options;
-    if (clock.now() - this.#bugLoggedAt < BUG_LOG_INTERVAL_MS) return;
-    this.#bugLoggedAt = clock.now();
     const stack = thrown instanceof Error ? thrown.stack : undefined;
-    logger.error('cannot evaluate a Redis command', { error: stack ?? messageOf(thrown) });
+    this.#limited.error('cannot evaluate a Redis command', { error: stack ?? messageOf(thrown) });
   }
 
   #decode(procedure: Uint8Array, owner: number): QueuedStep[] {

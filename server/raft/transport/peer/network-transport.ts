@@ -31,6 +31,7 @@ import type {
 } from '../transport.ts';
 import type { ReceivedBatch, ReceivedFrame, RejectionNotice } from '../codec/wire-frame.ts';
 import { isResponse } from '../codec/wire.ts';
+import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
 
 /** Bounds the map from requests to their streams, because callers can claim any peer ID. */
 const RETURN_PATHS_MAX = 4_096;
@@ -51,7 +52,8 @@ export type NetworkTransportOptions = {
  * streams. `close` ends all of them.
  */
 export class NetworkTransport implements Transport, AsyncDisposable {
-  readonly logger: Logger;
+  /** For the unexpected errors of calls that the transport serves. */
+  readonly logger: LogLimiter;
   readonly #context: TransportContext;
   readonly #links = new Map<string, OutgoingLink>();
   /** The links by peer ID, which avoids parsing the address for each message. */
@@ -65,7 +67,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   #closed = false;
 
   constructor({ clock, logger, limits: given, secret, tls }: NetworkTransportOptions) {
-    this.logger = logger;
+    this.logger = new LogLimiter(clock, logger);
     const traffic = new TrafficLog(clock, logger);
     const limits = { ...DEFAULT_TRANSPORT_LIMITS, ...given };
     this.#context = {

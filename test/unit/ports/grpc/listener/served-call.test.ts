@@ -62,7 +62,7 @@ function respondLater(
 beforeAll(async () => {
   const stream = (call: ServerDuplexStream<string, string>): void => {
     call.on('data', (request: string) => {
-      if (request === 'throw') throw new Error('a broken listener');
+      if (request.startsWith('throw')) throw new Error(`a broken listener: ${request}`);
       if (!call.write(request.toUpperCase())) call.pause();
     });
     call.on('drain', () => call.resume()).on('end', () => call.end());
@@ -103,6 +103,8 @@ describe.each([UNARY, FAST])('a call to $path', (method) => {
     logger.lines.length = 0;
     expect(await call(method, request)).toMatchObject({ code: status.UNKNOWN });
     expect(logger.lines).toEqual([expect.stringContaining('ended a call after an exception')]);
+    expect(await call(method, request)).toMatchObject({ code: status.UNKNOWN });
+    expect(logger.lines).toHaveLength(1);
     expect(await call(method, 'next')).toBe('NEXT');
   });
 
@@ -129,7 +131,7 @@ describe('a stream', () => {
       };
       const stream = session.request(headers);
       // Flow control holds back the large responses, so the last one waits in the handler's queue.
-      const requests = ['a'.repeat(90_000), 'b'.repeat(90_000), 'c', 'throw'];
+      const requests = ['a'.repeat(90_000), 'b'.repeat(90_000), 'c', 'throw late'];
       stream.end(Buffer.concat(requests.map((text) => grpcFrame(Buffer.from(text)))));
       await until(() => logger.lines.length > 0, 'the exception is logged');
       const [trailers] = (await once(stream.resume(), 'trailers')) as unknown[];
