@@ -11,6 +11,7 @@ import { RaftError, type Logger, type RaftErrorCode } from './raft/index.ts';
 import { isOutOfSpace } from './raft/storage/storage-error.ts';
 import { checkNodeVersion } from './node-version.ts';
 import { packageVersion } from './version.ts';
+import { ListenError } from './ports/resources/listen.ts';
 
 /** The process exits forcibly if a graceful stop takes longer than this. */
 const STOP_GUARD_MS = 9_500;
@@ -23,13 +24,14 @@ const EXIT = { failed: 1, usage: 64, port: 69, data: 74, foreignData: 78 } as co
 
 function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return EXIT.usage;
+  if (error instanceof ListenError) return EXIT.port;
   if (!(error instanceof RaftError)) return EXIT.failed;
   const codes: Partial<Record<RaftErrorCode, number>> = {
     EIO: EXIT.data,
     ENOSPC: EXIT.data,
     EACCES: EXIT.data,
     EINVAL: EXIT.foreignData,
-    EBUSY: error.message.includes('cannot listen') ? EXIT.port : EXIT.foreignData,
+    EBUSY: EXIT.foreignData,
   };
   return codes[error.code] ?? EXIT.failed;
 }

@@ -1,5 +1,3 @@
-import { messageOf, systemErrorCode } from '../proto/model/error.ts';
-import { joinHostPort } from '../proto/model/host-port.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import type { GroupServer } from './group-server.ts';
 import type { Users } from './ports/access/users.ts';
@@ -8,7 +6,7 @@ import { DescriptorBudget } from './ports/resources/descriptors.ts';
 import type { CallerMemory } from './ports/resources/caller-memory.ts';
 import { DEFAULT_GRPC_PORT_LIMITS } from './ports/grpc/listener/port-limits.ts';
 import type { ServerTls } from './ports/tls/tls-acceptor.ts';
-import { RaftError, systemClock, type Logger } from './raft/index.ts';
+import { systemClock, type Logger } from './raft/index.ts';
 import type { ServerFacts } from './ports/resp/commands/command.ts';
 import { RespPort, type RespPortOptions } from './ports/resp/resp-port.ts';
 import type { RespStats } from './ports/resp/stats.ts';
@@ -35,7 +33,7 @@ type RespDependencies = Pick<ServerFacts, 'version'> & {
 /**
  * Opens the port for Redis clients on a group, or returns undefined if it is disabled.
  *
- * @throws RaftError EBUSY if the server cannot listen on it.
+ * @throws ListenError
  */
 export async function openRespPort(
   { respPort, respConnectionsMax, listenAddress }: ServerOptions,
@@ -69,15 +67,7 @@ export async function openRespPort(
     },
     ...reporters(deps),
   });
-  try {
-    await port.listen(listenAddress, respPort);
-  } catch (cause) {
-    const reason =
-      systemErrorCode(cause) === 'EADDRINUSE' ? 'the port is in use' : messageOf(cause);
-    const advice = 'choose another port with --resp_port, or 0 for none';
-    const message = `cannot listen at ${joinHostPort(listenAddress, respPort)}: ${reason}; ${advice}`;
-    throw new RaftError('EBUSY', message, { cause });
-  }
+  await port.listen(listenAddress, respPort);
   return port;
 }
 

@@ -84,8 +84,9 @@ export type StartNodeOptions<Context = unknown> = Pick<
  * when the port is open, which can be before a leader is elected. `shutdown` of the returned node
  * closes the port and unlocks the data directory.
  *
- * @throws RaftError EINVAL for invalid options or a data directory of another member; EBUSY if the
- *   port or the directory is in use; EIO if the directory is corrupt. Nothing is left open.
+ * @throws RaftError EINVAL for invalid options, an address at which it cannot listen or a data
+ *   directory of another member; EBUSY if the port or the directory is in use; EIO if the
+ *   directory is corrupt. Nothing is left open.
  */
 export async function startNode<Context = unknown>(
   options: StartNodeOptions<Context>,
@@ -140,7 +141,7 @@ export async function startNode<Context = unknown>(
       initialState: bootstrap ? 'new' : 'existing',
       copySnapshot: fetchSnapshot,
     });
-    await listener.listen(listenAddress, port);
+    await listener.listen(listenAddress, port, { host: 'listenAddress', port: 'peer' });
     return node;
   } catch (error) {
     await node.shutdown();

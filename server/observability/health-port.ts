@@ -1,10 +1,9 @@
 import type { ServerOptions } from '../config/server-options.ts';
-import { RaftError, systemClock } from '../raft/index.ts';
+import { systemClock } from '../raft/index.ts';
 import { monitoringConnectionsMax } from '../ports/resources/descriptors.ts';
 import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
 import type { CallerMemory } from '../ports/resources/caller-memory.ts';
 import { addHealthService, type Health } from './health-service.ts';
-import { messageOf } from '../../proto/model/error.ts';
 
 /** A probe makes one call on each connection. */
 const CALLS_PER_CONNECTION_MAX = 16;
@@ -37,7 +36,7 @@ export class HealthPort {
   /**
    * Opens the port unless it is disabled.
    *
-   * @throws RaftError EBUSY if the server cannot listen on it.
+   * @throws ListenError
    */
   static async open(
     { listenAddress, healthPort }: Pick<ServerOptions, 'listenAddress' | 'healthPort'>,
@@ -45,12 +44,8 @@ export class HealthPort {
   ): Promise<HealthPort | undefined> {
     if (healthPort === 0) return undefined;
     const health = new HealthPort(memory);
-    try {
-      await health.#port.listen(listenAddress, healthPort);
-    } catch (cause) {
-      const advice = 'choose another --health_port, or 0 to disable it';
-      throw new RaftError('EBUSY', `${messageOf(cause)}; ${advice}`, { cause });
-    }
+    const settings = { host: '--listen_address', port: '--health_port (0 for none)' };
+    await health.#port.listen(listenAddress, healthPort, settings);
     return health;
   }
 

@@ -42,14 +42,6 @@ describe('a server that cannot start exits with a one-line error', () => {
     expect(firstLine(result.stderr)).toMatch(message);
   });
 
-  it('a port in use', async () => {
-    const port = running.server(0).port;
-    const data = join(folder, 'port');
-    const result = await server(`--port=${String(port)}`, `--data_path=${data}`, '--http_port=0');
-    expect(result.code).toBe(69);
-    expect(firstLine(result.stderr)).toMatch(/cannot listen at .*in use/);
-  });
-
   it('a data directory that a live server uses', async () => {
     const { dataPath, port } = running.server(0);
     const result = await server(

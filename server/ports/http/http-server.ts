@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket } from 'node:net';
 import { Account, NO_KEYSPACE, type CallerMemory } from '../resources/caller-memory.ts';
 import type { Logger } from '../../raft/index.ts';
+import { listen } from '../resources/listen.ts';
 
 export type HttpResponse = {
   readonly status: number;
@@ -89,16 +90,14 @@ export class MonitoringHttpServer {
   /**
    * Resolves once the server is listening.
    *
-   * @throws the system error (EADDRINUSE, EACCES, ...).
+   * @throws ListenError
    */
-  async listen(port: number, address: string): Promise<void> {
-    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
-    this.#server.listen(port, address === '::' ? undefined : address);
-    // Rejects with the error event if that comes first.
-    await once(this.#server, 'listening');
-    this.#server.on('error', (error) => {
-      this.#logger.warn('the HTTP server reported an error', { error: error.message });
-    });
+  async listen(port: number, host: string): Promise<void> {
+    const settings = { host: '--http_address', port: '--http_port (0 for none)' };
+    const onError = ({ message }: Error): void => {
+      this.#logger.warn('the HTTP server reported an error', { error: message });
+    };
+    await listen(this.#server, { host, port, settings, onError });
   }
 
   /** Closes all connections immediately; monitoring requests are not worth draining. */

@@ -1,5 +1,4 @@
 import { randomInt } from 'node:crypto';
-import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { messageOf } from '../../../proto/model/error.ts';
 import { SOCKET_BUFFER_BYTES, type ConnectionLimit } from '../resources/connection-memory.ts';
@@ -14,6 +13,7 @@ import { TOO_MANY_CLIENTS } from './login.ts';
 import type { Reply } from './protocol/reply.ts';
 import { Rejections } from './rejections.ts';
 import type { RejectionReason, RespStats } from './stats.ts';
+import { listen } from '../resources/listen.ts';
 
 /** How long a draining connection may continue to start commands. */
 const DRAIN_GRACE_MS = 500;
@@ -122,16 +122,13 @@ export class RespPort {
     return [...this.#connections.keys()].some(({ isClosing }) => !isClosing);
   }
 
-  /** Resolves with the port number. Rejects with the system's error. */
-  async listen(host: string, port: number): Promise<number> {
-    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
-    this.#listener.listen({ port, backlog: BACKLOG, ...(host !== '::' && { host }) });
-    await once(this.#listener, 'listening');
-    this.#listener.on('error', ({ message }) => {
+  /** Resolves with the port number. @throws ListenError */
+  listen(host: string, port: number): Promise<number> {
+    const settings = { host: '--listen_address', port: '--resp_port (0 for none)' };
+    const onError = ({ message }: Error): void => {
       this.#report('limit', undefined, `cannot accept a RESP connection: ${message}`);
-    });
-    const address = this.#listener.address();
-    return typeof address === 'object' ? (address?.port ?? port) : port;
+    };
+    return listen(this.#listener, { host, port, settings, onError, backlog: BACKLOG });
   }
 
   enforceLimits(): void {

@@ -1,8 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
 import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
-import { RaftError, systemErrorCode, messageOf } from '../../../../proto/model/error.ts';
-import { joinHostPort } from '../../../../proto/model/host-port.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
 import { silentLogger, type Logger } from '../../../../proto/model/logger.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
@@ -21,11 +20,13 @@ import { METHOD_RULES, type MethodRule, type MethodRules } from './method-rules.
 import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
 import { TlsAcceptor, type ServerTls } from '../../tls/tls-acceptor.ts';
 import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
+import { listen, type ListenSettings } from '../../resources/listen.ts';
 
 /** How often the port enforces its limits on descriptors, memory and time. */
 const CHECK_INTERVAL_MS = 1_000;
 /** Holds the largest messages of an old and a new leader, and the traffic of the other members. */
 const PEER_BUDGET_BYTES_MIN = 3 * PEER_MESSAGE_BYTES_MAX;
+const PORT_FLAGS: ListenSettings = { host: '--listen_address', port: '--port' };
 
 export type GrpcPortOptions = {
   readonly clock: Clock;
@@ -124,23 +125,15 @@ export class GrpcPort {
   /**
    * Starts to listen and resolves with the port number.
    *
-   * @throws RaftError EBUSY if the port is in use; EINVAL if the address cannot be used.
+   * @throws ListenError
    */
-  async listen(host: string, port: number): Promise<number> {
-    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
-    this.#listener.listen(port, host === '::' ? undefined : host);
-    try {
-      // `once` rejects if the listener emits an error first.
-      await once(this.#listener, 'listening');
-    } catch (error) {
-      throw listenError(error, joinHostPort(host, port));
-    }
-    this.#listener.on('error', (error) => {
-      this.#warn(undefined, error.message);
-    });
+  async listen(host: string, port: number, settings = PORT_FLAGS): Promise<number> {
+    const onError = ({ message }: Error): void => {
+      this.#warn(undefined, message);
+    };
+    const bound = await listen(this.#listener, { host, port, settings, onError });
     this.#checkPeriodically();
-    const address = this.#listener.address();
-    return typeof address === 'object' ? (address?.port ?? port) : port;
+    return bound;
   }
 
   /** Tells the clients of the counter service to reconnect (GOAWAY). Their calls continue. */
@@ -239,13 +232,4 @@ export class GrpcPort {
   #warn(address: string | undefined, reason: string): void {
     this.#warnings.warn('rejected a connection', address ?? 'unknown', reason);
   }
-}
-
-function listenError(error: unknown, address: string): RaftError {
-  if (systemErrorCode(error) === 'EADDRINUSE') {
-    const advice = 'stop the program that uses it or choose another port';
-    return new RaftError('EBUSY', `cannot listen at ${address}: the port is in use; ${advice}`);
-  }
-  const reason = messageOf(error);
-  return new RaftError('EINVAL', `cannot listen at ${address}: ${reason}`, { cause: error });
 }

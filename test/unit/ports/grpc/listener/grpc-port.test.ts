@@ -117,7 +117,7 @@ describe('GrpcPort', () => {
       code: 'EBUSY',
       message:
         `cannot listen at 127.0.0.1:${port}: the port is in use; ` +
-        'stop the program that uses it or choose another port',
+        'stop the program that uses it, or change --port',
     });
     await first.close(1_000);
     await second.close(0);

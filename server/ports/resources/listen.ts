@@ -1,0 +1,56 @@
+import { once } from 'node:events';
+import type { Server } from 'node:net';
+import { messageOf, RaftError, systemErrorCode } from '../../../proto/model/error.ts';
+import { joinHostPort } from '../../../proto/model/host-port.ts';
+
+/** The flags or options that chose an address and a port, for the remedy of an error. */
+export type ListenSettings = { readonly host: string; readonly port: string };
+
+type Endpoint = { readonly host: string; readonly port: number; readonly settings: ListenSettings };
+
+/** A port cannot be opened. The code is EBUSY if it is in use, and otherwise EINVAL. */
+export class ListenError extends RaftError {
+  constructor(endpoint: Endpoint, cause: unknown) {
+    const code = systemErrorCode(cause);
+    const where = joinHostPort(endpoint.host, endpoint.port);
+    const message = `cannot listen at ${where}: ${explain(cause, endpoint.settings)}`;
+    super(code === 'EADDRINUSE' ? 'EBUSY' : 'EINVAL', message, { cause });
+  }
+}
+
+/**
+ * Opens a port and resolves with its number. `onError` receives the later errors of the listener.
+ *
+ * @throws ListenError
+ */
+export async function listen(
+  server: Server,
+  options: Endpoint & { readonly backlog?: number; readonly onError: (error: Error) => void },
+): Promise<number> {
+  const { host, port, backlog, onError } = options;
+  try {
+    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
+    server.listen({ port, backlog, host: host === '::' ? undefined : host });
+    // `once` rejects if the server emits an error first.
+    await once(server, 'listening');
+  } catch (cause) {
+    throw new ListenError(options, cause);
+  }
+  server.on('error', onError);
+  const address = server.address();
+  return typeof address === 'object' ? (address?.port ?? port) : port;
+}
+
+function explain(cause: unknown, { host, port }: ListenSettings): string {
+  switch (systemErrorCode(cause)) {
+    case 'EADDRINUSE':
+      return `the port is in use; stop the program that uses it, or change ${port}`;
+    case 'EACCES':
+      return `permission denied; ports below 1024 need privileges, so change ${port}`;
+    case 'EMFILE':
+    case 'ENFILE':
+      return 'too many open files; raise the limit on file descriptors';
+    default:
+      return `${messageOf(cause)}; set ${host} to an address of this machine`;
+  }
+}
