@@ -180,7 +180,7 @@ module.exports = {
         SECURITY,
         GENERATED,
         STORAGE_INTERFACES,
-        '^proto/grpc/channel-pool\\.ts$',
+        '^proto/grpc/(channel-pool|unary-call)\\.ts$',
       ],
       packages: GRPC_PACKAGES,
     }),
@@ -263,7 +263,7 @@ module.exports = {
         path: '^server/(?!raft/|ports/(access|grpc/listener|resources|tls)/)',
         pathNot: [MAIN, ...COMPOSITION],
       },
-      { path: RAFT, pathNot: RAFT_API },
+      { path: RAFT, pathNot: [RAFT_API, '^server/raft/transport/member-channels\\.ts$'] },
     ),
     layer({
       name: 'client',

@@ -33,6 +33,13 @@ const NO_DEFAULT_REEXPORT = {
   selector: 'ExportSpecifier[exported.name="default"]',
   message: 'Use a named export.',
 };
+const DIAL_MESSAGE = 'Dial through MemberChannels or ConnectionPool, which have the right options.';
+/** Matches `new Channel`, `new Client` and the generated clients, also through a namespace. */
+const NO_DIALING = ['callee.name', 'callee.property.name'].map((name) => ({
+  selector: `NewExpression[${name}=/^(Channel|Client|.*ServiceClient)$/]`,
+  message: DIAL_MESSAGE,
+}));
+
 export default defineConfig(
   globalIgnores([
     'node_modules/',
@@ -86,6 +93,18 @@ export default defineConfig(
       'no-console': 'off',
       'no-empty': ['error', { allowEmptyCatch: false }],
       'prefer-const': 'error',
+    },
+  },
+  {
+    files: ['{client,operator,proto,server}/**/*.ts'],
+    ignores: [
+      'client/connection/connection-pool.ts',
+      'proto/grpc/channel-pool.ts',
+      'server/raft/transport/member-channels.ts',
+      'server/raft/transport/peer/outgoing-stream.ts',
+    ],
+    rules: {
+      'no-restricted-syntax': ['error', NO_DEFAULT_EXPORT, NO_DEFAULT_REEXPORT, ...NO_DIALING],
     },
   },
   {

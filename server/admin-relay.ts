@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import {
-  Client,
+  connectivityState,
+  type Client,
   Metadata,
-  type ChannelCredentials,
   type MethodDefinition,
   type ServerUnaryCall,
   type ServerWritableStream,
@@ -14,10 +14,10 @@ import {
 import { connects } from '../proto/grpc/channel-pool.ts';
 import { isServiceError, RELAY_METADATA } from '../proto/grpc/unary-call.ts';
 import { SECRET_METADATA } from '../proto/security/secret-file.ts';
-import type { PeerAccess } from './ports/grpc/counters/leader-connection.ts';
 import { membersOf } from './raft/core/configuration.ts';
 import { RaftError, peerAddress, type NodeApi } from './raft/index.ts';
 import { RAFT_ERROR_TRAILERS, grpcErrorOf } from './raft/transport/grpc-status.ts';
+import type { MemberChannels } from './raft/transport/member-channels.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 
@@ -29,8 +29,7 @@ type Method = MethodDefinition<Request, unknown>;
 
 export type AdminRelayOptions = {
   readonly findNode: (group: string) => Pick<NodeApi<unknown>, 'status'> | undefined;
-  readonly credentials: ChannelCredentials;
-  readonly channelOptions: PeerAccess['channelOptions'];
+  readonly members: MemberChannels;
 };
 
 /**
@@ -42,10 +41,11 @@ export type AdminRelayOptions = {
  */
 export class AdminRelay {
   readonly #options: AdminRelayOptions;
-  readonly #clients = new Map<string, Client>();
+  readonly #channels: MemberChannels;
 
   constructor(options: AdminRelayOptions) {
     this.#options = options;
+    this.#channels = options.members.separate();
   }
 
   /** Wraps the handlers of a service that has only unary and server-streaming methods. */
@@ -76,8 +76,7 @@ export class AdminRelay {
   }
 
   close(): void {
-    for (const client of this.#clients.values()) client.close();
-    this.#clients.clear();
+    this.#channels[Symbol.dispose]();
   }
 
   async #serveUnary(
@@ -160,14 +159,12 @@ export class AdminRelay {
 
   /** Connects before the call is sent, so that an unreachable member is a definite failure. */
   async #connect(address: string): Promise<Client> {
-    const { credentials, channelOptions } = this.#options;
-    const client =
-      this.#clients.get(address) ?? new Client(address, credentials, channelOptions(address));
-    this.#clients.set(address, client);
-    if (await connects(client.getChannel(), CONNECT_TIMEOUT_MS)) return client;
+    const client = this.#channels.to(address);
+    const channel = client.getChannel();
+    if (await connects(channel, CONNECT_TIMEOUT_MS)) return client;
     // The next call resolves the name again and does not wait for a backoff.
-    if (this.#clients.get(address) === client) this.#clients.delete(address);
-    client.close();
+    const isReplaced = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
+    if (!isReplaced) this.#channels.drop(address);
     throw new RaftError('EHOSTDOWN', `${address} cannot be reached from the relaying member`);
   }
 }

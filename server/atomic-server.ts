@@ -24,16 +24,13 @@ import {
   notReady,
   failureOf,
 } from './observability/monitoring.ts';
-import { PeerObserver } from './observability/peer-observer.ts';
 import { ResourceProblems } from './observability/resource-problems.ts';
 import type { LogOutput } from './log-output.ts';
-import { peerAccess } from './peer-access.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
 import { cliService } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './ports/grpc/listener/grpc-port.ts';
 import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
-import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openSecret } from './config/secrets.ts';
 import { ServerUsers } from './config/users.ts';
 import { openRespPort } from './resp-server.ts';
@@ -82,9 +79,7 @@ export class AtomicServer {
   readonly #version: string;
   readonly #transport: NetworkTransport;
   readonly #port: GrpcPort;
-  readonly #observer: PeerObserver;
   readonly #relay: AdminRelay;
-  readonly #secret: SharedSecret | undefined;
   readonly #tls: ServerTls | undefined;
   readonly #users: ServerUsers;
   readonly #memory = new CallerMemory();
@@ -123,15 +118,11 @@ export class AtomicServer {
       problems: () => this.#groups.map(({ problems }) => problems),
     });
     const secret = openSecret(options, logger);
-    this.#secret = secret;
     const dialing = dialingTls(tls);
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
-    const { credentials } = this.#transport;
-    this.#observer = new PeerObserver({ secret, credentials });
     this.#relay = new AdminRelay({
       findNode: (group) => this.#groupOf(group)?.node,
-      credentials,
-      channelOptions: peerAccess(secret).channelOptions,
+      members: this.#transport.members,
     });
     const limits = {
       concurrentStreamsMax: options.streamsMax,
@@ -197,7 +188,6 @@ export class AtomicServer {
     const isRouting = () => this.#isBusy('router') || this.#resp?.isExecuting === true;
     await waitWhile(isRouting, Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
     for (const { router } of this.#groups) router.close();
-    this.#observer.close();
     await this.#transport.close();
     await Promise.all([
       this.#port.close(graceMs),
@@ -236,8 +226,7 @@ export class AtomicServer {
       const deps = {
         transport: this.#transport,
         logger: this.#logger,
-        credentials: this.#transport.credentials,
-        access: peerAccess(this.#secret),
+        members: this.#transport.members,
         callBytesMax: this.#memory.bytesMax,
         keyspaceLimits: () => this.#users.keyspaceLimits,
         keyspaceCount: () => this.#users.users.keyspaceCount,
@@ -342,7 +331,7 @@ export class AtomicServer {
 
   async #startHttp(): Promise<void> {
     const routes = monitoringRoutes(
-      monitoringSource(this.#monitored(), this.#observer, this.#metrics),
+      monitoringSource(this.#monitored(), this.#transport.members, this.#metrics),
     );
     this.#http = await openHttpPort(this.#options, routes, {
       logger: this.#logger,

@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import type { ChannelCredentials } from '@grpc/grpc-js';
 import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { FIRST_FORMAT } from '../proto/counters/format.ts';
@@ -10,7 +9,7 @@ import { Availability } from './atomic/forwarding/availability.ts';
 import { LeadershipTransfer } from './atomic/forwarding/leadership-transfer.ts';
 import type { Ping } from './atomic/forwarding/leader-probe.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
-import { connectToLeader, type PeerAccess } from './ports/grpc/counters/leader-connection.ts';
+import { connectToLeader } from './ports/grpc/counters/leader-connection.ts';
 import type { Proposal } from './atomic/proposal.ts';
 import { NEWEST_FORMAT } from './atomic/service/format-check.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
@@ -42,6 +41,7 @@ import { restoreIfRequested } from './data-dir/restore.ts';
 import { fetchSnapshot } from './raft/transport/snapshot/copier.ts';
 import { throttled } from './raft/transport/snapshot/throttle.ts';
 import type { Transport } from './raft/transport/transport.ts';
+import type { MemberChannels } from './raft/transport/member-channels.ts';
 
 const MILLISECONDS = 1_000;
 const MIB = 1_048_576;
@@ -74,9 +74,7 @@ export type GroupServer = {
 export type GroupDependencies = {
   readonly transport: Transport;
   readonly logger: Logger;
-  /** Credentials for channels to other servers. */
-  readonly credentials: ChannelCredentials;
-  readonly access: PeerAccess;
+  readonly members: MemberChannels;
   /** The memory of the calls that a group has accepted and not yet completed. */
   readonly callBytesMax: number;
   readonly keyspaceLimits: () => KeyspaceLimits;
@@ -197,7 +195,7 @@ function serve(
   },
 ): Omit<GroupServer, 'openSnapshot' | 'problems'> {
   const { group } = node;
-  const { logger } = deps;
+  const { logger, members } = deps;
   const clock = systemClock;
   const activity = new ActivityLog({
     now: () => performance.now(),
@@ -205,7 +203,7 @@ function serve(
     loopDelayMaxMs: deps.loopDelayMaxMs,
   });
   const clockSkews = new ClockSkews(clock);
-  const hashes = new HashClient(group, deps.credentials, deps.access.metadata, clockSkews);
+  const hashes = new HashClient(group, members, clockSkews);
   const memoryBytes = memoryLimitBytes();
   const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   // A leader evaluates the scripts of all members, even if it has no Redis port itself.
@@ -245,12 +243,10 @@ function serve(
     node,
     logger,
   });
-  const { credentials, access } = deps;
   const router = new ForwardingRouter({
     node,
     local: (keyspace) => service.serviceOf(keyspace),
-    connect: (leader, origin) =>
-      connectToLeader(leader, origin, { group, clock, credentials, access }),
+    connect: (leader, origin) => connectToLeader(leader, origin, { group, clock, members }),
     clock,
     availability,
     limits: { bytesMax: deps.callBytesMax, batchBytesMax: options.pendingBytesMax },
@@ -270,7 +266,6 @@ function serve(
   const close = () => {
     service.close();
     selfCheck.close();
-    hashes[Symbol.dispose]();
   };
   return {
     group,

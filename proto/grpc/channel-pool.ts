@@ -9,12 +9,6 @@ import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import { AbortableCredentials } from './abortable-credentials.ts';
 
-/** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
-export const MEMBER_QUERY_OPTIONS: ChannelOptions = {
-  'grpc.dns_min_time_between_resolutions_ms': 1_000,
-  'grpc.max_reconnect_backoff_ms': 2_000,
-};
-
 /** Timeout of a connection attempt. It doubles after each timeout, from `first` up to `last`. */
 const ATTEMPT_TIMEOUT_MS = { first: 1_000, last: 16_000 };
 

@@ -9,10 +9,11 @@ import { clusterView, otherMembers, type MemberResponse } from '../ports/http/cl
 import type { ServerMetrics, GroupMeasurements } from '../ports/http/metrics.ts';
 import type { MonitoringSource } from '../ports/http/routes.ts';
 import type { ClusterView } from '../ports/http/view.ts';
-import { statusFrom, type PeerObserver } from './peer-observer.ts';
+import { observePeer, statusFrom } from './peer-observer.ts';
 import { peerFields, raftStat, type PeerId } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { statusToWire } from '../raft/admin/node-status.ts';
+import type { MemberChannels } from '../raft/transport/member-channels.ts';
 
 /** The part of the running server that monitoring uses. */
 export type Monitored = {
@@ -25,7 +26,7 @@ export type Monitored = {
 /** Builds the data source of the HTTP port from this server's groups. */
 export function monitoringSource(
   server: Monitored,
-  observer: PeerObserver,
+  members: MemberChannels,
   metrics: ServerMetrics,
 ): MonitoringSource {
   return {
@@ -34,7 +35,7 @@ export function monitoringSource(
     notReady: () => notReady(server),
     view: (group, samplesMax) => {
       const found = groupNamed(server, group);
-      return found === undefined ? undefined : viewOf(server, found, { observer, samplesMax });
+      return found === undefined ? undefined : viewOf(server, found, { members, samplesMax });
     },
     raftStat: (group) => {
       const found = groupNamed(server, group);
@@ -99,14 +100,14 @@ export function notReady({ groups, stopping }: Monitored): readonly string[] {
 async function viewOf(
   server: Monitored,
   own: GroupServer,
-  how: { readonly observer: PeerObserver; readonly samplesMax: number },
+  how: { readonly members: MemberChannels; readonly samplesMax: number },
 ): Promise<ClusterView> {
-  const { observer, samplesMax } = how;
+  const { members, samplesMax } = how;
   const status = own.node.status();
   const others = await Promise.all(
     otherMembers(status).map(async (peer): Promise<[PeerId, MemberResponse]> => [
       peer,
-      await observer.query(own.group, peer, samplesMax),
+      await observePeer(members, own.group, peer, samplesMax),
     ]),
   );
   const self: MemberResponse = {

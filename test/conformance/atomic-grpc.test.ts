@@ -30,6 +30,7 @@ import { LEADER_STATUS } from '../support/raft/leader-status.ts';
 import { SnapshotFolder } from '../support/counters/snapshot-folder.ts';
 import { unaryCall } from '../../proto/grpc/unary-call.ts';
 import { until } from '../../scripts/until.ts';
+import { MemberChannels } from '../../server/raft/transport/member-channels.ts';
 
 const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
 const ANY = Consistency.CONSISTENCY_UNSPECIFIED;
@@ -403,21 +404,12 @@ describe('atomic.v1.MaintenanceService', () => {
       desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(7),
     });
-    using client = new HashClient(
-      'Atomic',
-      credentials.createInsecure(),
-      () => new Metadata(),
-      new ClockSkews(systemClock),
-    );
+    using members = new MemberChannels(credentials.createInsecure());
+    const client = new HashClient('Atomic', members, new ClockSkews(systemClock));
     const address = peer(rig.address);
     expect(await client.fetchHash(address, 7)).toBe(2n ** 63n + 5n);
     expect(await client.fetchHash(address, 8)).toBeUndefined();
-    using other = new HashClient(
-      'Other',
-      credentials.createInsecure(),
-      () => new Metadata(),
-      new ClockSkews(systemClock),
-    );
+    const other = new HashClient('Other', members, new ClockSkews(systemClock));
     await expect(other.fetchHash(address, 7)).rejects.toThrow(/no group "Other"/);
 
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

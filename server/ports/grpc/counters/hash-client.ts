@@ -1,48 +1,34 @@
-import type { ChannelCredentials, Metadata } from '@grpc/grpc-js';
-import {
-  MaintenanceServiceClient,
-  MaintenanceServiceService as METHODS,
-} from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { ChannelPool, MEMBER_QUERY_OPTIONS } from '../../../../proto/grpc/channel-pool.ts';
-import { unaryCall, type UnaryMethod } from '../../../../proto/grpc/unary-call.ts';
-import { peerAddress, type PeerId } from '../../../raft/index.ts';
+import { MaintenanceServiceService as METHODS } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import type { PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
+import type { MemberChannels } from '../../../raft/transport/member-channels.ts';
 
 const TIMEOUT_MS = 2_000;
 
 /** Calls the maintenance service of other members, for the self-check and the settings. */
-export class HashClient implements Disposable {
+export class HashClient {
   readonly #group: string;
-  readonly #metadata: () => Metadata;
+  readonly #members: MemberChannels;
   readonly #skews: ClockSkews;
-  readonly #clients: ChannelPool<MaintenanceServiceClient>;
 
-  /** @param metadata - returns the metadata of a call, with the shared secret. */
-  constructor(
-    group: string,
-    credentials: ChannelCredentials,
-    metadata: () => Metadata,
-    skews: ClockSkews,
-  ) {
-    this.#metadata = metadata;
+  constructor(group: string, members: MemberChannels, skews: ClockSkews) {
     this.#group = group;
+    this.#members = members;
     this.#skews = skews;
-    this.#clients = new ChannelPool(
-      credentials,
-      MEMBER_QUERY_OPTIONS,
-      (...args) => new MaintenanceServiceClient(...args),
-    );
   }
 
   /**
    * Resolves to undefined if the member has no hash for `index`; rejects if it does not respond.
    */
   async fetchHash(peer: PeerId, index: number): Promise<bigint | undefined> {
-    const { found, hash } = await this.#call(peer, METHODS.getStateHash, {
-      group: this.#group,
-      index,
-    });
+    const request = { group: this.#group, index };
+    const { found, hash } = await this.#members.call(
+      peer,
+      METHODS.getStateHash,
+      request,
+      TIMEOUT_MS,
+    );
     return found ? hash : undefined;
   }
 
@@ -52,18 +38,15 @@ export class HashClient implements Disposable {
    */
   async fetchSettings(peer: PeerId): Promise<MemberSettings> {
     const sentMs = Date.now();
-    const response = await this.#call(peer, METHODS.getDesiredSettings, { group: this.#group });
+    const request = { group: this.#group };
+    const response = await this.#members.call(
+      peer,
+      METHODS.getDesiredSettings,
+      request,
+      TIMEOUT_MS,
+    );
     const { wallTimeMs: peerMs, ...settings } = response;
     if (peerMs !== undefined) this.#skews.record(peer, { peerMs, sentMs, receivedMs: Date.now() });
     return settings;
-  }
-
-  [Symbol.dispose](): void {
-    this.#clients[Symbol.dispose]();
-  }
-
-  #call<Request, Response>(peer: PeerId, method: UnaryMethod<Request, Response>, request: Request) {
-    const options = { metadata: this.#metadata(), timeoutMs: TIMEOUT_MS };
-    return unaryCall(this.#clients.to(peerAddress(peer)), method, request, options);
   }
 }

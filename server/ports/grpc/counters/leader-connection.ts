@@ -1,5 +1,4 @@
-import type { ChannelCredentials, ChannelOptions, Metadata } from '@grpc/grpc-js';
-import { AtomicServiceClient } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { AtomicServiceService } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { MEMBER_METADATA, callMetadata } from '../../../../proto/grpc/call-metadata.ts';
 import { positionText } from '../../../../proto/model/commit-position.ts';
 import { KEYSPACE_METADATA } from '../../../../proto/model/keyspace.ts';
@@ -7,19 +6,12 @@ import { percentEncoded } from '../../../../proto/model/lineage-path.ts';
 import { SenderStream } from '../../../../proto/session/stream.ts';
 import type { LeaderConnection } from '../../../atomic/forwarding/router.ts';
 import { peerAddress, type Clock, type Origin, type PeerId } from '../../../raft/index.ts';
-
-/** How members connect to and authenticate each other. The Raft transport uses the same settings. */
-export type PeerAccess = {
-  readonly channelOptions: (address: string) => ChannelOptions;
-  /** Returns the metadata of an outgoing call. */
-  readonly metadata: () => Metadata;
-};
+import type { MemberChannels } from '../../../raft/transport/member-channels.ts';
 
 type ConnectionOptions = {
   readonly group: string;
   readonly clock: Clock;
-  readonly credentials: ChannelCredentials;
-  readonly access: PeerAccess;
+  readonly members: MemberChannels;
 };
 
 /** A stream that has had no call for this long is ended, within the same time again. */
@@ -32,10 +24,11 @@ export const STREAM_IDLE_MS = 30_000;
 export function connectToLeader(
   leader: PeerId,
   { lineage, clusterId }: Origin,
-  { group, clock, credentials, access }: ConnectionOptions,
+  { group, clock, members }: ConnectionOptions,
 ): LeaderConnection {
-  const address = peerAddress(leader);
-  const client = new AtomicServiceClient(address, credentials, access.channelOptions(address));
+  const channels = members.separate();
+  const client = channels.to(peerAddress(leader));
+  const { path, requestSerialize, responseDeserialize } = AtomicServiceService.session;
   const origin = { lineage: percentEncoded(lineage), clusterId: percentEncoded(clusterId) };
   const streams = new Map<string, SenderStream>();
   /** The keyspaces whose streams were used since the last sweep. */
@@ -44,10 +37,16 @@ export function connectToLeader(
   let receivedAt = sweptAt;
   const open = (keyspace: string): SenderStream => {
     const metadata = callMetadata(group, origin);
-    metadata.merge(access.metadata());
+    metadata.merge(channels.metadata());
     metadata.set(MEMBER_METADATA, 'true');
     metadata.set(KEYSPACE_METADATA, keyspace);
-    const stream = new SenderStream(client.session(metadata), {
+    const call = client.makeBidiStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      metadata,
+    );
+    const stream = new SenderStream(call, {
       clock,
       awaitsHeaders: true,
       bytesMax: Infinity,
@@ -91,7 +90,7 @@ export function connectToLeader(
     },
     close: (reason) => {
       for (const stream of streams.values()) stream.abandon(reason);
-      client.close();
+      channels[Symbol.dispose]();
     },
   };
 }

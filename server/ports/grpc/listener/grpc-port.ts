@@ -5,7 +5,7 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
 import { silentLogger, type Logger } from '../../../../proto/model/logger.ts';
 import { grpcErrorOf } from '../../../raft/transport/grpc-status.ts';
-import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/peer-channel-options.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/member-channels.ts';
 import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { CallServer, type UnaryHandlers } from './call-server.ts';
 import { Users } from '../../access/users.ts';

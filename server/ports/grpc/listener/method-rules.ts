@@ -1,4 +1,4 @@
-import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/peer-channel-options.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../../../raft/transport/member-channels.ts';
 import type { CallerRole } from '../../tls/caller-role.ts';
 
 /** Who may call a method, and with how much data. */

@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { credentials, type ChannelCredentials } from '@grpc/grpc-js';
+import { credentials } from '@grpc/grpc-js';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import type { Clock } from '../../clock/clock.ts';
@@ -32,6 +32,7 @@ import type {
 import type { ReceivedBatch, ReceivedFrame, RejectionNotice } from '../codec/wire-frame.ts';
 import { isResponse } from '../codec/wire.ts';
 import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
+import { MemberChannels } from '../member-channels.ts';
 
 /** Bounds the map from requests to their streams, because callers can claim any peer ID. */
 const RETURN_PATHS_MAX = 4_096;
@@ -54,6 +55,8 @@ export type NetworkTransportOptions = {
 export class NetworkTransport implements Transport, AsyncDisposable {
   /** For the unexpected errors of calls that the transport serves. */
   readonly logger: LogLimiter;
+  /** For other calls to members, with the same TLS and secret. They close with the transport. */
+  readonly members: MemberChannels;
   readonly #context: TransportContext;
   readonly #links = new Map<string, OutgoingLink>();
   /** The links by peer ID, which avoids parsing the address for each message. */
@@ -80,18 +83,14 @@ export class NetworkTransport implements Transport, AsyncDisposable {
       registry: new Registry(() => {
         this.#sendHellos();
       }),
-      credentials: tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls),
     };
+    const security = tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls);
+    this.members = new MemberChannels(security, secret);
     this.#probes = new LeaderProbes(this.#context);
   }
 
   get limits(): TransportLimits {
     return this.#context.limits;
-  }
-
-  /** For gRPC channels to other servers. */
-  get credentials(): ChannelCredentials {
-    return this.#context.credentials;
   }
 
   /** Returns the traffic counters since startup. */
@@ -122,8 +121,9 @@ export class NetworkTransport implements Transport, AsyncDisposable {
 
   openCopy(request: CopyRequest): SnapshotCopyClient {
     const client = new GrpcSnapshotCopyClient({
-      ...this.#context,
       ...request,
+      clock: this.#context.clock,
+      members: this.members,
       timeoutMs: this.#context.limits.copyTimeoutMs,
       closed: () => {
         this.#copies.delete(client);
@@ -175,6 +175,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     const closing = [...this.#links.values()].map((link) => link.close());
     for (const stream of [...this.#incoming]) stream.close();
     for (const copy of [...this.#copies]) copy.close();
+    this.members[Symbol.dispose]();
     this.#links.clear();
     this.#linkOf.clear();
     // The process may exit next, and a leader's TimeoutNow must not be lost with it.

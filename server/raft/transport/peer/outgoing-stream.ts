@@ -8,7 +8,7 @@ import type { Frame, Hello, ReceivedFrame } from '../codec/wire-frame.ts';
 import { metadataWith } from '../shared-secret.ts';
 import type { ObservedAddress } from './address-book.ts';
 import { FrameStream, STREAM_FRAMES } from './frame-stream.ts';
-import { PEER_MESSAGE_BYTES_MAX, peerChannelOptions } from '../peer-channel-options.ts';
+import { PEER_CHANNEL_OPTIONS } from '../member-channels.ts';
 import { incompatibility } from './registry.ts';
 import { SocketTarget } from './socket-options.ts';
 import type { TransportContext } from './transport-context.ts';
@@ -71,8 +71,9 @@ export class OutgoingStream {
       this.#target.uri,
       tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls, signal),
       {
-        ...peerChannelOptions(this.#address, PEER_MESSAGE_BYTES_MAX),
+        ...PEER_CHANNEL_OPTIONS,
         ...this.#target.channelOptions,
+        'grpc.default_authority': this.#address,
         // Otherwise grpc-js can connect again before it reports that the first attempt has failed.
         'grpc.initial_reconnect_backoff_ms': 2 * limits.connectTimeoutMs,
       },

@@ -1,4 +1,3 @@
-import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../clock/clock.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Registry } from './registry.ts';
@@ -18,6 +17,4 @@ export type TransportContext = {
   readonly secret: SharedSecret | undefined;
   /** TLS for outgoing connections. If undefined, they are plaintext. */
   readonly tls: DialingTls | undefined;
-  /** The same settings as gRPC channel credentials. */
-  readonly credentials: ChannelCredentials;
 };

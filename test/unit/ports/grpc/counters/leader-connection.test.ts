@@ -21,6 +21,7 @@ import {
   connectToLeader,
 } from '../../../../../server/ports/grpc/counters/leader-connection.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
+import { MemberChannels } from '../../../../../server/raft/transport/member-channels.ts';
 
 type Stream = { readonly keyspace: string; readonly peer: string; readonly ended: Promise<void> };
 
@@ -58,8 +59,7 @@ async function connected() {
     {
       group: 'Atomic',
       clock,
-      credentials: credentials.createInsecure(),
-      access: { channelOptions: () => ({}), metadata: () => new Metadata() },
+      members: new MemberChannels(credentials.createInsecure()),
     },
   );
   running.defer(() => {

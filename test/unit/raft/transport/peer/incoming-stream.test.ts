@@ -9,7 +9,7 @@ import type { Frame } from '../../../../../server/raft/transport/codec/wire-fram
 import {
   PEER_MESSAGE_BYTES_MAX,
   PEER_WINDOW_BYTES,
-} from '../../../../../server/raft/transport/peer-channel-options.ts';
+} from '../../../../../server/raft/transport/member-channels.ts';
 import { RAFT_SERVICE } from '../../../../../server/raft/transport/raft-service.ts';
 import {
   addressed,

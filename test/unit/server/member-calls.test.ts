@@ -1,0 +1,99 @@
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { Metadata } from '@grpc/grpc-js';
+import { until } from '../../../scripts/until.ts';
+import { CliServiceService } from '../../../proto/gen/raft/v1/cli.ts';
+import { RELAY_METADATA } from '../../../proto/grpc/unary-call.ts';
+import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
+import { toPeerId } from '../../../proto/model/peer-id.ts';
+import { AdminRelay } from '../../../server/admin-relay.ts';
+import { ClockSkews } from '../../../server/atomic/clock-skews.ts';
+import { observePeer } from '../../../server/observability/peer-observer.ts';
+import { HashClient } from '../../../server/ports/grpc/counters/hash-client.ts';
+import { connectToLeader } from '../../../server/ports/grpc/counters/leader-connection.ts';
+import {
+  peerAddress,
+  silentLogger,
+  systemClock as clock,
+  type NodeStatus,
+  type PeerId,
+} from '../../../server/raft/index.ts';
+import { NetworkTransport } from '../../../server/raft/transport/peer/network-transport.ts';
+import { proxyVariables, SilentListener } from '../../support/network/silent-listener.ts';
+import { addressed, heartbeat } from '../../support/raft/transport-host.ts';
+
+const group = 'g';
+const SELF = toPeerId('127.0.0.1:1');
+
+type Caller = {
+  readonly transport: NetworkTransport;
+  readonly peer: PeerId;
+  /** Takes what the owner of the call closes when it gives up. */
+  readonly owned: AsyncDisposableStack;
+};
+
+const hashClient = ({ members }: NetworkTransport) =>
+  new HashClient(group, members, new ClockSkews(clock));
+
+/** Each function starts one call, and does not wait for its result. */
+const KINDS: Record<string, (caller: Caller) => unknown> = {
+  "Raft's stream": ({ transport, peer }) => {
+    transport.send([addressed(heartbeat(SELF, peer))]);
+  },
+  'a snapshot download': ({ transport, peer }) =>
+    transport.openCopy({ group, peer, local: SELF, copyId: 'c' }).list(AbortSignal.any([])),
+  forwarding: ({ transport: { members }, peer, owned }) => {
+    const origin = { clusterId: '', lineage: 'first' };
+    const connection = connectToLeader(peer, origin, { group, clock, members });
+    connection.stream(DEFAULT_KEYSPACE);
+    owned.defer(() => {
+      connection.close('the leader did not respond');
+    });
+  },
+  'a relayed call': ({ transport: { members }, peer, owned }) => {
+    const configuration = { voters: new Set([SELF, peer]), learners: new Set() };
+    const status = { peer: SELF, configuration: { configuration } } as unknown as NodeStatus;
+    const relay = new AdminRelay({ findNode: () => ({ status: () => status }), members });
+    owned.defer(() => {
+      relay.close();
+    });
+    const metadata = new Metadata();
+    metadata.set(RELAY_METADATA, peerAddress(peer));
+    const { getStatus = jest.fn() } = relay.wrap(CliServiceService, { getStatus: jest.fn() });
+    Reflect.apply(getStatus, undefined, [{ metadata, request: { groupId: group } }, jest.fn()]);
+  },
+  'the self-check': ({ transport, peer }) => hashClient(transport).fetchHash(peer, 1),
+  'the query for settings': ({ transport, peer }) => hashClient(transport).fetchSettings(peer),
+  'the status page': ({ transport, peer }) => observePeer(transport.members, group, peer, 1),
+};
+
+afterEach(() => {
+  jest.restoreAllMocks();
+});
+
+describe.each(Object.entries(KINDS))('%s', (_kind, start) => {
+  it('ignores the proxy variables, and leaves no socket to a silent member', async () => {
+    await using proxy = await SilentListener.start();
+    await using member = await SilentListener.start();
+    jest.replaceProperty(process, 'env', { ...process.env, ...proxyVariables(proxy.port) });
+    {
+      await using owned = new AsyncDisposableStack();
+      const transport = owned.use(new NetworkTransport({ clock, logger: silentLogger }));
+      const peer = toPeerId(`127.0.0.1:${member.port}`);
+      Promise.resolve(start({ transport, peer, owned })).catch(() => undefined);
+      await until(() => [...proxy.sockets, ...member.sockets].some((one) => one.bytesRead > 0));
+    }
+    expect(proxy.sockets).toHaveLength(0);
+    await until(() => member.sockets.every(({ closed }) => closed));
+  });
+});
+
+it('replaces a connection attempt that gets no response, and closes its socket', async () => {
+  await using member = await SilentListener.start();
+  await using transport = new NetworkTransport({ clock, logger: silentLogger });
+  const peer = toPeerId(`127.0.0.1:${member.port}`);
+  const request = { groupId: group, linearizable: false };
+  await until(async () => {
+    await transport.members.call(peer, CliServiceService.getStatus, request, 50).catch(() => 0);
+    return member.sockets.length > 1 && member.sockets[0]?.closed === true;
+  });
+});
