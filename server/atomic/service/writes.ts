@@ -13,6 +13,7 @@ import type { AdmittedLoad } from './admission.ts';
 import { BatchPacer } from './batch-pacer.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { EvaluateCall, WriteCall } from '../../../proto/counters/service.ts';
+import { TurnQueue } from '../../../proto/model/turn-queue.ts';
 import type { Load } from '../../../proto/session/lane.ts';
 import type { ServiceNode } from './service-node.ts';
 import { Evaluations, type Evaluator } from './evaluations.ts';
@@ -44,6 +45,8 @@ export class WriteBatcher {
   readonly #deps: WriteBatcherDependencies;
   readonly #pacer: BatchPacer;
   readonly #evaluations: Evaluations;
+  /** One commit can complete all admitted writes. Their entries respond in order. */
+  readonly #turns: TurnQueue;
   #entriesInFlight = 0;
   readonly #waiting: PendingBatch[] = [];
   #operationsWaiting = 0;
@@ -54,6 +57,7 @@ export class WriteBatcher {
 
   constructor(deps: WriteBatcherDependencies) {
     this.#deps = deps;
+    this.#turns = new TurnQueue(deps.clock);
     this.#pacer = new BatchPacer(deps.clock, () => {
       this.#propose();
     });
@@ -242,7 +246,9 @@ export class WriteBatcher {
       return;
     }
     onLatency?.(clock.now() - startedAt, operations);
-    this.#distribute(writes, results);
+    this.#turns.run('', () => {
+      this.#distribute(writes, results);
+    });
   }
 
   #encode(writes: readonly PendingBatch[]): Uint8Array {

@@ -20,6 +20,11 @@ export const RESPONSE_RESULTS_MAX = 512;
 const REPEATED_FIELD = 1;
 /** Encoded size of an empty element: its tag and its length. */
 const ELEMENT_BYTES_MIN = 2;
+/**
+ * The tags, lengths and numbers that a reader decodes before it gives up. A valid batch has fewer than
+ * 64. A message that repeats a field, or has unknown ones, could have millions.
+ */
+const READS_MAX = 64 * MESSAGE_BATCHES_MAX;
 /** An unpaired surrogate, to which no valid UTF-8 decodes. */
 const INVALID_TEXT = '\ud800';
 
@@ -65,7 +70,15 @@ function strict<Method extends { requestDeserialize(input: unknown): unknown }>(
  * request IDs. This one returns a string that is not well formed, so validation can name the field.
  */
 function readerOf(bytes: Uint8Array): BinaryReader {
-  return new BinaryReader(bytes, decodeText);
+  const reader = new BinaryReader(bytes, decodeText);
+  if (bytes.length <= READS_MAX) return reader;
+  const read = reader.uint32.bind(reader);
+  let reads = 0;
+  reader.uint32 = () => {
+    if (++reads > READS_MAX) throw new RangeError('the message has too many fields');
+    return read();
+  };
+  return reader;
 }
 
 function decodeText(bytes: Uint8Array): string {
@@ -76,7 +89,7 @@ function decodeText(bytes: Uint8Array): string {
 /** Cuts a message after `elementsMax + 1` elements of its repeated field. */
 function truncated(bytes: Uint8Array, elementsMax: number): Uint8Array {
   if (bytes.length < elementsMax * ELEMENT_BYTES_MIN) return bytes;
-  const reader = new BinaryReader(bytes);
+  const reader = readerOf(bytes);
   let elements = 0;
   while (reader.pos < bytes.length && elements <= elementsMax) {
     const [field, wireType] = reader.tag();

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { status, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
 import { MEMBER_METADATA } from '../../../../proto/grpc/call-metadata.ts';
 import { messageOf } from '../../../../proto/model/error.ts';
+import { TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import type { Clock } from '../../../raft/clock/clock.ts';
 import type { Logger } from '../../../../proto/model/logger.ts';
 import type { Credentials } from '../../access/credentials.ts';
@@ -66,13 +67,14 @@ export class CallServer {
     const exceptions = new LogLimiter(clock, logger);
     this.#callDeps = {
       stallMaxMs: limits.stallMaxMs,
+      turns: new TurnQueues(clock),
       onException: (method, error) => {
         const stack = error instanceof Error ? error.stack : undefined;
         const fields = { method, error: stack ?? messageOf(error) };
         exceptions.error('ended a call after an exception', fields, method + messageOf(error));
       },
     };
-    this.#grpc = new GrpcJsServer(limits, clock);
+    this.#grpc = new GrpcJsServer(limits);
     this.#grpc.http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       // An unhandled error event would crash the process.
       stream.on('error', () => undefined);

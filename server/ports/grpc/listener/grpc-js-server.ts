@@ -16,20 +16,21 @@ import {
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
 import { assert } from '../../../raft/core/assert.ts';
-import type { Clock } from '../../../raft/clock/clock.ts';
 import { sendableDetails, type CallStatus } from './call-status.ts';
 import { addHttp2Options, detachHttp2Server, type DetachedHttp2Server } from './grpc-internals.ts';
+import { takeTurns } from './message-turns.ts';
 import type { MethodRule } from './method-rules.ts';
 import type { GrpcPortLimits } from './port-limits.ts';
 import { RequestReader, heldBytesOf, type RequestLimits } from './request-reader.ts';
 import type { ServedCall } from './served-call.ts';
 import { withLimitedTimeout } from './timeout-header.ts';
-import { TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import { undecodable } from './unary-call.ts';
 
 type Method = MethodDefinition<unknown, unknown>;
 /** What all calls that grpc-js passes to a handler have in common. */
 type HandlerCall = EventEmitter & { readonly metadata: Metadata; readonly request?: unknown };
+
+type StartedCall = { readonly served: ServedCall; readonly takesTurns: boolean };
 
 /** How often in a row a caller may cancel all its calls before its connection is closed. */
 const RESETS_PER_STREAM = 10;
@@ -52,13 +53,11 @@ export class GrpcJsServer {
   readonly #injector: ConnectionInjector;
   readonly #serve: DetachedHttp2Server['serve'];
   /** The metadata object is all that an interceptor and a handler share. */
-  readonly #calls = new WeakMap<Metadata, ServedCall>();
+  readonly #calls = new WeakMap<Metadata, StartedCall>();
   /** The call that `serve` is passing to grpc-js. */
-  #starting: { readonly served: ServedCall; readonly takesTurns: boolean } | undefined;
-  readonly #turns: TurnQueues;
+  #starting: StartedCall | undefined;
 
-  constructor(limits: GrpcPortLimits, clock: Clock) {
-    this.#turns = new TurnQueues(clock);
+  constructor(limits: GrpcPortLimits) {
     // grpc-js prints to standard error by itself what reaches us as errors anyway.
     setLogVerbosity(logVerbosity.NONE);
     this.#server = new Server({
@@ -88,11 +87,13 @@ export class GrpcJsServer {
       ...(method.requestStream && { requestDeserialize: unchanged }),
     };
     const handle = (call: HandlerCall, done?: sendUnaryData<Buffer>): void => {
-      const served = this.#calls.get(call.metadata);
-      assert(served !== undefined, `grpc-js did not intercept a call to ${method.path}`);
+      const started = this.#calls.get(call.metadata);
+      assert(started !== undefined, `grpc-js did not intercept a call to ${method.path}`);
+      const { served, takesTurns } = started;
       served.request = call.request;
       Object.assign(call, { identity: served.identity });
       guardEvents(call, served, method);
+      if (takesTurns && call instanceof Readable) takeTurns(call, served);
       if (done === undefined && call instanceof Writable) encodeWrites(call, served, method);
       served.guard(() => {
         Reflect.apply(handler, undefined, [call, done && encodingCallback(done, served, method)]);
@@ -125,7 +126,9 @@ export class GrpcJsServer {
       reader.add(chunk);
       return input.readableLength < input.readableHighWaterMark;
     };
-    this.#starting = { served: call, takesTurns: limits.requestStream && limits.role !== 'peer' };
+    // Raft's own stream carries the heartbeats, which must not wait.
+    const isRaft = limits.role === 'peer' && limits.usesKeyspace !== true;
+    this.#starting = { served: call, takesTurns: limits.requestStream && !isRaft };
     this.#serve(stream, withLimitedTimeout(call.headers), input);
     this.#starting = undefined;
   }
@@ -141,20 +144,15 @@ export class GrpcJsServer {
 
   #intercept(next: ServerInterceptingCallInterface): ServerInterceptingCall {
     assert(this.#starting !== undefined, 'grpc-js did not start a call synchronously');
-    const { served, takesTurns } = this.#starting;
-    const onReceiveMessage = (bytes: Buffer, proceed: (bytes: Buffer) => void): void => {
-      this.#turns.run(served.keyspace, bytes.length, () => {
-        proceed(bytes);
-      });
-    };
+    const started = this.#starting;
+    const { served } = started;
     const intercepted = new ServerInterceptingCall(next, {
       start: (start) => {
         start({
           onReceiveMetadata: (metadata, proceed) => {
-            this.#calls.set(metadata, served);
+            this.#calls.set(metadata, started);
             proceed(metadata);
           },
-          ...(takesTurns && { onReceiveMessage }),
         });
       },
       // `served.end` overtakes queued responses, and a write after it would keep the status unsent.

@@ -30,6 +30,17 @@ let decompressions = Promise.resolve();
 /** Each link of `decompressions` runs one of these, so the keyspaces take turns. */
 const waitingSteps = new FairQueue<() => Promise<void>>();
 
+function afterOtherDecompressions(keyspace: string, step: () => Promise<void>): Promise<void> {
+  return new Promise((resolve) => {
+    waitingSteps.add(keyspace, () => step().finally(resolve));
+    decompressions = decompressions.then(() => {
+      const next = waitingSteps.take();
+      waitingSteps.charge(1);
+      return next?.();
+    });
+  });
+}
+
 export type RequestLimits = { readonly requestBytesMax: number; readonly requestStream: boolean };
 
 export type RequestListener = {
@@ -68,8 +79,9 @@ export class RequestReader {
   #length = 0;
   #frame: Buffer | undefined;
   #messages = 0;
-  /** The steps that wait in `decompressions`. Later ones must follow them. */
+  /** The number of steps in `#steps`. Later messages must follow them. */
   #queued = 0;
+  #steps: Promise<void> | undefined;
   #hasEnded = false;
 
   constructor(call: ServedCall, limits: RequestLimits, listener: RequestListener) {
@@ -162,49 +174,49 @@ export class RequestReader {
       if (this.#call.admitMessage(message.length)) this.#listener.message(framed(message));
       else this.#fail(NO_MEMORY);
     };
-    const smallBytesMax = Math.min(SMALL_BYTES_MAX, requestBytesMax);
-    let small: Buffer | undefined;
-    try {
-      if (this.#queued === 0)
-        small = decompressor.now(compressed, { maxOutputLength: smallBytesMax });
-    } catch {
-      // The second attempt reports the error, unless the message was only too large for this one.
-    }
-    if (small !== undefined) {
+    const decompressLarge = async (): Promise<void> => {
+      if (!this.#call.isOpen) return;
+      try {
+        const message = await decompressor.later(compressed, { maxOutputLength: requestBytesMax });
+        this.#call.guard(() => {
+          deliver(message);
+        });
+      } catch (error) {
+        if (systemErrorCode(error) === 'ERR_BUFFER_TOO_LARGE') this.#fail(this.#tooLarge());
+        else this.#reject(status.INTERNAL, `the message is not valid ${encoding} data`);
+      }
+    };
+    this.#enqueue(() => {
+      let small: Buffer;
+      try {
+        const maxOutputLength = Math.min(SMALL_BYTES_MAX, requestBytesMax);
+        small = decompressor.now(compressed, { maxOutputLength });
+      } catch {
+        // The second attempt reports the error, unless the message was only too large for this one.
+        return afterOtherDecompressions(this.#call.keyspace, decompressLarge);
+      }
       deliver(small);
-      return;
-    }
-    this.#enqueue(() =>
-      decompressor.later(compressed, { maxOutputLength: requestBytesMax }).then(
-        (message) => {
-          this.#call.guard(() => {
-            deliver(message);
-          });
-        },
-        (error: unknown) => {
-          if (systemErrorCode(error) === 'ERR_BUFFER_TOO_LARGE') this.#fail(this.#tooLarge());
-          else this.#reject(status.INTERNAL, `the message is not valid ${encoding} data`);
-        },
-      ),
-    );
+      return undefined;
+    });
   }
 
+  /** Runs a step after the earlier ones, in a turn that has time left. */
   #enqueue(step: () => Promise<void> | void): void {
-    this.#queued++;
-    waitingSteps.add(this.#call.keyspace, async () => {
-      let running = Promise.resolve();
-      this.#call.guard(() => {
-        if (!this.#call.isOpen) this.#finish(false);
-        if (!this.#hasEnded) running = Promise.resolve(step());
+    const run = async (): Promise<void> => {
+      await new Promise<void>((resolve) => {
+        this.#call.inTurn(0, () => {
+          let running: Promise<void> | void = undefined;
+          try {
+            if (!this.#call.isOpen) this.#finish(false);
+            if (!this.#hasEnded) running = step();
+          } finally {
+            resolve(running);
+          }
+        });
       });
-      await running;
       this.#queued--;
-    });
-    decompressions = decompressions.then(() => {
-      const next = waitingSteps.take();
-      waitingSteps.charge(1);
-      return next?.();
-    });
+    };
+    this.#steps = this.#queued++ === 0 ? run() : this.#steps?.then(run);
   }
 
   #tooLarge(): CallStatus {

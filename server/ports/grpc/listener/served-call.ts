@@ -1,5 +1,6 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { status } from '@grpc/grpc-js';
+import type { TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import { trailersOf, type CallStatus } from './call-status.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';
 import type { Identity } from '../../access/identity.ts';
@@ -20,6 +21,7 @@ const INTERNAL_ERROR: CallStatus = {
 export type ServedCallDependencies = {
   /** A call that has waited this long for its caller to send or to read is cancelled. */
   readonly stallMaxMs: number;
+  readonly turns: TurnQueues;
   readonly onException: (path: string, error: unknown) => void;
 };
 
@@ -185,6 +187,13 @@ export class ServedCall {
         this.#cancel();
       }
     }
+  }
+
+  /** As `guard`, in a turn that has time left for work on a message of `bytes`. */
+  inTurn(bytes: number, code: () => void): void {
+    this.#deps.turns.run(this.keyspace, bytes, () => {
+      this.guard(code);
+    });
   }
 
   #cancel(): void {

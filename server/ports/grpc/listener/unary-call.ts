@@ -59,8 +59,14 @@ export class UnaryCall implements HandledCall<never> {
         received = frame;
       },
       end: (isComplete) => {
-        if (isComplete && received !== undefined && call.isOpen) this.#serve(received);
+        const frame = received;
         received = undefined;
+        if (!isComplete || frame === undefined) return;
+        // The memory of a call that is cancelled while it waits must still count.
+        call.executing();
+        call.inTurn(frame.length, () => {
+          this.#serve(frame);
+        });
       },
     });
   }
@@ -90,22 +96,32 @@ export class UnaryCall implements HandledCall<never> {
   }
 
   #serve(frame: Buffer): void {
-    try {
-      // The method's deserializer returns the request type of its handler.
-      this.request = this.#method.requestDeserialize(frame.subarray(PREFIX_BYTES)) as never;
-    } catch {
-      this.#call.end(undecodable(this.#method.path));
+    if (!this.#call.isOpen || !this.#decode(frame)) {
+      this.#call.executed();
       return;
     }
-    this.#call.executing();
+    const { length } = frame;
     this.#method.handler(this, (error, response) => {
-      this.#call.executed();
-      this.guard(() => {
+      // One commit can complete all calls at once. A large request has a large response.
+      this.#call.inTurn(length, () => {
+        this.#call.executed();
         // gRPC clients retry a call only if they have received no headers before its status.
         if (error !== null) this.#call.end(error);
         else if (this.#call.canRespond) this.#succeed(response);
       });
     });
+  }
+
+  /** Sets `request`, or ends the call and returns false. */
+  #decode(frame: Buffer): boolean {
+    try {
+      // The method's deserializer returns the request type of its handler.
+      this.request = this.#method.requestDeserialize(frame.subarray(PREFIX_BYTES)) as never;
+      return true;
+    } catch {
+      this.#call.end(undecodable(this.#method.path));
+      return false;
+    }
   }
 
   #succeed(response: unknown): void {

@@ -1,0 +1,40 @@
+import type { Readable } from 'node:stream';
+import type { ServedCall } from './served-call.ts';
+
+/**
+ * Makes the messages of a request stream wait for a turn that has time left. A stream buffers several
+ * messages and would emit them all at once, so it is paused while one of them waits.
+ */
+export function takeTurns(call: Readable, served: ServedCall): void {
+  const emit = call.emit.bind(call);
+  const pause = call.pause.bind(call);
+  const resume = call.resume.bind(call);
+  let isPausedByHandler = false;
+  /** Defined while a message waits. A stream emits its end even while it is paused. */
+  let waiting: { hasEnded: boolean } | undefined;
+  call.pause = () => {
+    isPausedByHandler = true;
+    return pause();
+  };
+  call.resume = () => {
+    isPausedByHandler = false;
+    return waiting === undefined ? resume() : call;
+  };
+  const receive = (bytes: Buffer): void => {
+    const own = (waiting = { hasEnded: false });
+    served.inTurn(bytes.length, () => {
+      waiting = undefined;
+      emit('data', bytes);
+      if (own.hasEnded) emit('end');
+      else if (call.isPaused() && !isPausedByHandler) resume();
+    });
+    if (waiting === own) pause();
+  };
+  call.emit = (event: string | symbol, ...args: unknown[]): boolean => {
+    const [bytes] = args;
+    if (event === 'data' && bytes instanceof Buffer) receive(bytes);
+    else if (event === 'end' && waiting !== undefined) waiting.hasEnded = true;
+    else emit(event, ...args);
+    return true;
+  };
+}
