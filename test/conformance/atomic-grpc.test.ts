@@ -14,6 +14,7 @@ import {
   type BackupResponse,
   type BatchResult,
   OperationBatch,
+  SessionRequest,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { ClockSkews } from '../../server/atomic/clock-skews.ts';
@@ -237,6 +238,30 @@ describe('Session', () => {
     for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
     expect(sessionRequestFrom(bytes).batches).toHaveLength(2_049);
     expect(sessionRequestFrom(bytes.subarray(0, 40)).batches).toHaveLength(20);
+  });
+
+  it.each([0x78, 0x12])('stops decoding a message that repeats the tag %i without end', (tag) => {
+    expect(() => sessionRequestFrom(Buffer.alloc(1 << 20, Buffer.of(tag, 0)))).toThrow('too many');
+  });
+
+  it('decodes the most batches with all their fields', () => {
+    const batch = OperationBatch.create({
+      number: 1,
+      consistency: 1,
+      timeoutMs: 1,
+      kind: 1,
+      sessionId: 1,
+      requestId: 'a',
+      operations: new Uint8Array(100),
+      transaction: true,
+      onlyCopy: true,
+      firstWriteId: { sessionId: 1, sequence: 1, lowestPending: 1 },
+      list: { prefix: 'a', pageSize: 1, pageToken: 'a' },
+    });
+    const batches = Array.from({ length: 2_048 }, () => batch);
+    expect(sessionRequestFrom(SessionRequest.encode({ batches }).finish()).batches).toEqual(
+      batches,
+    );
   });
 
   it('returns all results before the stream ends', async () => {

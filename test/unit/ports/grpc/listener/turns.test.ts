@@ -1,0 +1,100 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import {
+  Client,
+  compressionAlgorithms,
+  credentials,
+  type MethodDefinition,
+  type ServerDuplexStream,
+} from '@grpc/grpc-js';
+import { MonotonicMs } from '../../../../../proto/model/ids.ts';
+import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
+import { systemClock } from '../../../../../server/raft/clock/clock.ts';
+
+/** Longer than a turn, on the port's clock. */
+const REQUEST_MS = 25;
+/** One before and one after the event loop has looked for input. */
+const PER_ITERATION_MAX = 2;
+const REQUESTS = Array.from({ length: 50 }, (_, at) => String(at));
+
+const bytes = (text: string): Buffer => Buffer.from(text);
+const methodOf = (name: string, isStream: boolean): MethodDefinition<string, string> => ({
+  path: `/texts/${name}`,
+  requestStream: isStream,
+  responseStream: isStream,
+  requestSerialize: bytes,
+  requestDeserialize: String,
+  responseSerialize: bytes,
+  responseDeserialize: String,
+});
+const [UNARY, STREAM] = [methodOf('unary', false), methodOf('stream', true)];
+
+let now = 0;
+let inThisIteration = 0;
+let mostInOneIteration = 0;
+let number = 0;
+const port = new GrpcPort({ clock: { ...systemClock, now: () => MonotonicMs(now) } });
+
+function work(request: string): string {
+  now += REQUEST_MS;
+  mostInOneIteration = Math.max(mostInOneIteration, ++inThisIteration);
+  setImmediate(() => (inThisIteration = 0));
+  return request;
+}
+
+beforeAll(async () => {
+  const stream = (call: ServerDuplexStream<string, string>): void => {
+    call.on('data', (request: string) => {
+      call.write(work(request));
+      // Messages then collect in the stream's buffer.
+      if (request !== '0') return;
+      call.pause();
+      setTimeout(() => call.resume(), 20);
+    });
+    call.on('end', () => call.end());
+  };
+  port.addService({ stream: STREAM }, { stream });
+  port.addUnaryCalls(
+    { unary: UNARY },
+    {
+      unary: ({ request }, done) => {
+        done(null, work(request));
+      },
+    },
+  );
+  number = await port.listen('127.0.0.1', 0);
+});
+
+afterAll(() => port.close(0));
+
+describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s', (encoding) => {
+  async function send(all: (client: Client) => Promise<unknown[]>): Promise<void> {
+    mostInOneIteration = 0;
+    const client = new Client(`127.0.0.1:${number}`, credentials.createInsecure(), {
+      'grpc.default_compression_algorithm': compressionAlgorithms[encoding],
+    });
+    try {
+      expect(await all(client)).toEqual(REQUESTS);
+    } finally {
+      client.close();
+    }
+    expect(mostInOneIteration).toBeLessThanOrEqual(PER_ITERATION_MAX);
+  }
+
+  it('take separate turns as concurrent calls', async () => {
+    const call = (client: Client, request: string): Promise<unknown> =>
+      new Promise((resolve) => {
+        client.makeUnaryRequest(UNARY.path, bytes, String, request, (error, value) => {
+          resolve(error ?? value);
+        });
+      });
+    await send((client) => Promise.all(REQUESTS.map((request) => call(client, request))));
+  });
+
+  it('take separate turns in a stream, in order and before its end', async () => {
+    await send((client) => {
+      const stream = client.makeBidiStreamRequest(STREAM.path, bytes, String);
+      for (const request of REQUESTS) stream.write(request);
+      return stream.end().toArray();
+    });
+  });
+});
