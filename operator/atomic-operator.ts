@@ -56,15 +56,7 @@ export async function runOperator(
   },
 ): Promise<void> {
   const metrics = createControllerMetrics();
-  const dropped: Counter = new Counter({
-    name: 'atomic_operator_log_lines_dropped_total',
-    help: 'Log lines that standard output did not accept.',
-    registers: [metrics.registry],
-    collect: () => {
-      dropped.reset();
-      dropped.inc(droppedLogLines());
-    },
-  });
+  addDroppedLogLines(metrics, droppedLogLines);
   const api = connect(metrics);
   const pod = { namespace: flags.podNamespace ?? flags.leaseNamespace, name: flags.podName };
   const options = { ...flags, image: flags.image ?? (await readOwnImage(api, pod)) };
@@ -84,6 +76,19 @@ export async function runOperator(
   } finally {
     await health.close();
   }
+}
+
+/** Exports the number of log lines that `read` returns as dropped. */
+export function addDroppedLogLines({ registry }: ControllerMetrics, read: () => number): void {
+  const dropped: Counter = new Counter({
+    name: 'atomic_operator_log_lines_dropped_total',
+    help: 'Log lines that standard output did not accept.',
+    registers: [registry],
+    collect: () => {
+      dropped.reset();
+      dropped.inc(read());
+    },
+  });
 }
 
 /** The operator's external dependencies, which tests replace. */

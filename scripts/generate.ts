@@ -1,5 +1,5 @@
-// Generates proto/gen from the .proto files, and the CRDs, admission policies and API reference
-// from operator/api. With --check, only reports the files that are out of date.
+// Generates proto/gen from the .proto files; the CRDs, admission policies and API reference from
+// operator/api; and the reference of metrics. With --check, only reports the files that are stale.
 import { regenerate, staleFiles } from './generated-code.ts';
 import { staleManifests, writeManifests } from './generated-manifests.ts';
 

@@ -151,7 +151,10 @@ function choices(field: Schema): string {
 }
 
 /** Renders a Markdown table in Prettier's format. */
-function table(head: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
+export function table(
+  head: readonly string[],
+  rows: readonly (readonly string[])[],
+): readonly string[] {
   const cells = [head, ...rows].map((row) => row.map((cell) => cell.replaceAll('|', '\\|')));
   const widths = head.map((_, at) => Math.max(3, ...cells.map((row) => (row[at] ?? '').length)));
   const line = (row: readonly string[]): string =>

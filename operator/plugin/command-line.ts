@@ -106,7 +106,9 @@ function addClusterCommands(program: Command, context: () => CommandContext): vo
     .option('--replicas <n>', 'simulate this value of spec.replicas', parseReplicas)
     .option('--version <tag>', 'simulate this value of spec.version', parseVersion)
     .addOption(outputOption())
-    .description('Print every step the operator would take, without changing anything.')
+    .description(
+      "Print the operator's steps, except moves to free nodes and restores. Changes nothing.",
+    )
     .action((name: string, flags: PlanFlags) => showPlan(name, flags, context()));
   program
     .command('transfer-leader <NAME>')

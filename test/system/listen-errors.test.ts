@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { SilentListener } from '../support/network/silent-listener.ts';
 import { runProgram } from '../support/processes/cluster-process.ts';
 
-const PORT = 24_180;
+const PORT = 31_880;
 /** Reserved for documentation (RFC 5737), so no machine has it. */
 const FOREIGN = '192.0.2.1';
 /** A label of more than 63 characters cannot be encoded, so no name server is asked. */

@@ -31,14 +31,14 @@ async function relayStatus(through: ServerProcess, to: ServerProcess): Promise<s
 
 it.concurrent('members ignore the proxy variables', async () => {
   await using running = new AsyncDisposableStack();
-  const proxy = running.use(await TcpProxy.listen(24_109, () => 0));
+  const proxy = running.use(await TcpProxy.listen(31_809, () => 0));
   proxy.cut();
   const cluster = new ClusterProcess({
     size: 3,
-    firstPort: 24_100,
+    firstPort: 31_800,
     flags: ['--memory_budget_mib=200'],
     nodeFlags: preload('frequent-self-checks.ts'),
-    env: proxyVariables(24_109),
+    env: proxyVariables(31_809),
   });
   running.defer(() => cluster.stop());
   await cluster.start();
@@ -71,7 +71,7 @@ it.concurrent('members ignore the proxy variables', async () => {
 });
 
 it.concurrent("a follower closes its sockets if the leader's address never responds", async () => {
-  const firstPort = 24_140;
+  const firstPort = 31_840;
   await using running = new AsyncDisposableStack();
   const silent = running.use(await SilentListener.start());
   const proxies = new Map<string, TcpProxy>();

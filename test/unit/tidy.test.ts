@@ -50,7 +50,6 @@ describe('names', () => {
       'server/raft/index.ts',
       'server/raft/core/index.ts',
       'client/index.ts',
-      'client/testing/index.ts',
     ];
     expect(entries.filter((file) => !allowed.includes(file))).toEqual([]);
   });

@@ -21,6 +21,7 @@ import { NODE_METRICS, PEER_METRICS, peersOf } from './status-metrics.ts';
  * The metrics of this process: the Node.js defaults (event loop, memory, GC), raft_* and atomic_*.
  */
 export type ServerMetrics = Recorder & {
+  readonly registry: Registry;
   readonly text: () => Promise<{ readonly contentType: string; readonly body: string }>;
 };
 
@@ -188,6 +189,7 @@ export function createServerMetrics(
       registry,
       groups.map(({ name }) => name),
     ),
+    registry,
     text: () => (scrape ??= text()),
   };
 }

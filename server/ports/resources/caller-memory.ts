@@ -2,13 +2,13 @@ import process from 'node:process';
 import { SharedCapacity } from '../../../proto/model/fair-share.ts';
 
 const MIB = 1 << 20;
-/** The budget is checked whenever this share of it has been added. */
+/** The holders are checked whenever this share of the limit has been added. */
 const CHECK_SHARE = 1 / 32;
 const TIGHT_SHARE = 1 / 4;
 const NEARLY_FULL_SHARE = 3 / 4;
 /** The rest is for responses, which cannot be rejected. */
 const REQUESTS_SHARE = 15 / 16;
-/** What stalled connections may keep once the budget is nearly full. */
+/** What stalled connections may keep once the memory is nearly full. */
 const STALLED_SHARE = 1 / 4;
 /** Callers without credentials get this share, so that they cannot displace clients. */
 const UNAUTHENTICATED_SHARE = 1 / 4;
@@ -19,18 +19,18 @@ export const NO_KEYSPACE = '';
 /** A connection is stalled once the server has waited this long for it to send or to read. */
 export const STALLED_AFTER_MS = 1_000;
 
-/** The smallest budget holds the largest client message and its response. */
-const BUDGET_BYTES = { min: 16 * MIB, max: 64 * MIB };
+/** The smallest limit holds the largest client message and its response. */
+const CALLER_BYTES = { min: 16 * MIB, max: 64 * MIB };
 /** With garbage, held bytes take about three times their size of resident memory. */
 const MEMORY_LIMIT_SHARE = 1 / 16;
 
-/** Returns the budget in bytes for a process with a memory limit, which is 0 if it has none. */
-export function budgetBytesFor(memoryLimitBytes: number): number {
+/** Returns the bytes for callers in a process with a memory limit, which is 0 if it has none. */
+export function callerBytesFor(memoryLimitBytes: number): number {
   const share = Math.floor(memoryLimitBytes * MEMORY_LIMIT_SHARE) || Infinity;
-  return Math.min(Math.max(share, BUDGET_BYTES.min), BUDGET_BYTES.max);
+  return Math.min(Math.max(share, CALLER_BYTES.min), CALLER_BYTES.max);
 }
 
-/** A connection whose memory counts against a budget. */
+/** A connection whose memory counts towards `CallerMemory`. */
 export type MemoryHolder = {
   /** An estimate of the memory of its requests, after decompression, and of its unsent responses. */
   readonly heldBytes: number;
@@ -53,14 +53,14 @@ export class CallerMemory {
   readonly bytesMax: number;
   /** The memory of cancelled calls that are still being executed. No eviction can release it. */
   readonly abandoned = new SharedCapacity();
-  /** The calls that the ports have rejected because the budget had no room. */
+  /** The calls that the ports have rejected because too little memory was left. */
   rejectedCalls = 0;
   readonly #holders = new Set<MemoryHolder>();
   #changedBytes = 0;
   /** The bytes at the latest check, including the abandoned ones. */
   #used = new SharedCapacity();
 
-  constructor(bytesMax = budgetBytesFor(process.constrainedMemory())) {
+  constructor(bytesMax = callerBytesFor(process.constrainedMemory())) {
     this.bytesMax = bytesMax;
   }
 
@@ -79,7 +79,7 @@ export class CallerMemory {
     return !this.#used.fits(keyspace, 0, this.bytesMax * NEARLY_FULL_SHARE);
   }
 
-  /** Whether cancelled calls alone fill the budget, so that no call of a keyspace should start. */
+  /** Whether cancelled calls alone fill the memory, so that no call of a keyspace should start. */
   isExhausted(keyspace: string): boolean {
     return !this.abandoned.fits(keyspace, 0, this.bytesMax * NEARLY_FULL_SHARE);
   }
@@ -133,27 +133,27 @@ export class Account implements MemoryHolder {
   isStalled = false;
   isAuthenticated: boolean;
   readonly keyspace: string;
-  readonly budget: CallerMemory;
+  readonly memory: CallerMemory;
   readonly #onEvicted: (reason: string) => void;
   #isClosed = false;
 
   constructor(
-    budget: CallerMemory,
+    memory: CallerMemory,
     owner: Pick<MemoryHolder, 'isAuthenticated' | 'keyspace'>,
     onEvicted: (reason: string) => void,
   ) {
-    this.budget = budget;
+    this.memory = memory;
     this.isAuthenticated = owner.isAuthenticated;
     this.keyspace = owner.keyspace;
     this.#onEvicted = onEvicted;
-    budget.add(this);
+    memory.add(this);
   }
 
   /** `bytes` is negative when memory is released. This can close the connection. */
   change(bytes: number): void {
     if (this.#isClosed) return;
     this.heldBytes += bytes;
-    this.budget.changed(bytes);
+    this.memory.changed(bytes);
   }
 
   evict(reason: string): void {
@@ -164,7 +164,7 @@ export class Account implements MemoryHolder {
   close(): void {
     this.#isClosed = true;
     this.heldBytes = 0;
-    this.budget.delete(this);
+    this.memory.delete(this);
   }
 }
 

@@ -2,10 +2,10 @@ import process from 'node:process';
 
 const MIB = 1 << 20;
 
-/** The high-water mark of a socket. Node.js buffers this much before a budget sees it. */
+/** The high-water mark of a socket. Node.js buffers this much before `CallerMemory` sees it. */
 export const SOCKET_BUFFER_BYTES = 4_096;
 
-/** The measured memory of a connection's own buffers and state, which no budget counts. */
+/** The measured memory of a connection's own buffers and state, which `CallerMemory` omits. */
 export const CONNECTION_BYTES = { http2: 96 * 1_024, tls: 128 * 1_024, tcp: 32 * 1_024 } as const;
 /** The connections of one port get a share of the memory that the runtime leaves. */
 const CONNECTIONS_MEMORY = { runtimeBytes: 128 * MIB, share: 1 / 4, bytesMin: 16 * MIB };

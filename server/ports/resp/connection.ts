@@ -75,7 +75,7 @@ const QUEUED_BYTES_MAX = 1 << 20;
  * stopped as soon as the socket is full. This limit allows for some millions of replies.
  */
 const UNSENT_BYTES_MAX = 32 * (1 << 20);
-/** Behind unsent replies, the kernel's buffers are full too, and no budget counts those. */
+/** Behind unsent replies, the kernel's buffers are full too, and `CallerMemory` omits those. */
 const UNREAD_MS_MAX = 60_000;
 /** How long a closing connection waits for room in the socket for its last replies. */
 const FLUSH_TIMEOUT_MS = 30_000;

@@ -30,33 +30,33 @@ export class AuditLog {
    * Logs a call when its handler completes or its stream closes. A call that is cancelled and then
    * completes gets both lines.
    */
-  watch(caller: Http2Connection, call: ServedCall, rule: MethodRule): void {
+  watch(connection: Http2Connection, call: ServedCall, rule: MethodRule): void {
     let hasResult = false;
     call.onResult = (result) => {
       hasResult = true;
-      this.#record(caller, call, rule, result);
+      this.#record(connection, call, rule, result);
     };
     call.stream.once('close', () => {
       call.guard(() => {
-        if (!hasResult) this.#record(caller, call, rule, sentStatusOf(call));
+        if (!hasResult) this.#record(connection, call, rule, sentStatusOf(call));
       });
     });
   }
 
   #record(
-    caller: Http2Connection,
+    connection: Http2Connection,
     call: ServedCall,
     { isQuery = false }: MethodRule,
     ending: CallStatus,
   ): void {
     const result = status[ending.code];
-    const { name } = caller.connection;
-    const query = [name, caller.host, call.path, result].join(' ');
+    const { name } = connection.caller;
+    const query = [name, connection.host, call.path, result].join(' ');
     const repeated = isQuery ? this.#queries.admit(query) : 0;
     if (repeated === undefined) return;
     this.#logger.info(AUDIT_MESSAGE, {
       caller: name,
-      address: caller.address,
+      address: connection.address,
       method: call.path,
       result,
       reason: result === 'OK' ? undefined : bounded(ending.details),

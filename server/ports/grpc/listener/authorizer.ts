@@ -62,95 +62,99 @@ export class Authorizer {
     this.#deps = deps;
   }
 
-  authorize(caller: Http2Connection, rule: MethodRule, headers: IncomingHttpHeaders): Verdict {
+  authorize(connection: Http2Connection, rule: MethodRule, headers: IncomingHttpHeaders): Verdict {
     const isPrivileged = rule.role !== 'client';
-    if (isPrivileged && caller.logins.isExhausted) return this.#closing(CLOSING);
+    if (isPrivileged && connection.logins.isExhausted) return this.#closing(CLOSING);
     const reason =
-      checkRole(caller.connection.role, rule.role) ??
-      (isPrivileged ? this.#checkSecret(caller, headers) : undefined);
-    if (reason !== undefined) return this.#deny(caller, headers, permissionDenied(reason));
+      checkRole(connection.caller.role, rule.role) ??
+      (isPrivileged ? this.#checkSecret(connection, headers) : undefined);
+    if (reason !== undefined) return this.#deny(connection, headers, permissionDenied(reason));
     if (rule.usesKeyspace !== true) return ADMIT;
-    return isPrivileged ? asAdministrator(headers) : this.#identify(caller, headers);
+    return isPrivileged ? asAdministrator(headers) : this.#identify(connection, headers);
   }
 
   /** Completes the verdict `logIn`. `identity` is undefined if the credentials were wrong. */
   afterLogin(
-    caller: Http2Connection,
+    connection: Http2Connection,
     headers: IncomingHttpHeaders,
     identity: Identity | undefined,
   ): Decision {
-    if (identity !== undefined) return this.#asUser(caller, headers, identity);
-    return this.#deny(caller, headers, unauthenticated(WRONG_PASSWORD));
+    if (identity !== undefined) return this.#asUser(connection, headers, identity);
+    return this.#deny(connection, headers, unauthenticated(WRONG_PASSWORD));
   }
 
   /** A password comes first, then an administrator's credentials, then the certificate's user. */
-  #identify(caller: Http2Connection, headers: IncomingHttpHeaders): Verdict {
+  #identify(connection: Http2Connection, headers: IncomingHttpHeaders): Verdict {
     const { users } = this.#deps;
     if (users.hasFile && headers.authorization !== undefined) {
-      return this.#byPassword(caller, headers, headers.authorization);
+      return this.#byPassword(connection, headers, headers.authorization);
     }
-    if (this.#claimsAdministrator(caller, headers)) {
-      if (caller.logins.isExhausted) return this.#closing(CLOSING);
-      const reason = this.#checkSecret(caller, headers);
+    if (this.#claimsAdministrator(connection, headers)) {
+      if (connection.logins.isExhausted) return this.#closing(CLOSING);
+      const reason = this.#checkSecret(connection, headers);
       if (reason === undefined) return asAdministrator(headers);
-      return this.#deny(caller, headers, unauthenticated(reason));
+      return this.#deny(connection, headers, unauthenticated(reason));
     }
-    const identity = users.withoutPassword(caller.connection);
-    if (identity !== undefined) return this.#asUser(caller, headers, identity);
-    return this.#deny(caller, headers, unauthenticated(MISSING_CREDENTIALS));
+    const identity = users.withoutPassword(connection.caller);
+    if (identity !== undefined) return this.#asUser(connection, headers, identity);
+    return this.#deny(connection, headers, unauthenticated(MISSING_CREDENTIALS));
   }
 
   #byPassword(
-    caller: Http2Connection,
+    connection: Http2Connection,
     headers: IncomingHttpHeaders,
     authorization: string,
   ): Verdict {
-    if (caller.logins.isExhausted) return this.#closing(CLOSING);
+    if (connection.logins.isExhausted) return this.#closing(CLOSING);
     const credentials = credentialsOfHeader(authorization);
     if (credentials === undefined) {
-      return this.#deny(caller, headers, unauthenticated(MALFORMED_CREDENTIALS));
+      return this.#deny(connection, headers, unauthenticated(MALFORMED_CREDENTIALS));
     }
-    const identity = caller.logins.recognize(credentials);
+    const identity = connection.logins.recognize(credentials);
     if (identity === undefined) return { type: 'logIn', credentials };
-    return this.#asUser(caller, headers, identity);
+    return this.#asUser(connection, headers, identity);
   }
 
   /** Without users, a caller needs to be an administrator only to select a keyspace. */
-  #claimsAdministrator({ connection }: Http2Connection, headers: IncomingHttpHeaders): boolean {
+  #claimsAdministrator({ caller }: Http2Connection, headers: IncomingHttpHeaders): boolean {
     const { users, secret } = this.#deps;
     if (!users.hasFile && headers[KEYSPACE_METADATA] === undefined) return false;
     if (secret !== undefined && headers[SECRET_METADATA] === undefined) return false;
-    return checkRole(connection.role, 'admin') === undefined;
+    return checkRole(caller.role, 'admin') === undefined;
   }
 
-  #asUser(caller: Http2Connection, headers: IncomingHttpHeaders, identity: Identity): Decision {
+  #asUser(connection: Http2Connection, headers: IncomingHttpHeaders, identity: Identity): Decision {
     const { user, keyspace } = identity;
     if ((headers[KEYSPACE_METADATA] ?? keyspace) !== keyspace) {
       const reason =
         `permission denied: the user ${user} may use only the keyspace ${keyspace}; select no ` +
         "keyspace, or use an administrator's credentials without a password";
-      return this.#deny(caller, headers, permissionDenied(reason));
+      return this.#deny(connection, headers, permissionDenied(reason));
     }
-    const overLimit = caller.actAs(identity);
+    const overLimit = connection.actAs(identity);
     if (overLimit === undefined) return { type: 'admit', identity };
-    this.#deps.warnings.warn('rejected a connection', caller.host, overLimit);
+    this.#deps.warnings.warn('rejected a connection', connection.host, overLimit);
     return this.#closing(overLimit);
   }
 
-  #checkSecret(caller: Http2Connection, headers: IncomingHttpHeaders): string | undefined {
+  #checkSecret(connection: Http2Connection, headers: IncomingHttpHeaders): string | undefined {
     const { secret } = this.#deps;
     const given = headers[SECRET_METADATA];
     if (secret === undefined) return undefined;
     if (typeof given !== 'string') return MISSING_SECRET;
     if (secret.accepts(given)) return undefined;
-    caller.logins.recordWrongSecret();
+    connection.logins.recordWrongSecret();
     return WRONG_SECRET;
   }
 
-  #deny(caller: Http2Connection, headers: IncomingHttpHeaders, denial: CallStatus): Denial {
-    const fields = { peer: caller.host, caller: caller.connection.name, method: headers[':path'] };
+  #deny(connection: Http2Connection, headers: IncomingHttpHeaders, denial: CallStatus): Denial {
+    const fields = {
+      peer: connection.host,
+      caller: connection.caller.name,
+      method: headers[':path'],
+    };
     this.#deps.warnings.warn('denied a call', fields, denial.details);
-    return { type: 'deny', status: denial, closesConnection: caller.logins.isExhausted };
+    return { type: 'deny', status: denial, closesConnection: connection.logins.isExhausted };
   }
 
   /** Behind a proxy, a valid caller can share the connection, so it must be able to retry. */

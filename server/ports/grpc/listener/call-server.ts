@@ -16,7 +16,7 @@ import {
 } from './authorizer.ts';
 import type { CallStatus } from './call-status.ts';
 import { NO_KEYSPACE } from '../../resources/caller-memory.ts';
-import { Http2Connection, type Budgets, type CallerConnection } from './http2-connection.ts';
+import { Http2Connection, type CallerMemories, type CallerConnection } from './http2-connection.ts';
 import { GrpcJsServer } from './grpc-js-server.ts';
 import { HeldInput } from './held-input.ts';
 import type { MethodRule, MethodRules } from './method-rules.ts';
@@ -38,12 +38,12 @@ type CallServerDependencies = AuthorizerDependencies & {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: GrpcPortLimits;
-  readonly budgets: Budgets;
+  readonly memories: CallerMemories;
 };
 
 type ServedMethod = {
   readonly rule: MethodRule;
-  readonly serve: (call: ServedCall, caller: Http2Connection) => void;
+  readonly serve: (call: ServedCall, connection: Http2Connection) => void;
   /** See `MethodRule.forMembers`. */
   readonly forMembers?: ServedMethod | undefined;
 };
@@ -57,7 +57,7 @@ export class CallServer {
   readonly #authorizer: Authorizer;
   /** By path. */
   readonly #methods = new Map<string, ServedMethod>();
-  readonly #callers = new Map<Http2Session | undefined, Http2Connection>();
+  readonly #connections = new Map<Http2Session | undefined, Http2Connection>();
 
   constructor(deps: CallServerDependencies) {
     const { clock, logger, limits } = deps;
@@ -78,8 +78,8 @@ export class CallServer {
     this.#grpc.http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       // An unhandled error event would crash the process.
       stream.on('error', () => undefined);
-      const caller = this.#callers.get(stream.session);
-      if (caller !== undefined && !stream.closed) this.#start(stream, headers, caller);
+      const connection = this.#connections.get(stream.session);
+      if (connection !== undefined && !stream.closed) this.#start(stream, headers, connection);
     });
   }
 
@@ -95,8 +95,8 @@ export class CallServer {
       this.#grpc.addMethod(method, handler);
       const servedBy = (rule: MethodRule): ServedMethod => {
         const limits = { ...rule, requestStream: method.requestStream };
-        const serve = (call: ServedCall, caller: Http2Connection): void => {
-          if (rule.role === 'peer' && method.requestStream) caller.widenWindow();
+        const serve = (call: ServedCall, connection: Http2Connection): void => {
+          if (rule.role === 'peer' && method.requestStream) connection.widenWindow();
           this.#grpc.serve(call, limits);
         };
         return { rule, serve, forMembers: rule.forMembers && servedBy(rule.forMembers) };
@@ -116,16 +116,16 @@ export class CallServer {
     }
   }
 
-  /** Serves a new connection. With TLS, `stream` is a layer above `connection.socket`. */
-  accept(stream: Socket, connection: CallerConnection): void {
-    const { clock, budgets, warnings, users } = this.#deps;
+  /** Serves a new connection. With TLS, `stream` is a layer above `caller.socket`. */
+  accept(stream: Socket, caller: CallerConnection): void {
+    const { clock, memories, warnings, users } = this.#deps;
     const onEvicted = (host: string, reason: string): void => {
       warnings.warn('closed a connection', host, reason);
     };
     const onSession = (session: Http2Session): void => {
-      const deps = { now: clock.now(), budgets, users, onEvicted };
-      this.#callers.set(session, new Http2Connection(connection, session, deps));
-      session.once('close', () => this.#callers.delete(session));
+      const deps = { now: clock.now(), memories, users, onEvicted };
+      this.#connections.set(session, new Http2Connection(caller, session, deps));
+      session.once('close', () => this.#connections.delete(session));
     };
     this.#grpc.http2.on('session', onSession);
     this.#grpc.accept(stream);
@@ -136,16 +136,16 @@ export class CallServer {
   enforceTimeouts(): void {
     const { clock, limits } = this.#deps;
     const now = clock.now();
-    for (const caller of this.#callers.values()) {
-      if (caller.calls.size > 0) caller.activeAt = now;
-      else if (now - caller.activeAt >= limits.idleMaxMs) caller.session.close();
-      caller.checkProgress(now);
+    for (const connection of this.#connections.values()) {
+      if (connection.calls.size > 0) connection.activeAt = now;
+      else if (now - connection.activeAt >= limits.idleMaxMs) connection.session.close();
+      connection.checkProgress(now);
     }
   }
 
   /** Sends GOAWAY on the connections that have carried counter calls. Open calls continue. */
   dismissClients(): void {
-    for (const { hasUsedCounters, session } of this.#callers.values()) {
+    for (const { hasUsedCounters, session } of this.#connections.values()) {
       if (hasUsedCounters) session.close();
     }
   }
@@ -155,23 +155,27 @@ export class CallServer {
     return this.#grpc.drained();
   }
 
-  #start(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, caller: Http2Connection): void {
+  #start(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    connection: Http2Connection,
+  ): void {
     const path = headers[':path'] ?? '';
     const method = this.#find(path, headers);
-    const verdict = method && this.#authorizer.authorize(caller, method.rule, headers);
+    const verdict = method && this.#authorizer.authorize(connection, method.rule, headers);
     const rule = verdict?.type === 'admit' ? method?.rule : undefined;
-    const account = caller.account(
+    const account = connection.account(
       rule === undefined || rule.role === 'client' ? 'callers' : 'peers',
       NO_KEYSPACE,
     );
     const call = new ServedCall(stream, headers, account, this.#callDeps);
-    caller.calls.add(call);
-    caller.activeAt = this.#deps.clock.now();
+    connection.calls.add(call);
+    connection.activeAt = this.#deps.clock.now();
     stream.once('close', () => {
-      caller.calls.delete(call);
+      connection.calls.delete(call);
       call.closed();
     });
-    if (rule?.role === 'admin') this.#audit.watch(caller, call, rule);
+    if (rule?.role === 'admin') this.#audit.watch(connection, call, rule);
     call.guard(() => {
       if (!call.isOpen) return;
       const httpStatus = checkProtocol(headers);
@@ -180,9 +184,9 @@ export class CallServer {
       } else if (method === undefined || verdict === undefined) {
         call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${path}` });
       } else if (verdict.type === 'logIn') {
-        this.#logIn(call, caller, method, verdict.credentials);
+        this.#logIn(call, connection, method, verdict.credentials);
       } else {
-        this.#dispatch(call, caller, method, verdict);
+        this.#dispatch(call, connection, method, verdict);
       }
     });
   }
@@ -194,17 +198,17 @@ export class CallServer {
 
   #logIn(
     call: ServedCall,
-    caller: Http2Connection,
+    connection: Http2Connection,
     method: ServedMethod,
     credentials: Credentials,
   ): void {
     const input = new HeldInput(call);
-    const cancel = caller.logins.logIn(credentials, (identity) => {
+    const cancel = connection.logins.logIn(credentials, (identity) => {
       call.guard(() => {
         input.release(() => {
           if (!call.isOpen) return false;
-          const verdict = this.#authorizer.afterLogin(caller, call.headers, identity);
-          return this.#dispatch(call, caller, method, verdict);
+          const verdict = this.#authorizer.afterLogin(connection, call.headers, identity);
+          return this.#dispatch(call, connection, method, verdict);
         });
       });
     });
@@ -214,35 +218,35 @@ export class CallServer {
   /** Serves or ends a call, and returns whether it is served. */
   #dispatch(
     call: ServedCall,
-    caller: Http2Connection,
+    connection: Http2Connection,
     method: ServedMethod,
     verdict: Decision,
   ): boolean {
     const { role } = method.rule;
     if (verdict.type === 'admit' && verdict.identity !== undefined) {
       call.identity = verdict.identity;
-      if (role === 'client') call.moveTo(caller.account('callers', verdict.identity.keyspace));
+      if (role === 'client') call.moveTo(connection.account('callers', verdict.identity.keyspace));
     }
-    const denial = verdict.type === 'admit' ? this.#checkLimits(call, caller, role) : verdict;
+    const denial = verdict.type === 'admit' ? this.#checkLimits(call, connection, role) : verdict;
     if (denial !== undefined) {
       call.end(denial.status);
-      if (denial.closesConnection === true) caller.session.close();
+      if (denial.closesConnection === true) connection.session.close();
       return false;
     }
-    caller.hasUsedCounters ||= role === 'client' && call.path.startsWith(COUNTER_SERVICE_PATH);
+    connection.hasUsedCounters ||= role === 'client' && call.path.startsWith(COUNTER_SERVICE_PATH);
     if (!call.isOpen) return false;
-    method.serve(call, caller);
+    method.serve(call, connection);
     return true;
   }
 
   #checkLimits(
     call: ServedCall,
-    caller: Http2Connection,
+    connection: Http2Connection,
     role: MethodRule['role'],
   ): Denial | undefined {
     const invalid = checkTimeout(call.headers);
     if (invalid !== undefined) return { type: 'deny', status: invalid };
-    const overLimit = caller.connection.checkLimit(call.path, role);
+    const overLimit = connection.caller.checkLimit(call.path, role);
     if (overLimit !== undefined) return { type: 'deny', status: overLimit, closesConnection: true };
     return call.admit() ? undefined : { type: 'deny', status: this.#deps.limitStatus(BUSY) };
   }

@@ -10,7 +10,7 @@ import type { SharedSecret } from '../../../raft/transport/shared-secret.ts';
 import { CallServer, type UnaryHandlers } from './call-server.ts';
 import { Users } from '../../access/users.ts';
 import { PLAINTEXT_CALLER, type CallerIdentity } from '../../tls/caller-role.ts';
-import type { Budgets } from './http2-connection.ts';
+import type { CallerMemories } from './http2-connection.ts';
 import { CONNECTION_BYTES, withinMemory } from '../../resources/connection-memory.ts';
 import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from '../../resources/descriptors.ts';
@@ -25,7 +25,7 @@ import { listen, type ListenSettings } from '../../resources/listen.ts';
 /** How often the port enforces its limits on descriptors, memory and time. */
 const CHECK_INTERVAL_MS = 1_000;
 /** Holds the largest messages of an old and a new leader, and the traffic of the other members. */
-const PEER_BUDGET_BYTES_MIN = 3 * PEER_MESSAGE_BYTES_MAX;
+const PEER_MEMORY_BYTES_MIN = 3 * PEER_MESSAGE_BYTES_MAX;
 const PORT_FLAGS: ListenSettings = { host: '--listen_address', port: '--port' };
 
 export type GrpcPortOptions = {
@@ -38,7 +38,7 @@ export type GrpcPortOptions = {
   readonly secret?: SharedSecret | undefined;
   /** Default: every caller is anonymous. */
   readonly users?: Users;
-  /** The budget that the ports of the process share. Default: one for this port alone. */
+  /** The memory that the ports of the process share. Default: one for this port alone. */
   readonly memory?: CallerMemory;
   /** The port serves only public information, so its callers count as unauthenticated. */
   readonly isPublic?: boolean;
@@ -52,7 +52,7 @@ export type GrpcPortOptions = {
 export class GrpcPort {
   readonly #clock: Clock;
   readonly #warnings: LogLimiter;
-  readonly #budgets: Budgets;
+  readonly #memories: CallerMemories;
   readonly #calls: CallServer;
   readonly #limitStatus: (reason: string) => StatusObject;
   readonly #isPublic: boolean;
@@ -66,12 +66,12 @@ export class GrpcPort {
     const { clock, logger = silentLogger, tls, secret, memory = new CallerMemory() } = options;
     const limits = { ...DEFAULT_GRPC_PORT_LIMITS, ...options.limits };
     const warnings = new LogLimiter(clock, logger);
-    const peers = new CallerMemory(Math.max(memory.bytesMax, PEER_BUDGET_BYTES_MIN));
-    const budgets = { callers: memory, peers };
+    const peers = new CallerMemory(Math.max(memory.bytesMax, PEER_MEMORY_BYTES_MIN));
+    const memories = { callers: memory, peers };
     const { limitStatus = (text: string) => grpcErrorOf(new RaftError('EAGAIN', text)) } = options;
     this.#clock = clock;
     this.#warnings = warnings;
-    this.#budgets = budgets;
+    this.#memories = memories;
     this.#limitStatus = limitStatus;
     this.#isPublic = options.isPublic ?? false;
     const users = options.users ?? new Users(clock);
@@ -81,7 +81,7 @@ export class GrpcPort {
       logger,
       warnings,
       limits,
-      budgets,
+      memories,
       secret,
       users,
       limitStatus,
@@ -172,7 +172,7 @@ export class GrpcPort {
     this.#cancelCheck = this.#clock.after(CHECK_INTERVAL_MS, () => {
       this.#connections.trim();
       this.#calls.enforceTimeouts();
-      for (const budget of Object.values(this.#budgets)) budget.check();
+      for (const memory of Object.values(this.#memories)) memory.check();
       this.#checkPeriodically();
     });
   }

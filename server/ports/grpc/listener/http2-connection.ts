@@ -23,15 +23,15 @@ export type CallerConnection = CallerIdentity & {
   readonly checkLimit: (path: string, role: MethodRule['role']) => CallStatus | undefined;
 };
 
-/** Peers and administrators have their own budget, so that clients cannot get them disconnected. */
-export type Budgets = { readonly callers: CallerMemory; readonly peers: CallerMemory };
+/** Peers and administrators have their own memory, so that clients cannot get them disconnected. */
+export type CallerMemories = { readonly callers: CallerMemory; readonly peers: CallerMemory };
 
 /** What a connection needs from each of its open calls. */
 type OpenCall = { checkProgress(now: number): void };
 
 /** One HTTP/2 connection: who has opened it, its open calls and their memory. */
 export class Http2Connection {
-  readonly connection: CallerConnection;
+  readonly caller: CallerConnection;
   readonly session: Http2Session;
   /** `host:port`. A closed socket no longer reports it. */
   readonly address: string;
@@ -42,9 +42,9 @@ export class Http2Connection {
   readonly logins: ConnectionLogins;
   /** When the connection last had a call, in milliseconds on the port's clock. */
   activeAt: number;
-  /** By budget and keyspace. Behind a proxy, one connection carries the calls of several users. */
+  /** By kind of memory and keyspace. Behind a proxy, one connection carries the calls of several users. */
   readonly #accounts = { callers: new Map<string, Account>(), peers: new Map<string, Account>() };
-  readonly #newAccount: (budget: keyof Budgets, keyspace: string) => Account;
+  readonly #newAccount: (kind: keyof CallerMemories, keyspace: string) => Account;
   /** The identities towards whose limits the connection counts, and the functions that end that. */
   readonly #identities = new Map<Identity, () => void>();
   #isRevoked = false;
@@ -52,26 +52,26 @@ export class Http2Connection {
   #isWidened = false;
 
   constructor(
-    connection: CallerConnection,
+    caller: CallerConnection,
     session: Http2Session,
     deps: {
       readonly now: number;
-      readonly budgets: Budgets;
+      readonly memories: CallerMemories;
       readonly users: Users;
       readonly onEvicted: (host: string, reason: string) => void;
     },
   ) {
-    const { socket } = connection;
-    this.connection = connection;
+    const { socket } = caller;
+    this.caller = caller;
     this.session = session;
     this.activeAt = deps.now;
     this.host = socket.remoteAddress ?? 'unknown';
     this.address = joinHostPort(this.host, socket.remotePort ?? 0);
     this.logins = new ConnectionLogins(deps.users, this.host);
-    this.#newAccount = (budget, keyspace) => {
+    this.#newAccount = (kind, keyspace) => {
       const isAuthenticated =
-        connection.isAuthenticated || budget === 'peers' || keyspace !== NO_KEYSPACE;
-      return new Account(deps.budgets[budget], { isAuthenticated, keyspace }, (reason) => {
+        caller.isAuthenticated || kind === 'peers' || keyspace !== NO_KEYSPACE;
+      return new Account(deps.memories[kind], { isAuthenticated, keyspace }, (reason) => {
         deps.onEvicted(this.host, reason);
         this.destroy();
       });
@@ -101,9 +101,9 @@ export class Http2Connection {
     return undefined;
   }
 
-  account(budget: keyof Budgets, keyspace: string): Account {
-    const account = this.#accounts[budget].get(keyspace) ?? this.#newAccount(budget, keyspace);
-    this.#accounts[budget].set(keyspace, account);
+  account(kind: keyof CallerMemories, keyspace: string): Account {
+    const account = this.#accounts[kind].get(keyspace) ?? this.#newAccount(kind, keyspace);
+    this.#accounts[kind].set(keyspace, account);
     return account;
   }
 
@@ -118,7 +118,7 @@ export class Http2Connection {
   /** The session alone would wait to flush its socket, which a caller that does not read prevents. */
   destroy(): void {
     this.session.destroy();
-    this.connection.socket.destroy();
+    this.caller.socket.destroy();
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Identity } from '../../access/identity.ts';
 const CALL_BYTES = 4_096;
 /** A rejected call ends at once. Counted in full, a burst of them would close honest connections. */
 const REJECTED_CALL_BYTES = 256;
-/** A connection that holds less is served even if others have nearly filled the budget. */
+/** A connection that holds less is served even if others have nearly filled the caller memory. */
 const MODEST_BYTES = 16_384;
 
 /** UNKNOWN, because the handler may already have proposed a write. */
@@ -73,13 +73,13 @@ export class ServedCall {
     this.hold(heldBytes);
   }
 
-  /** Counts the memory of a call that will be served, or returns false if the budget is too full. */
+  /** Counts the memory of a call that will be served, or returns false if too little is left. */
   admit(): boolean {
-    const { budget, heldBytes, isAuthenticated, keyspace } = this.#account;
+    const { memory, heldBytes, isAuthenticated, keyspace } = this.#account;
     // A rejected liveness probe would let clients get the server restarted.
-    const isExhausted = budget.isExhausted(keyspace) && isAuthenticated;
-    if (isExhausted || (budget.isNearlyFull(keyspace) && heldBytes > MODEST_BYTES)) {
-      budget.rejectedCalls++;
+    const isExhausted = memory.isExhausted(keyspace) && isAuthenticated;
+    if (isExhausted || (memory.isNearlyFull(keyspace) && heldBytes > MODEST_BYTES)) {
+      memory.rejectedCalls++;
       return false;
     }
     this.hold(CALL_BYTES);
@@ -88,9 +88,9 @@ export class ServedCall {
 
   /** Counts the memory of a message that is about to arrive, or returns false if it does not fit. */
   admitMessage(bytes: number): boolean {
-    const { budget } = this.#account;
-    if (bytes > MODEST_BYTES && !budget.makeRoom(this.keyspace, bytes)) {
-      budget.rejectedCalls++;
+    const { memory } = this.#account;
+    if (bytes > MODEST_BYTES && !memory.makeRoom(this.keyspace, bytes)) {
+      memory.rejectedCalls++;
       return false;
     }
     this.hold(bytes);
@@ -149,7 +149,7 @@ export class ServedCall {
   /** Call it when the stream has closed. */
   closed(): void {
     this.#isClosed = true;
-    if (this.#isExecuting) this.#account.budget.abandoned.add(this.keyspace, this.#heldBytes);
+    if (this.#isExecuting) this.#account.memory.abandoned.add(this.keyspace, this.#heldBytes);
     this.#account.change(-this.#heldBytes);
   }
 
@@ -160,7 +160,7 @@ export class ServedCall {
 
   executed(): void {
     if (this.#isExecuting && this.#isClosed) {
-      this.#account.budget.abandoned.add(this.keyspace, -this.#heldBytes);
+      this.#account.memory.abandoned.add(this.keyspace, -this.#heldBytes);
     }
     this.#isExecuting = false;
   }

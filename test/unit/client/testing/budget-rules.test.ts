@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
 import {
-  historyFromJson,
   historyToJson,
   type HistoryCall,
   type HistoryResult,
 } from '../../../../client/testing/history.ts';
 import { checkHistory, type Verdict } from '../../../../client/testing/verdict.ts';
+import { historyFromJson } from '../../../support/client/history-json.ts';
 
 /** The time of the call, which takes 1 ms, its key, the call and its result. */
 type Row = readonly [number, string, HistoryCall, HistoryResult];

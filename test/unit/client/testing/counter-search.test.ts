@@ -1,7 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { transition, valueOf, type KeyState } from '../../../../client/testing/counter-model.ts';
 import {
-  historyFromJson,
   HistoryRecorder,
   historyToJson,
   type CounterCall,
@@ -12,6 +11,7 @@ import {
 } from '../../../../client/testing/history.ts';
 import { checkHistory } from '../../../../client/testing/verdict.ts';
 import { SimulationRandom } from '../../../simulation/random.ts';
+import { historyFromJson } from '../../../support/client/history-json.ts';
 
 const get: CounterCall = { kind: 'get' };
 const remove: CounterCall = { kind: 'delete' };

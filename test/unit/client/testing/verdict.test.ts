@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import {
-  historyFromJson,
   HistoryRecorder,
   historyToJson,
   type History,
@@ -9,6 +8,7 @@ import {
   type HistoryResult,
 } from '../../../../client/testing/history.ts';
 import { checkHistory } from '../../../../client/testing/verdict.ts';
+import { historyFromJson } from '../../../support/client/history-json.ts';
 
 const get: HistoryCall = { kind: 'get' };
 const exchange = (newValue: bigint): HistoryCall => ({ kind: 'exchange', newValue });

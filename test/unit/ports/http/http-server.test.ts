@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { createServer } from 'node:net';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { connect, createServer } from 'node:net';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
@@ -101,6 +102,21 @@ describe('the HTTP port', () => {
     const response = await fetch(`${home}/healthz`, { method: 'POST' });
     expect(response.status).toBe(405);
     expect(response.headers.get('allow')).toBe('GET, HEAD');
+  });
+
+  it('stops parsing a flood of pipelined requests, which needs a private API', async () => {
+    const { port } = new URL(await serve());
+    let parsed = 0;
+    const count = (): void => {
+      parsed++;
+    };
+    subscribe('http.server.request.start', count);
+    const socket = connect(Number(port), '127.0.0.1').on('error', () => undefined);
+    socket.resume().write('GET /healthz HTTP/1.1\r\n\r\n'.repeat(1_000));
+    await new Promise((resolve) => socket.once('close', resolve));
+    unsubscribe('http.server.request.start', count);
+    expect(parsed).toBeGreaterThan(0);
+    expect(parsed).toBeLessThan(100);
   });
 
   it('responds to an internal error with 500 and keeps serving', async () => {

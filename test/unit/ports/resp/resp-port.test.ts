@@ -41,7 +41,7 @@ class Client {
 
 /** Opens a port on a real socket. Its calls never complete, and WAIT throws. */
 async function open(
-  { budgetBytes, ...limits }: Partial<RespPortLimits> & { budgetBytes?: number },
+  { callerBytes, ...limits }: Partial<RespPortLimits> & { callerBytes?: number },
   password?: string,
 ) {
   const clock = new ManualClock();
@@ -57,7 +57,7 @@ async function open(
     clock,
     stats,
     tls: undefined,
-    memory: new CallerMemory(budgetBytes),
+    memory: new CallerMemory(callerBytes),
     onUnsupported: () => undefined,
     onWrongPassword: (address) => log.push(`wrong password: ${address}`),
     senderOf: () => sender,
@@ -150,7 +150,7 @@ describe('the RESP port', () => {
     ['part of a request', (bytes: number) => `*2\r\n$4\r\nECHO\r\n$99999\r\n${'a'.repeat(bytes)}`],
     ['a transaction', (bytes: number) => `MULTI\r\nECHO ${'a'.repeat(bytes / 2)}\r\n`],
   ])('closes the connection that holds the most memory for %s', async (_what, input) => {
-    const { port, client, stats } = await open({ budgetBytes: 100_000 });
+    const { port, client, stats } = await open({ callerBytes: 100_000 });
     const [large, small, idle] = [await client(), await client(), await client()];
     await idle.ask(`ECHO ${'a'.repeat(60_000)}`);
     large.socket.write(input(70_000));

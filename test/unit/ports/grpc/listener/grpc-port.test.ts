@@ -30,13 +30,13 @@ const logger = new RecordingLogger();
 const open: GrpcPort[] = [];
 
 async function listening({
-  budgetBytes,
+  callerBytes,
   requestBytesMax = 100_000,
   ...limits
 }: Partial<
-  GrpcPortLimits & { budgetBytes: number; requestBytesMax: number }
+  GrpcPortLimits & { callerBytes: number; requestBytesMax: number }
 > = {}): Promise<number> {
-  const memory = new CallerMemory(budgetBytes);
+  const memory = new CallerMemory(callerBytes);
   const port = new GrpcPort({ clock: systemClock, logger, limits, memory });
   open.push(port);
   addEcho(port, 'x', { requestBytesMax });
@@ -174,8 +174,8 @@ describe('GrpcPort', () => {
     expect(await client.echo('x')).toHaveLength(1);
   });
 
-  it('closes the connection that holds the most when the budget is exceeded', async () => {
-    const port = await listening({ budgetBytes: 55_000 });
+  it('closes the connection that holds the most when the caller memory is exceeded', async () => {
+    const port = await listening({ callerBytes: 55_000 });
     await using most = await PartialSender.connect(port);
     most.begin(9_000);
     most.begin(9_000);
@@ -215,8 +215,8 @@ describe('GrpcPort', () => {
     expect(await echo()).toMatchObject({ code: status.OK });
   });
 
-  it('rejects further calls of a connection that nearly fills the budget', async () => {
-    const port = await listening({ budgetBytes: 100_000 });
+  it('rejects further calls of a connection that nearly fills the caller memory', async () => {
+    const port = await listening({ callerBytes: 100_000 });
     await using greedy = await PartialSender.connect(port);
     for (let call = 0; call < 5; call++) greedy.begin(1);
     expect(await greedy.echo(10)).toBe(10);
@@ -226,7 +226,7 @@ describe('GrpcPort', () => {
   });
 
   it('stops counting calls that were finished or cancelled', async () => {
-    const port = await listening({ budgetBytes: 60_000 });
+    const port = await listening({ callerBytes: 60_000 });
     await using client = await PartialSender.connect(port);
     for (let call = 0; call < 10; call++) {
       await client.cancel(client.begin(9_000));
