@@ -20,6 +20,8 @@ export function fixturesOf(version: string) {
     /** The baseline of `buf breaking`; see scripts/verify.ts. */
     proto: path('proto.binpb'),
     redisCommands: path('redis-commands.txt'),
+    /** What members send each other for scripts and WATCH; see procedures.ts. */
+    procedures: path('procedures.json'),
     crdFields: path('crd-fields.txt'),
     /** Objects of our kinds. This is the only file that is written by hand. */
     objects: path('objects.yaml'),

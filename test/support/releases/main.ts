@@ -15,6 +15,7 @@ import { fill } from './calls.ts';
 import { crdFields } from './crd-fields.ts';
 import { FixtureServer, KEYSPACES } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
+import { procedureSamples } from './procedures.ts';
 
 /** A verdict holds the state hash, which a later version must reach when it replays the log. */
 const FREQUENT_VERDICTS = [
@@ -58,7 +59,7 @@ async function writeData(): Promise<void> {
     return types.lastIndexOf('verdict') > types.lastIndexOf('deleteKeyspace');
   });
   checkComplete(await loggedTypes(server));
-  writeFileSync(fixtures.contents, `${JSON.stringify(await server.contents(), undefined, 2)}\n`);
+  writeJson(fixtures.contents, await server.contents());
   writeLines(fixtures.redisCommands, (await server.redisCommands()).sort());
   await cluster.kill(server.process);
   cpSync(server.dataPath, fixtures.data, { recursive: true });
@@ -100,6 +101,10 @@ function checkComplete(logged: readonly string[]): void {
   throw new Error(`the log lacks ${missing.join(', ')}; add calls to calls.ts`);
 }
 
+function writeJson(file: string, value: unknown): void {
+  writeFileSync(file, `${JSON.stringify(value, undefined, 2)}\n`);
+}
+
 function writeLines(file: string, lines: readonly string[]): void {
   writeFileSync(file, `${lines.join('\n')}\n`);
 }
@@ -109,5 +114,6 @@ for (const folder of [fixtures.data, fixtures.backup]) {
   rmSync(folder, { recursive: true, force: true });
 }
 await writeData();
+writeJson(fixtures.procedures, procedureSamples());
 writeLines(fixtures.crdFields, crdFields());
 await run('buf', ['build', 'proto', '--exclude-source-info', `--output=${fixtures.proto}`]);

@@ -1,0 +1,32 @@
+// Members of different versions exchange these bytes. If a test fails, fix the code and not the fixture.
+import { describe, expect, it } from '@jest/globals';
+import {
+  decodeOutcomes,
+  decodeSteps,
+  encodeOutcome,
+  encodeStep,
+} from '../../../../server/ports/resp/procedures/step.ts';
+import { releasedVersions } from '../../../support/releases/fixtures.ts';
+import { releasedProcedures } from '../../../support/releases/procedures.ts';
+
+const joined = (samples: readonly { bytes: string }[]): Buffer =>
+  Buffer.from(samples.map(({ bytes }) => bytes).join(''), 'latin1');
+
+describe.each(releasedVersions())('with version %s, a member', (version) => {
+  const { steps, outcomes } = releasedProcedures(version);
+
+  it.each(steps)('exchanges a step with $name', (sample) => {
+    expect(decodeSteps(joined([sample]))).toEqual([sample.value]);
+    expect(encodeStep(sample.value)).toBe(sample.bytes);
+  });
+
+  it.each(outcomes)('exchanges an outcome with the status $name', (sample) => {
+    expect(decodeOutcomes(joined([sample]))).toEqual([sample.value]);
+    expect(encodeOutcome(sample.value)).toBe(sample.bytes);
+  });
+
+  it('reads several steps and several outcomes from one message', () => {
+    expect(decodeSteps(joined(steps))).toEqual(steps.map(({ value }) => value));
+    expect(decodeOutcomes(joined(outcomes))).toEqual(outcomes.map(({ value }) => value));
+  });
+});
