@@ -1,16 +1,16 @@
 // Tries every gRPC method and Redis command against the data of the keyspaces `shop` and `default`:
 // without credentials, as a read-only user of `shop`, and as the user of another keyspace.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { readdirSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
-import * as z from 'zod';
 import * as api from '../../proto/gen/atomic/v1/atomic.ts';
 import { MEMBER_METADATA } from '../../proto/grpc/call-metadata.ts';
 import { KEYSPACE_METADATA } from '../../proto/model/keyspace.ts';
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
+import { definedMethods } from '../support/network/defined-methods.ts';
 import { GrpcCaller } from '../support/network/grpc-caller.ts';
 import {
   BATCH_ATTEMPTS,
@@ -106,14 +106,6 @@ afterAll(() => cluster.stop());
 
 describe('the classification', () => {
   it('has every method of the .proto files', async () => {
-    const service = z.record(z.string(), z.object({ path: z.string() }));
-    const files = readdirSync('proto/gen', { recursive: true, encoding: 'utf8' });
-    const paths: string[] = [];
-    for (const file of files.filter((name) => name.endsWith('.ts'))) {
-      const exports = z.looseObject({}).parse({ ...(await import(resolve('proto/gen', file))) });
-      const services = Object.values(exports).map((value) => service.safeParse(value).data ?? {});
-      paths.push(...services.flatMap((methods) => Object.values(methods).map(({ path }) => path)));
-    }
     const classified = new Set([
       ...PUBLIC_METHODS.filter((path) => !path.startsWith('/grpc.reflection.')),
       // It is public too, but its stream never ends.
@@ -122,7 +114,7 @@ describe('the classification', () => {
       ...UNARY_ATTEMPTS.map(({ path }) => path),
       COUNTERS.session.path,
     ]);
-    expect([...classified].sort()).toEqual(paths.sort());
+    expect([...classified].sort()).toEqual(await definedMethods());
   });
 
   it('has every kind of batch', () => {

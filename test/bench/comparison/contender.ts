@@ -1,7 +1,7 @@
 import type { ModeOptions } from '../modes/mode.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import type { Servers } from '../systems/target.ts';
-import type { Baseline } from './baseline.ts';
+import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import type { Row, SlotOutcome, SystemId } from './workloads.ts';
 
 export const CALLERS = 64;
@@ -32,9 +32,9 @@ export type Context = ModeOptions & {
 /** Starts a group of this commit, or of the baseline if one is given. */
 export async function startGroup(
   { running, servers: size, firstPort }: Context,
-  { resp, baseline }: { readonly resp: boolean; readonly baseline: Baseline | undefined },
+  { resp, baseline }: { readonly resp: boolean; readonly baseline: CommitBuild | undefined },
 ): Promise<{ system: 'own' | 'baseline'; servers: AtomicraftServers }> {
-  const build = baseline && { program: baseline.program, firstPort: firstPort + BASELINE_PORTS };
+  const build = baseline && { program: baseline.server, firstPort: firstPort + BASELINE_PORTS };
   const servers = running.use(await AtomicraftServers.start({ size, firstPort, resp, ...build }));
   return { system: baseline === undefined ? 'own' : 'baseline', servers };
 }

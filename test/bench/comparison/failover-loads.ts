@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { GoClient } from '../systems/go-client.ts';
-import type { Baseline } from './baseline.ts';
+import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import { startGroup, type Contender, type Context, type Load } from './contender.ts';
 import type { Workload } from './workloads.ts';
 
@@ -11,7 +11,10 @@ const SPREAD_MS = 200;
 const WATCHED_MS = 1_000;
 
 /** Starts a group whose loads each lose the leader while one connection sends INCR to a follower. */
-export async function groupLosingLeader(context: Context, baseline?: Baseline): Promise<Contender> {
+export async function groupLosingLeader(
+  context: Context,
+  baseline?: CommitBuild,
+): Promise<Contender> {
   const { system, servers } = await startGroup(context, { resp: true, baseline });
   const { cluster } = servers;
   const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));

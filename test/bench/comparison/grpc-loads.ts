@@ -3,7 +3,7 @@ import { CLIENT_TIMEOUT_MS } from '../systems/atomicraft-client.ts';
 import { runClosedLoop } from '../systems/closed-loop.ts';
 import { EtcdServers } from '../systems/etcd-servers.ts';
 import { GoClient } from '../systems/go-client.ts';
-import type { Baseline } from './baseline.ts';
+import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import {
   CALLERS,
   OTHER_SYSTEM_PORTS,
@@ -14,12 +14,12 @@ import {
 } from './contender.ts';
 
 /** Starts a group of this commit or of the baseline, with the client of the same commit. */
-export async function groupOverGrpc(context: Context, baseline?: Baseline): Promise<Contender> {
+export async function groupOverGrpc(context: Context, baseline?: CommitBuild): Promise<Contender> {
   const { running, peersProgram } = context;
   const { system, servers } = await startGroup(context, { resp: false, baseline });
   const { cluster } = servers;
   const options = { servers: cluster.conf, timeoutMs: CLIENT_TIMEOUT_MS };
-  const client = running.use((baseline?.connect ?? connect)(options));
+  const client = running.use((baseline?.client.connect ?? connect)(options));
   const stockClient = running.use(new GoClient(peersProgram, 'atomic-load'));
   // Unary calls to the leader. Each caller has its own connection and counter.
   const stock: Load['run'] = async (durationMs) => {

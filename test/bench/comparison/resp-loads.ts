@@ -1,7 +1,7 @@
 import type { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import { GoClient, type IncrPlan } from '../systems/go-client.ts';
 import { findValkey, ValkeyServers, type FsyncPolicy } from '../systems/valkey-servers.ts';
-import type { Baseline } from './baseline.ts';
+import type { CommitBuild } from '../../support/releases/commit-build.ts';
 import {
   CALLERS,
   OTHER_SYSTEM_PORTS,
@@ -58,7 +58,7 @@ const RESP_WORKLOADS: readonly RespWorkload[] = [
 ];
 
 /** Starts a group of this commit or of the baseline, with its loads over the Redis protocol. */
-export async function groupOverResp(context: Context, baseline?: Baseline): Promise<Contender> {
+export async function groupOverResp(context: Context, baseline?: CommitBuild): Promise<Contender> {
   const { system, servers } = await startGroup(context, { resp: true, baseline });
   const { cluster } = servers;
   const client = context.running.use(new GoClient(context.peersProgram, 'resp-load'));

@@ -5,7 +5,7 @@ import { holds, type Goal } from '../report/verdict.ts';
 import { MemoryWatch } from '../systems/process-usage.ts';
 import type { SlotLength } from '../systems/slot.ts';
 import { buildPeers } from '../systems/targets.ts';
-import { buildBaseline, type Baseline } from './baseline.ts';
+import { buildCommit, type CommitBuild } from '../../support/releases/commit-build.ts';
 import type { Contender, Context } from './contender.ts';
 import { groupLosingLeader } from './failover-loads.ts';
 import { goalsOf, resultsOf } from './figures.ts';
@@ -30,7 +30,7 @@ export const COMPARISON_SLOT: SlotLength = { warmUpMs: 250, durationMs: 1_250 };
 const COLD_WARM_UPS = 60;
 const COLD_WARM_UPS_PER_LOAD_MAX = 32;
 
-type Start = (context: Context, baseline?: Baseline) => Promise<Contender>;
+type Start = (context: Context, baseline?: CommitBuild) => Promise<Contender>;
 
 /** How a part starts our group and the other system. */
 const STARTS: Readonly<Record<Part, { group: Start; other?: Start; skipsBaseline?: true }>> = {
@@ -48,7 +48,7 @@ type ComparisonOptions = ModeOptions & {
 
 type PartOptions = Omit<Context, 'running'> & {
   readonly workloads: readonly Workload[];
-  readonly baseline: Baseline | undefined;
+  readonly baseline: CommitBuild | undefined;
 };
 
 /**
@@ -61,7 +61,7 @@ export async function measureComparison(
   const { baselineCommit, print } = options;
   const peersProgram = await buildPeers(print);
   const baseline =
-    baselineCommit === undefined ? undefined : await buildBaseline(baselineCommit, print);
+    baselineCommit === undefined ? undefined : await buildCommit(baselineCommit, print);
   const heading = await headingOf(options, baseline);
   const parts: Measurements[] = [];
   for (const part of PARTS) {
@@ -81,7 +81,7 @@ export async function measureComparison(
   };
 }
 
-async function headingOf({ rounds, length }: ModeOptions, baseline?: Baseline): Promise<string> {
+async function headingOf({ rounds, length }: ModeOptions, baseline?: CommitBuild): Promise<string> {
   const commit = await run('git', ['describe', '--always', '--dirty']).catch(() => 'unknown');
   const earlier = baseline === undefined ? '' : `; baseline: commit ${baseline.commit}`;
   return `Commit ${commit.trim()}${earlier}; rounds: ${rounds}; slots of ${length.durationMs / 1_000} s.`;
