@@ -9,7 +9,7 @@ import { containerStatusOf, type ContainerExit } from '../kubernetes-objects.ts'
 import { diskSchema } from '../group/member-reports.ts';
 
 /** Matches the error of `atomic admin inspect`, as opposed to that of a process that was killed. */
-const INSPECT_ERROR = /Fail to inspect : (.*)/;
+export const INSPECT_ERROR = /Fail to inspect : (.*)/;
 
 /** The output of `atomic admin inspect --json` for a copied volume. */
 export type CopiedDisk = GetReplicaResponse;

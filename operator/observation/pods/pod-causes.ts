@@ -11,13 +11,13 @@ import {
 import type { PodView } from '../observed.ts';
 
 /** Termination messages hold the end of a failed container's log. */
-const NO_SPACE = /ENOSPC|no space left/i;
+export const NO_SPACE = /ENOSPC|no space left/i;
 /** The errors of a server whose directory has another identity, or awaits a restore by hand. */
 export const FOREIGN_DATA =
   /the data directory \S+ belongs to (peer|group) \S+, not [^\s;]+|(?<!\S)\S+ is to be restored, and [^;\n]+/;
 
 /** The error of a server that is older than one of its flags. */
-const UNKNOWN_FLAG = /unknown flag '(--\w+)/;
+export const UNKNOWN_FLAG = /unknown flag '(--\w+)/;
 
 /** The error of a server that is older than the format of its group. */
 export const NEWER_FORMAT =

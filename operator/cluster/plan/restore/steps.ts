@@ -13,6 +13,9 @@ const RETRY_MS = 30_000;
 const NAME_HASH_LENGTH = 8;
 const RETRIES = 'the operator keeps retrying';
 
+/** The error of `atomic admin restore` whose target has no space left. */
+export const VOLUME_FULL = /the volume is full/;
+
 /** The failures that a Job reports, which stay in the status while it is retried. */
 const JOB_FAILURES: readonly RestoreFailure[] = [
   'AccessDenied',
@@ -130,7 +133,7 @@ function remediesOf(
   { reason, message }: JobFailure,
 ): readonly string[] {
   if (task.type !== 'restore') return [];
-  if (message.includes('the volume is full')) return ['increase spec.storage.size'];
+  if (VOLUME_FULL.test(message)) return ['increase spec.storage.size'];
   if (reason !== 'TargetNotEmpty') return [];
   const claim = claimName(name, task.ordinal);
   return [`restore under another name, or delete the claim ${claim} if its data is not needed`];
