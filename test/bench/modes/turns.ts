@@ -89,7 +89,7 @@ async function runCase(
   const signal = AbortSignal.any([stop, AbortSignal.timeout(CASE_MS_MAX)]);
   const runs: Run[] = [];
   const work = async (): Promise<void> => {
-    if ('send' in each) {
+    if ('build' in each) {
       for await (const run of runsOf(each, group, signal)) runs.push(run);
       return;
     }
@@ -109,12 +109,13 @@ async function runCase(
 }
 
 async function* runsOf(each: Case, group: ProbedGroup, signal: AbortSignal): AsyncGenerator<Run> {
+  const send = each.build();
   for (const role of ['leader', 'follower'] as const) {
     const writer = await group.prepare(each);
     // The reader is first, because it leaves the data as it is.
     for (const user of [readerOf(writer), writer]) {
       const measured = await group.measure((roles) =>
-        each.send({ server: roles[role], user, writer }, signal),
+        send({ server: roles[role], user, writer }, signal),
       );
       yield {
         ...measured,

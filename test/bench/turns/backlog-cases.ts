@@ -5,7 +5,7 @@ import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import { HELD_KEYS, HOUR_MS, idOf, longKey, shortKey, times } from './data.ts';
 import { UNLIMITED } from './group-settings.ts';
 import type { Measurement, ProbedGroup } from './group.ts';
-import { sendCalls, sessionCalls, sessionMessage } from './grpc-sender.ts';
+import { sendCalls, sessionCalls } from './grpc-sender.ts';
 import { extend, reserve, settle, throttle } from './session-cases.ts';
 import { batchOf, type Rows } from './session-shapes.ts';
 
@@ -81,7 +81,7 @@ async function write(server: ServerProcess, [count, rows]: Writes, signal: Abort
       const operations = times(Math.min(each, count - next), () => rows(next++)).flat();
       return batchOf({ operations: encodeRows(operations).bytes });
     });
-    const calls = sessionCalls(sessionMessage(batches));
+    const calls = sessionCalls(batches);
     const response = await sendCalls({ server, user: UNLIMITED }, calls, signal);
     if (response !== 'OK status 1') throw new Error(`cannot write the backlog: ${response}`);
     signal.throwIfAborted();

@@ -7,7 +7,7 @@ import { headersOf } from './grpc-sender.ts';
 
 export const BYSTANDER = 'bystander';
 
-const INTERVAL_MS = 10;
+const INTERVAL_MS = 5;
 const { path, requestSerialize } = AtomicServiceService.add;
 const REQUEST = requestSerialize(AddRequest.create({ name: 'calls', delta: 1n }));
 const HEADERS = { ...headersOf(BYSTANDER), 'grpc-timeout': '1S' };

@@ -17,6 +17,9 @@ export type Setup = {
   readonly seed?: () => readonly Request[];
 };
 
+/** Sends a load, and returns the response to its first request as text. */
+export type Send = (caller: Caller, signal: AbortSignal) => Promise<string>;
+
 /** One load, which the benchmark sends as each user to the leader and to a follower. */
 export type Case = Setup & {
   readonly name: string;
@@ -26,8 +29,8 @@ export type Case = Setup & {
   readonly expected: RegExp;
   /** The load is so small that the server has no reason to reject it for its size. */
   readonly isSingle: boolean;
-  /** Sends the load, and returns the response to its first request as text. */
-  readonly send: (caller: Caller, signal: AbortSignal) => Promise<string>;
+  /** Builds the load, which can take longer than sending it. */
+  readonly build: () => Send;
 };
 
 /** `wrong` means that the case has not measured what it claims, so its row must be corrected. */

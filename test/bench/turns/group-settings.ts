@@ -5,4 +5,4 @@ export const PASSWORD = 'a-password-for-the-benchmark';
 /** A user without a memory limit. */
 export const UNLIMITED = 'unlimited';
 /** A sender disconnects this long after the first response. The rest would only repeat the work. */
-export const LOAD_MS_MAX = 1_000;
+export const LOAD_MS_MAX = 300;

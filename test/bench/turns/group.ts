@@ -25,7 +25,7 @@ import { inputOf } from './redis-sender.ts';
 /** A deleted keyspace keeps its request IDs until they expire, so the cases use several in turn. */
 const KEYSPACES = { 1: 24, 64: 2 } as const;
 const FLAGS = ['--memory_budget_mib=1024', '--request_window_s=1'];
-const POLL_MS = 10;
+const POLL_MS = 3;
 const CATCH_UP_MS_MAX = 60_000;
 const SEED_PIPELINE = 250;
 const SECRET = randomUUID();
@@ -65,6 +65,8 @@ export type Measurement = BystanderCalls & {
 export class ProbedGroup {
   readonly cluster: ClusterProcess;
   readonly #probe: LoopProbe;
+  /** At the end of the last measurement. A later election counts towards the next one. */
+  #term: number | undefined;
   #keyspacesUsed = 0;
   #lastKeyspace: string | undefined;
 
@@ -111,7 +113,12 @@ export class ProbedGroup {
   }
 
   /** Returns a keyspace, which is also the name of its writer, with only the data of `setup`. */
-  async prepare({ limitMib = 1, seed = () => [] }: Setup): Promise<string> {
+  prepare(setup: Setup): Promise<string> {
+    // The last case can still cause an election.
+    return this.#prepare(setup).catch(() => this.#prepare(setup));
+  }
+
+  async #prepare({ limitMib = 1, seed = () => [] }: Setup): Promise<string> {
     const { leader: server } = await this.roles();
     const { deleteKeyspace } = MaintenanceServiceService;
     if (this.#lastKeyspace !== undefined) {
@@ -147,7 +154,9 @@ export class ProbedGroup {
       await this.#takeTurns(before);
       const response = await work(before);
       const after = await this.roles((await this.roles()).lastIndex);
-      return { ...(await this.#takeTurns(before)), elections: after.term - before.term, response };
+      const elections = after.term - (this.#term ?? before.term);
+      this.#term = after.term;
+      return { ...(await this.#takeTurns(before)), elections, response };
     });
     return { ...calls, ...result };
   }

@@ -4,7 +4,6 @@ import {
   AtomicServiceService,
   SessionRequest,
   SessionResponse,
-  type BatchResult,
   type OperationBatch,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { grpcFrame } from '../../support/network/greedy-callers.ts';
@@ -20,8 +19,8 @@ export type Calls = {
   readonly path: string;
   /** The gRPC frames of each call. */
   readonly bodies: readonly Buffer[];
-  /** Converts the responses of the first call to text, once they decide its verdict. */
-  readonly describe?: (message: Buffer) => string | undefined;
+  /** Converts a response of the first call to text, if it decides the verdict. */
+  readonly describe: (message: Buffer) => string | undefined;
 };
 
 export function headersOf(user: string): object {
@@ -46,10 +45,13 @@ export async function sendCalls(
     const stream = connection.begin(path, headersOf(user)).end(body);
     if (index === 0) {
       const onMessage = (message: Buffer): void => {
-        const text = describe?.(message);
-        if (text !== undefined) judged.resolve(text);
+        const text = describe(message);
+        if (text === undefined) return;
+        stream.off('data', read);
+        judged.resolve(text);
       };
-      stream.on('data', messageReader(onMessage));
+      const read = messageReader(onMessage);
+      stream.on('data', read);
     }
     const text = await endingOf(stream).then(textOf, (error: unknown) => {
       return `no response: ${String(error)}`;
@@ -74,29 +76,29 @@ function messageReader(onMessage: (message: Buffer) => void): (chunk: Buffer) =>
   };
 }
 
-/** Encodes a message of a Session stream. It numbers the batches from 1. */
-export function sessionMessage(batches: readonly OperationBatch[]): Uint8Array {
-  const numbered = batches.map((batch, at) => ({ ...batch, number: at + 1 }));
-  return SessionRequest.encode({ batches: numbered }).finish();
-}
-
-/** How often a message is sent. */
-export type Repetition = {
+/** How a message of a Session stream is sent. */
+export type Sending = {
   readonly streams?: number;
   /** On each stream. */
   readonly messages?: number;
   /** With compression, one read from the socket holds many messages. */
   readonly gzip?: boolean;
+  /** Encoded fields that follow the batches. */
+  readonly padding?: () => Uint8Array;
 };
 
-/** Returns streams whose verdict is the result of batch 1, such as `OK status 1`. */
-export function sessionCalls(message: Uint8Array, repetition: Repetition = {}): Calls {
-  const { streams = 1, messages = 1, gzip = false } = repetition;
-  const frame = grpcFrame(message, { gzip });
-  const body = Buffer.concat(times(messages, () => frame));
-  let first: BatchResult | undefined;
+/** Returns streams whose response is the result of the very first batch, such as `OK status 1`. */
+export function sessionCalls(batches: readonly OperationBatch[], sending: Sending = {}): Calls {
+  const { streams = 1, messages = 1, gzip = false, padding = () => new Uint8Array() } = sending;
+  const frameFrom = (firstNumber: number): Buffer => {
+    const numbered = batches.map((batch, at) => ({ ...batch, number: firstNumber + at }));
+    const encoded = SessionRequest.encode({ batches: numbered }).finish();
+    return grpcFrame(Buffer.concat([encoded, padding()]), { gzip });
+  };
+  const later = messages > 1 ? Array<Buffer>(messages - 1).fill(frameFrom(2)) : [];
+  const body = Buffer.concat([frameFrom(1), ...later]);
   const describe = (response: Buffer): string | undefined => {
-    first ??= SessionResponse.decode(response).results.find(({ number }) => number === 1);
+    const first = SessionResponse.decode(response).results.find(({ number }) => number === 1);
     if (first === undefined) return undefined;
     const { failure, statuses } = first;
     if (failure === undefined) return `OK status ${statuses[0] ?? 'none'}`;

@@ -50,12 +50,12 @@ function method<Request>(
     covers: () => [path],
     expected: result,
     isSingle: calls === 1,
-    send: (caller, signal) => {
+    build: () => {
       const bodies = times(calls, (n) => {
         const frame = grpcFrame(requestSerialize(request(n)), { gzip: true });
         return Buffer.concat(times(messages, () => frame));
       });
-      return sendCalls(caller, { path, bodies, describe: () => 'OK' }, signal);
+      return (caller, signal) => sendCalls(caller, { path, bodies, describe: () => 'OK' }, signal);
     },
   }));
 }

@@ -14,6 +14,8 @@ export type Pipeline = {
    * must have one line each, and the first error among them takes its place. Default: 0.
    */
   readonly judgedAt?: number;
+  /** Default: 1. */
+  readonly connections?: number;
 };
 
 /** The reply to the last command. Parsing all replies would take longer than building them. */
@@ -25,8 +27,8 @@ export const inputOf = (requests: readonly Request[]): string =>
 /** Sends a pipeline on each connection, and returns the start of the first one's judged reply. */
 export async function sendPipeline(
   { server, user }: Caller,
-  { input, judgedAt = 0 }: Pipeline,
-  { connections, signal }: { readonly connections: number; readonly signal: AbortSignal },
+  { input, judgedAt = 0, connections = 1 }: Pipeline,
+  signal: AbortSignal,
 ): Promise<string> {
   using open = new DisposableStack();
   const sockets: Socket[] = [];

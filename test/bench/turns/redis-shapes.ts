@@ -28,8 +28,8 @@ export type RedisOptions = Setup & {
 };
 
 const WIDTH_MAX = REQUEST_LIMITS.argumentsMax - 8;
-/** Twice what a connection reads ahead, and several of its batches. */
-const PIPELINE = { bytes: 2 * MIB, commands: 4_096 };
+/** What a connection reads ahead, and two of its batches. A longer pipeline only repeats that. */
+const PIPELINE = { bytes: MIB, commands: 2_048 };
 const MULTI = { bytes: MIB, operations: 1_024 };
 const SCRIPT_OPERATIONS_MAX = 8_192;
 /** Lua's `unpack` returns fewer than 8,000 values. */
@@ -104,7 +104,7 @@ const SHAPES = {
   pipeline,
   multi,
   script,
-  connections: (commands: Commands) => pipeline(commands, 1 / 4),
+  connections: (commands: Commands) => pipeline(commands, 1 / 2),
 };
 
 function usualShapes(commands: Commands): NonNullable<RedisOptions['shapes']> {
@@ -124,24 +124,22 @@ export function redis(title: string, commands: Commands, options: RedisOptions =
     covers: () => commands(0, 1).map((request) => `command ${nameOf(request)}`),
     expected: reply,
     isSingle: shape === 'single',
-    send: async (caller, signal) => {
+    build: () => {
       const connections = shape === 'connections' ? CONNECTIONS : 1;
-      const judged = await sendPipeline(
-        caller,
-        { judgedAt, ...SHAPES[shape](commands) },
-        { connections, signal },
-      );
-      return shape === 'multi' ? judged.replace(/^\*\d+\r\n/, '') : judged;
+      const load = { judgedAt, connections, ...SHAPES[shape](commands) };
+      return async (caller, signal) => {
+        const judged = await sendPipeline(caller, load, signal);
+        return shape === 'multi' ? judged.replace(/^\*\d+\r\n/, '') : judged;
+      };
     },
   }));
 }
 
 /** Returns a case that repeats an inline command, which has no lengths, or an empty line. */
 export function inline(title: string, line: string, expected: RegExp): Case[] {
-  const send: Case['send'] = (caller, signal) => {
-    const count = Math.ceil(MIB / (line.length + 2));
-    const input = `${line}\r\n`.repeat(count);
-    return sendPipeline(caller, { input }, { connections: 1, signal });
+  const build: Case['build'] = () => {
+    const input = `${line}\r\n`.repeat(Math.ceil(MIB / (line.length + 2)));
+    return (caller, signal) => sendPipeline(caller, { input }, signal);
   };
-  return [{ name: `redis inline ${title}`, covers: () => [], expected, isSingle: false, send }];
+  return [{ name: `redis inline ${title}`, covers: () => [], expected, isSingle: false, build }];
 }

@@ -130,17 +130,8 @@ const MESSAGE_CASES = [
   ]),
   message(
     'too many rows',
-    () => [
-      batchOf({
-        operations: filled(
-          ...encodeRows(get(0)).bytes,
-          ...encodeRows([{ type: 'get', key: 'kkk' }]).bytes,
-        )(),
-      }),
-    ],
-    {
-      result: /the limit is|at most/,
-    },
+    () => [batchOf({ operations: encodeRows(times(500_000, get).flat()).bytes })],
+    { result: /the limit is|at most/, messages: 4 },
   ),
   message('unknown fields', one(get), { padding: filled(0x78, 0), messages: 4 }),
   message('repeated positions', one(get), { padding: filled(0x12, 0), messages: 4 }),

@@ -16,15 +16,9 @@ import {
 import { DEFAULT_SERVICE_LIMITS } from '../../../server/atomic/service/admission.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../server/ports/grpc/counters/definition.ts';
 import { GrpcCaller } from '../../support/network/grpc-caller.ts';
-import type { Caller, Case, Setup } from './case.ts';
+import type { Case, Send, Setup } from './case.ts';
 import { PLENTY, times } from './data.ts';
-import {
-  headersOf,
-  sendCalls,
-  sessionCalls,
-  sessionMessage,
-  type Repetition,
-} from './grpc-sender.ts';
+import { headersOf, sendCalls, sessionCalls, type Sending } from './grpc-sender.ts';
 
 /** Returns the rows that a shape repeats, given the number of the repetition. The first is judged. */
 export type Rows = (n: number) => readonly RowOperation[];
@@ -39,6 +33,7 @@ export type RowOptions = Setup & {
 const { batchOperationsMax, messageBytesMax } = DEFAULT_SERVICE_LIMITS;
 /** Leaves room for the batches' other fields, and for longer numbers in later repetitions. */
 const ROW_BYTES_MAX = messageBytesMax * 0.9;
+const SUCCEEDED = new RegExp(`^OK status ${DONE}$`);
 const WRITE: RowOperation = { type: 'add', key: 'w', delta: 1n };
 const FAILING: RowOperation = {
   type: 'compareExchange',
@@ -68,14 +63,25 @@ export function batchesOf(rows: Rows, size: number, ...last: RowOperation[]): Op
 const transactionsOf = (rows: Rows, last: RowOperation): OperationBatch[] =>
   batchesOf(rows, TRANSACTION_OPERATIONS_MAX, last).map((one) => ({ ...one, transaction: true }));
 
-async function registerSession({ server, writer }: Caller): Promise<number> {
-  using connection = new GrpcCaller(server);
-  const { path } = AtomicServiceService.registerSession;
-  const { response } = await connection.call(path, new Uint8Array(), headersOf(writer));
-  return RegisterSessionResponse.decode(response).sessionId;
+function plainSend(batches: readonly OperationBatch[], sending?: Sending): Send {
+  const calls = sessionCalls(batches, sending);
+  return (caller, signal) => sendCalls(caller, calls, signal);
 }
 
-type Shape = (rows: Rows, caller: Caller) => OperationBatch[] | Promise<OperationBatch[]>;
+/** Sends one batch as the first of a new session. */
+function numberedSend(batches: readonly OperationBatch[]): Send {
+  return async (caller, signal) => {
+    using connection = new GrpcCaller(caller.server);
+    const { path } = AtomicServiceService.registerSession;
+    const { response } = await connection.call(path, new Uint8Array(), headersOf(caller.writer));
+    const { sessionId } = RegisterSessionResponse.decode(response);
+    const firstWriteId = { sessionId, sequence: 1, lowestPending: 1 };
+    const numbered = batches.map((one) => ({ ...one, firstWriteId, onlyCopy: true }));
+    return await plainSend(numbered)(caller, signal);
+  };
+}
+
+type Shape = (rows: Rows) => OperationBatch[];
 
 const SHAPES = {
   single: (rows) => [batchOf({ operations: encodeRows(rows(0)).bytes })],
@@ -90,15 +96,7 @@ const SHAPES = {
       ...one,
       requestId: newRequestId(),
     })),
-  'write ID': async (rows, caller) => {
-    const firstWriteId = {
-      sessionId: await registerSession(caller),
-      sequence: 1,
-      lowestPending: 1,
-    };
-    const batches = batchesOf(rows, batchOperationsMax, WRITE);
-    return batches.map((one) => ({ ...one, firstWriteId, onlyCopy: true }));
-  },
+  'write ID': (rows) => batchesOf(rows, batchOperationsMax, WRITE),
 } satisfies Record<string, Shape>;
 
 const ALL_SHAPES = Object.keys(SHAPES).filter(
@@ -118,21 +116,11 @@ export function operations(title: string, rows: Rows, options: RowOptions = {}):
     ],
     expected: result ?? (shape === 'undone transactions' ? /^OK status [25]$/ : SUCCEEDED),
     isSingle: shape === 'single',
-    send: async (caller, signal) => {
-      const message = sessionMessage(await SHAPES[shape](rows, caller));
-      return sendCalls(caller, sessionCalls(message), signal);
-    },
+    build: () => (shape === 'write ID' ? numberedSend : plainSend)(SHAPES[shape](rows)),
   }));
 }
 
-const SUCCEEDED = new RegExp(`^OK status ${DONE}$`);
-
-export type MessageOptions = Setup &
-  Repetition & {
-    readonly result?: RegExp;
-    /** Encoded fields that follow the batches. */
-    readonly padding?: () => Uint8Array;
-  };
+export type MessageOptions = Setup & Sending & { readonly result?: RegExp };
 
 /** Returns the case of one message, which `options` can repeat. */
 export function message(
@@ -140,14 +128,11 @@ export function message(
   batches: () => readonly OperationBatch[],
   options: MessageOptions = {},
 ): Case[] {
-  const { result = /^OK/, padding = () => new Uint8Array() } = options;
-  const send: Case['send'] = (caller, signal) => {
-    const bytes = Buffer.concat([sessionMessage(batches()), padding()]);
-    return sendCalls(caller, sessionCalls(bytes, options), signal);
-  };
+  const { result = /^OK/ } = options;
+  const build = (): Send => plainSend(batches(), options);
   const covers = (): string[] => batches().map(({ kind }) => `kind ${kind}`);
   const isSingle = title.endsWith(': single');
-  return [{ ...options, name: `session ${title}`, covers, expected: result, isSingle, send }];
+  return [{ ...options, name: `session ${title}`, covers, expected: result, isSingle, build }];
 }
 
 /** Returns the cases of a batch without operations. */
