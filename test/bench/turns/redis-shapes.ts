@@ -34,7 +34,7 @@ const MULTI = { bytes: MIB, operations: 1_024 };
 const SCRIPT_OPERATIONS_MAX = 8_192;
 /** Lua's `unpack` returns fewer than 8,000 values. */
 const SCRIPT_WIDTH = 2_048;
-const CONNECTIONS = 32;
+const CONNECTIONS = 16;
 
 /** ARGV has the number of repetitions, and then each command after its length. */
 const CALLING_SCRIPT = `
