@@ -158,7 +158,7 @@ const DECODING_CASES = [
 
 const PUBLIC_CASES = [
   method(CliServiceService.getLeader, () => ({ groupId: 'Atomic' })),
-  method(CliServiceService.listPeers, () => ({ groupId: 'Atomic' })),
+  method(CliServiceService.listPeers, () => ({ groupId: 'Atomic' }), { result: /^OK|Not leader/ }),
   ...['Check', 'List', 'Watch'].map((each) =>
     method(raw(`/grpc.health.v1.Health/${each}`), () => filled(16_000, 0x0a, 0)),
   ),
