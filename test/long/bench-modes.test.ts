@@ -86,7 +86,7 @@ it('measures users, and fails only if the goal is missed', async () => {
 it('measures turns, and fails only if a goal is missed', async () => {
   const json = join(folder, 'turns.json');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
-    '--turns=extend: (single|multi|script|write ID)|extend rows: frozen',
+    '--turns=extend: (single|multi|script|write ID)|extend rows',
     '--port=25200',
     `--json=${json}`,
   ]);

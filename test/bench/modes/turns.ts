@@ -19,6 +19,7 @@ export type TurnsOptions = ModeOptions & { readonly filter: RegExp };
 /** One case, as one user at one member. */
 export type Run = Measurement & {
   readonly name: string;
+  /** Who has sent it where, or what has happened to the follower of a backlog. */
   readonly caller: string;
   readonly verdict: Verdict;
 };
@@ -93,9 +94,10 @@ async function runCase(
       for await (const run of runsOf(each, group, signal)) runs.push(run);
       return;
     }
-    const measured = await each.run(group, signal);
-    const verdict = measured.response === 'OK' ? 'done' : 'wrong';
-    runs.push({ ...measured, name, caller: 'unlimited at the leader', verdict });
+    for await (const [caller, measured] of each.run(group, signal)) {
+      const verdict = measured.response === 'OK' ? 'done' : 'wrong';
+      runs.push({ ...measured, name, caller, verdict });
+    }
   };
   try {
     await Promise.race([work(), once(signal, 'abort')]);
@@ -150,7 +152,7 @@ function tableOf(runs: readonly Run[]): string {
   const shown = runs
     .toSorted((one, other) => turnOf(other) - turnOf(one))
     .filter((run, at) => at < LONGEST_SHOWN || fails(run) || run.failed > 0);
-  const head = ['case', 'user', 'outcome', 'turn in ms: leader', 'followers', 'elections'];
+  const head = ['case', 'run', 'outcome', 'turn in ms: leader', 'followers', 'elections'];
   return table([
     [...head, 'bystander: failed', 'overloaded'],
     ...shown.map((run) => [

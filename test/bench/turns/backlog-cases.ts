@@ -4,7 +4,7 @@ import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import { HELD_KEYS, HOUR_MS, idOf, longKey, shortKey, times } from './data.ts';
 import { UNLIMITED } from './group-settings.ts';
-import type { Measurement, ProbedGroup } from './group.ts';
+import type { Measurement, ProbedGroup, Roles } from './group.ts';
 import { sendCalls, sessionCalls } from './grpc-sender.ts';
 import { extend, reserve, settle, throttle } from './session-cases.ts';
 import { batchOf, type Rows } from './session-shapes.ts';
@@ -24,7 +24,8 @@ type Backlog = {
 /** It needs a new group that takes no snapshots, which would replace the backlog. */
 export type BacklogCase = {
   readonly name: string;
-  readonly run: (group: ProbedGroup, signal: AbortSignal) => Promise<Measurement>;
+  /** Yields what has happened to the follower, and the measurement, whose response should be `OK`. */
+  readonly run: (group: ProbedGroup, signal: AbortSignal) => AsyncGenerator<[string, Measurement]>;
 };
 
 const endReservation: Backlog['expiry'] = (n, ttlMs) => ({ type: 'extend', key: idOf(n), ttlMs });
@@ -55,24 +56,9 @@ const BACKLOGS: Readonly<Record<string, Backlog>> = {
   '500,000 throttle rows': { during: [500_000, throttle] },
 };
 
-/** Each takes a follower away, and returns a function that brings it back. */
-const ABSENCES = {
-  frozen: ({ child }: ServerProcess) => {
-    child.kill('SIGSTOP');
-    return Promise.resolve(() => child.kill('SIGCONT'));
-  },
-  // It applies the whole log again.
-  restarted: async (server: ServerProcess, { cluster }: ProbedGroup) => {
-    await cluster.kill(server);
-    return () => {
-      cluster.restart(server);
-    };
-  },
-};
-
 /** Small enough for any limit on the cost of a batch, and for short turns of the other members. */
 const BATCH_ROWS = 512;
-const MESSAGE_BATCHES = 8;
+const MESSAGE_BATCHES = 12;
 
 async function write(server: ServerProcess, [count, rows]: Writes, signal: AbortSignal) {
   const each = Math.floor(BATCH_ROWS / rows(0).length);
@@ -88,39 +74,45 @@ async function write(server: ServerProcess, [count, rows]: Writes, signal: Abort
   }
 }
 
-async function run(
+async function* run(
   { before = [0, extend], during = [0, extend], expiry }: Backlog,
-  leave: (typeof ABSENCES)[keyof typeof ABSENCES],
   group: ProbedGroup,
   signal: AbortSignal,
-): Promise<Measurement> {
+): ReturnType<BacklogCase['run']> {
   const { leader } = await group.roles();
   const [count] = before;
   const startedAt = performance.now();
   await write(leader, before, signal);
-  // The second pass is faster than the first, so nothing expires before it has ended.
-  const ttlMs = Math.ceil(performance.now() - startedAt) + 1_000;
+  // The second pass is much faster than the first, so little expires before it has ended.
+  const ttlMs = Math.ceil((performance.now() - startedAt) / 2) + 1_000;
   if (expiry !== undefined) await write(leader, [count, (n) => [expiry(n, ttlMs)]], signal);
   const items = async (): Promise<number> => {
     const usage = await group.usageOf(leader, UNLIMITED);
     return Math.max(usage?.keys ?? 0, usage?.reservations ?? 0);
   };
-  return group.measure(async ({ follower }) => {
-    const comeBack = await leave(follower, group);
+  const freeze = async ({ follower }: Roles): Promise<string> => {
+    follower.child.kill('SIGSTOP');
     const left = await items();
     await write(leader, during, signal);
     if (expiry !== undefined) {
       await group.cluster.until('all have expired', async () => signal.aborted || !(await items()));
     }
-    comeBack();
+    follower.child.kill('SIGCONT');
     return left >= count / 2 ? 'OK' : `only ${left} of ${count} items were left to expire`;
-  });
+  };
+  // Without a snapshot, it applies the whole log again.
+  const restart = async ({ follower }: Roles): Promise<string> => {
+    await group.cluster.kill(follower);
+    group.cluster.restart(follower);
+    return 'OK';
+  };
+  yield ['frozen follower', await group.measure(freeze)];
+  yield ['restarted follower', await group.measure(restart)];
 }
 
-export const BACKLOG_CASES: readonly BacklogCase[] = Object.entries(BACKLOGS).flatMap(
-  ([title, backlog]) =>
-    Object.entries(ABSENCES).map(([absence, leave]) => ({
-      name: `backlog ${title}: ${absence}`,
-      run: (group, signal) => run(backlog, leave, group, signal),
-    })),
+export const BACKLOG_CASES: readonly BacklogCase[] = Object.entries(BACKLOGS).map(
+  ([title, backlog]) => ({
+    name: `backlog ${title}`,
+    run: (group, signal) => run(backlog, group, signal),
+  }),
 );

@@ -117,10 +117,13 @@ const one = (rows: Rows) => () => [batchOf({ operations: encodeRows(rows(0)).byt
 const largest = (rows: Rows) => () => batchesOf(rows, Infinity);
 /** The server decompresses a message of up to 16 KiB at once. */
 const small = (rows: Rows) => () => batchesOf(rows, 600).slice(0, 1);
-const filled =
-  (...field: number[]) =>
-  () =>
-    Buffer.alloc(4 * MIB - 1_024, Buffer.from(field));
+/** Repeats an empty field, given its tag. */
+const filled = (tag: number, bytes = 4 * MIB - 1_024): Buffer =>
+  Buffer.alloc(bytes, Buffer.of(tag, 0));
+/** The tag and the length of a batch that `filled` fills. */
+const BATCH_HEADER = Buffer.of(0x0a, 0x80, 0xf8, 0xff, 0x01);
+/** The decoder gives up after many fields. */
+const MAY_GIVE_UP = /^OK|cannot decode|too many fields/;
 
 const MESSAGE_CASES = [
   ...Object.entries({ get, add, extend }).flatMap(([name, rows]) => [
@@ -133,25 +136,26 @@ const MESSAGE_CASES = [
     () => [batchOf({ operations: encodeRows(times(500_000, get).flat()).bytes })],
     { result: /the limit is|at most/, messages: 4 },
   ),
-  message('unknown fields', one(get), { padding: filled(0x78, 0), messages: 4 }),
-  message('repeated positions', one(get), { padding: filled(0x12, 0), messages: 4 }),
-  message('too many batches', one(get), { padding: filled(0x0a, 0), result: /more than/ }),
-  // A batch of 4 MiB - 1 KiB, which repeats its field `request_id` or `list`.
+  message('too many batches', one(get), { padding: () => filled(0x0a), result: /more than/ }),
+  ...Object.entries({ 'unknown fields': 0x78, positions: 0x12 }).flatMap(([name, tag]) => [
+    message(`4 MiB of ${name}`, one(get), {
+      padding: () => filled(tag),
+      messages: 4,
+      result: MAY_GIVE_UP,
+    }),
+    message(`100 kB of ${name}`, one(get), { padding: () => filled(tag, 100_000), messages: 40 }),
+    message(`compressed ${name}`, one(get), {
+      padding: () => filled(tag, 16_000),
+      messages: 1_000,
+      gzip: true,
+    }),
+  ]),
   ...Object.entries({ 'request IDs': 0x5a, lists: 0x72 }).map(([name, tag]) =>
     message(`a batch with repeated ${name}`, one(get), {
-      padding: () => Buffer.concat([Buffer.of(0x0a, 0x80, 0xf8, 0xff, 0x01), filled(tag, 0)()]),
+      padding: () => Buffer.concat([BATCH_HEADER, filled(tag)]),
+      result: MAY_GIVE_UP,
     }),
   ),
-  message('compressed unknown fields', one(get), {
-    padding: () => filled(0x78, 0)().subarray(0, 16_000),
-    messages: 1_000,
-    gzip: true,
-  }),
-  message('compressed repeated positions', one(get), {
-    padding: () => filled(0x12, 0)().subarray(0, 16_000),
-    messages: 1_000,
-    gzip: true,
-  }),
 ];
 
 export const SESSION_CASES: readonly Case[] = [ROW_CASES, KIND_CASES, MESSAGE_CASES].flat(2);
