@@ -79,7 +79,10 @@ const ROW_CASES = [
   }),
   operations('expire', (n) => [{ type: 'expire', key: shortKey(0), ttlMs: ttlMs + n }]),
   operations('throttle', throttle),
-  operations('count', () => [{ type: 'count', key: 0n }], { ...MEMBERS_ONLY, shapes: ['batch'] }),
+  operations('count', () => [{ type: 'count', key: 0n }], {
+    result: /code 7 is unknown/,
+    shapes: ['batch'],
+  }),
   operations('reserve', (n) => reserve(idOf(n + 1), HELD_KEYS), ROOMY),
   operations('reserve one key', (n) => reserve(idOf(n + 1), [shortKey(n)]), ROOMY),
   operations('reserve again', () => reserve(idOf(0), HELD_KEYS)),

@@ -28,7 +28,7 @@ import { undecodable } from './unary-call.ts';
 
 type Method = MethodDefinition<unknown, unknown>;
 /** What all calls that grpc-js passes to a handler have in common. */
-type HandlerCall = EventEmitter & { readonly metadata: Metadata; readonly request?: unknown };
+type HandlerCall = EventEmitter & { readonly metadata: Metadata; request?: unknown };
 
 type StartedCall = { readonly served: ServedCall; readonly takesTurns: boolean };
 
@@ -43,7 +43,7 @@ const unchanged = (bytes: Buffer): Buffer => bytes;
 
 /**
  * The grpc-js server of a port. It keeps the connections alive, and serves the calls that are not on
- * the unary fast path. The messages of a stream stay encoded while they wait in its queues, because
+ * the unary fast path. Messages stay encoded while they wait in its queues or for a turn, because
  * only their encoded size is known.
  */
 export class GrpcJsServer {
@@ -81,23 +81,27 @@ export class GrpcJsServer {
   }
 
   addMethod(method: Method, handler: UntypedHandleCall): void {
-    const encoded = {
-      ...method,
-      responseSerialize: unchanged,
-      ...(method.requestStream && { requestDeserialize: unchanged }),
-    };
+    const encoded = { ...method, requestDeserialize: unchanged, responseSerialize: unchanged };
     const handle = (call: HandlerCall, done?: sendUnaryData<Buffer>): void => {
       const started = this.#calls.get(call.metadata);
       assert(started !== undefined, `grpc-js did not intercept a call to ${method.path}`);
       const { served, takesTurns } = started;
-      served.request = call.request;
       Object.assign(call, { identity: served.identity });
       guardEvents(call, served, method);
       if (takesTurns && call instanceof Readable) takeTurns(call, served);
       if (done === undefined && call instanceof Writable) encodeWrites(call, served, method);
-      served.guard(() => {
+      const start = (request?: unknown): void => {
+        served.request = call.request = request;
         Reflect.apply(handler, undefined, [call, done && encodingCallback(done, served, method)]);
-      });
+      };
+      const { request: bytes } = call;
+      const run = (): void => {
+        if (!(bytes instanceof Buffer)) start();
+        // A handler that starts after a cancellation would wait for that event forever.
+        else if (served.isOpen) decode(bytes, served, method, start);
+      };
+      if (takesTurns && bytes instanceof Buffer) served.inTurn(bytes.length, run);
+      else served.guard(run);
     };
     this.#server.addService({ handle: encoded }, { handle });
   }
@@ -126,9 +130,9 @@ export class GrpcJsServer {
       reader.add(chunk);
       return input.readableLength < input.readableHighWaterMark;
     };
-    // Raft's own stream carries the heartbeats, which must not wait.
-    const isRaft = limits.role === 'peer' && limits.usesKeyspace !== true;
-    this.#starting = { served: call, takesTurns: limits.requestStream && !isRaft };
+    // Heartbeats and the calls of administrators do not wait.
+    const takesTurns = limits.role === 'client' || limits.usesKeyspace === true;
+    this.#starting = { served: call, takesTurns };
     this.#serve(stream, withLimitedTimeout(call.headers), input);
     this.#starting = undefined;
   }
@@ -170,19 +174,29 @@ export class GrpcJsServer {
   }
 }
 
+/** Passes a request to `proceed`, or ends the call if the request cannot be decoded. */
+function decode(
+  bytes: Buffer,
+  served: ServedCall,
+  method: Method,
+  proceed: (request: unknown) => void,
+): void {
+  let request: unknown;
+  try {
+    request = method.requestDeserialize(bytes);
+  } catch {
+    served.end(undecodable(method.path));
+    return;
+  }
+  proceed(request);
+}
+
 /** Decodes each message when the handler reads it, and contains the exceptions of its listeners. */
 function guardEvents(call: HandlerCall, served: ServedCall, method: Method): void {
   const emit = call.emit.bind(call);
   const receive = (bytes: Buffer): void => {
     served.release(heldBytesOf(bytes.length));
-    let request: unknown;
-    try {
-      request = method.requestDeserialize(bytes);
-    } catch {
-      served.end(undecodable(method.path));
-      return;
-    }
-    emit('data', request);
+    decode(bytes, served, method, (request) => emit('data', request));
   };
   call.emit = (event, ...args: unknown[]): boolean => {
     served.guard(() => {

@@ -191,7 +191,8 @@ export class ServedCall {
 
   /** As `guard`, in a turn that has time left for work on a message of `bytes`. */
   inTurn(bytes: number, code: () => void): void {
-    this.#deps.turns.run(this.keyspace, bytes, () => {
+    // The memory of a member's stream has no keyspace, but it must not queue behind public calls.
+    this.#deps.turns.run(this.identity?.keyspace ?? this.keyspace, bytes, () => {
       this.guard(code);
     });
   }

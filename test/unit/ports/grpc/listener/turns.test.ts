@@ -26,7 +26,9 @@ const methodOf = (name: string, isStream: boolean): MethodDefinition<string, str
   responseSerialize: bytes,
   responseDeserialize: String,
 });
-const [UNARY, STREAM] = [methodOf('unary', false), methodOf('stream', true)];
+const UNARY = methodOf('unary', false);
+const FAST = methodOf('fast', false);
+const STREAM = methodOf('stream', true);
 
 let now = 0;
 let inThisIteration = 0;
@@ -52,15 +54,11 @@ beforeAll(async () => {
     });
     call.on('end', () => call.end());
   };
-  port.addService({ stream: STREAM }, { stream });
-  port.addUnaryCalls(
-    { unary: UNARY },
-    {
-      unary: ({ request }, done) => {
-        done(null, work(request));
-      },
-    },
-  );
+  const unary = ({ request }: { request: string }, done: (error: null, text: string) => void) => {
+    done(null, work(request));
+  };
+  port.addService({ stream: STREAM, unary: UNARY }, { stream, unary });
+  port.addUnaryCalls({ fast: FAST }, { fast: unary });
   number = await port.listen('127.0.0.1', 0);
 });
 
@@ -80,10 +78,10 @@ describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s
     expect(mostInOneIteration).toBeLessThanOrEqual(PER_ITERATION_MAX);
   }
 
-  it('take separate turns as concurrent calls', async () => {
+  it.each([UNARY, FAST])('take separate turns as concurrent calls to $path', async ({ path }) => {
     const call = (client: Client, request: string): Promise<unknown> =>
       new Promise((resolve) => {
-        client.makeUnaryRequest(UNARY.path, bytes, String, request, (error, value) => {
+        client.makeUnaryRequest(path, bytes, String, request, (error, value) => {
           resolve(error ?? value);
         });
       });
