@@ -34,6 +34,8 @@ type MethodOptions = Setup & {
   readonly result?: RegExp;
   /** The number of requests in each call of a streaming method. */
   readonly messages?: number;
+  /** Each has all the calls. The first one decides the verdict. Default: 1. */
+  readonly connections?: number;
 };
 
 const CALLS = { single: 1, concurrent: DEFAULT_GRPC_PORT_LIMITS.concurrentStreamsMax };
@@ -42,7 +44,7 @@ const CALLS = { single: 1, concurrent: DEFAULT_GRPC_PORT_LIMITS.concurrentStream
 function method<Request>(
   { path, requestSerialize }: Method<Request>,
   request: (n: number) => NoInfer<Request>,
-  { title, result = /^OK/, messages = 1, ...setup }: MethodOptions = {},
+  { title, result = /^OK/, messages = 1, connections = 1, ...setup }: MethodOptions = {},
 ): Case[] {
   return Object.entries(CALLS).map(([shape, calls]) => ({
     ...setup,
@@ -55,7 +57,11 @@ function method<Request>(
         const frame = grpcFrame(requestSerialize(request(n)), { gzip: true });
         return Buffer.concat(times(messages, () => frame));
       });
-      return (caller, signal) => sendCalls(caller, { path, bodies, describe: () => 'OK' }, signal);
+      return async (caller, signal) => {
+        const send = () => sendCalls(caller, { path, bodies, describe: () => 'OK' }, signal);
+        const [first = ''] = await Promise.all(times(connections, send));
+        return first;
+      };
     },
   }));
 }
@@ -95,6 +101,11 @@ const transaction = (request: (n: number) => api.Operation['request']) => () =>
 
 const COUNTER_CASES = [
   method(COUNTERS.get, () => api.GetRequest.create({ name })),
+  method(COUNTERS.get, () => api.GetRequest.create({ name }), {
+    title: 'on many connections',
+    connections: 32,
+    result: /^OK|REFUSED_STREAM/,
+  }),
   write(COUNTERS.add, () => api.AddRequest.create({ name, delta: 1n, max: PLENTY, ttl })),
   write(COUNTERS.exchange, (n) => api.ExchangeRequest.create({ name: longKey(n), value: 2n, ttl })),
   write(COUNTERS.compareExchange, (n) =>

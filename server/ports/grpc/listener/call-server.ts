@@ -14,6 +14,7 @@ import {
   type Decision,
   type Denial,
 } from './authorizer.ts';
+import { CallBursts } from './call-bursts.ts';
 import type { CallStatus } from './call-status.ts';
 import { NO_KEYSPACE } from '../../resources/caller-memory.ts';
 import { Http2Connection, type CallerMemories, type CallerConnection } from './http2-connection.ts';
@@ -54,6 +55,7 @@ export class CallServer {
   readonly #callDeps: ServedCallDependencies;
   readonly #grpc: GrpcJsServer;
   readonly #audit: AuditLog;
+  readonly #bursts: CallBursts;
   readonly #authorizer: Authorizer;
   /** By path. */
   readonly #methods = new Map<string, ServedMethod>();
@@ -63,6 +65,7 @@ export class CallServer {
     const { clock, logger, limits } = deps;
     this.#deps = deps;
     this.#audit = new AuditLog(clock, logger);
+    this.#bursts = new CallBursts(clock, limits.concurrentStreamsMax);
     this.#authorizer = new Authorizer(deps);
     const exceptions = new LogLimiter(clock, logger);
     this.#callDeps = {
@@ -79,7 +82,9 @@ export class CallServer {
       // An unhandled error event would crash the process.
       stream.on('error', () => undefined);
       const connection = this.#connections.get(stream.session);
-      if (connection !== undefined && !stream.closed) this.#start(stream, headers, connection);
+      if (connection === undefined) return;
+      this.#bursts.record(connection.session);
+      if (!stream.closed) this.#start(stream, headers, connection);
     });
   }
 

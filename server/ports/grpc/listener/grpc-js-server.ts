@@ -75,6 +75,8 @@ export class GrpcJsServer {
       // During an election a client may cancel all of its calls at once, and again after each retry.
       streamResetBurst: RESETS_PER_STREAM * limits.concurrentStreamsMax,
       streamResetRate: limits.concurrentStreamsMax,
+      // Each request that `CallBursts` rejects counts as an invalid frame.
+      maxSessionInvalidFrames: RESETS_PER_STREAM * limits.concurrentStreamsMax,
     });
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     ({ http2: this.http2, serve: this.#serve } = detachHttp2Server(this.#server));

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { connect, constants, type ClientHttp2Session } from 'node:http2';
 import {
   Client,
   compressionAlgorithms,
@@ -9,6 +10,7 @@ import {
 import { MonotonicMs } from '../../../../../proto/model/ids.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
+import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
 
 /** Longer than a turn, on the port's clock. */
 const REQUEST_MS = 25;
@@ -95,4 +97,28 @@ describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s
       return stream.end().toArray();
     });
   });
+});
+
+it('rejects most of a burst of calls on many connections as safe to retry, and recovers', async () => {
+  /** Resolves to the stream's error code, which is 0 if the server has responded. */
+  const call = (session: ClientHttp2Session): Promise<number> =>
+    new Promise((resolve) => {
+      const headers = { ':method': 'POST', ':path': '/absent', 'content-type': 'application/grpc' };
+      const stream = session.request(headers).on('error', () => undefined);
+      stream.on('close', () => {
+        resolve(stream.rstCode);
+      });
+      stream.end(grpcFrame(bytes(''))).resume();
+    });
+  const sessions = Array.from({ length: 10 }, () => connect(`http://127.0.0.1:${number}`));
+  try {
+    await Promise.all(sessions.map(call));
+    const burst = sessions.flatMap((session) => Array.from({ length: 500 }, () => call(session)));
+    const codes = await Promise.all(burst);
+    expect(new Set(codes)).toEqual(new Set([0, constants.NGHTTP2_REFUSED_STREAM]));
+    expect(codes.filter((code) => code === 0).length).toBeLessThan(burst.length / 2);
+    expect(await Promise.all(sessions.map(call))).toEqual(sessions.map(() => 0));
+  } finally {
+    for (const session of sessions) session.destroy();
+  }
 });
