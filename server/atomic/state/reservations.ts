@@ -1,4 +1,4 @@
-import { NAME_BYTES_MAX, type Key } from '../../../proto/counters/operation.ts';
+import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { saturatedSum } from '../../../proto/counters/operations/add.ts';
 import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
 import { OPERATIONS } from '../../../proto/counters/operations/table.ts';
@@ -109,7 +109,7 @@ export class Reservations {
   readonly #record = new Int32Array(RECORD_WORDS_MAX);
   readonly #lastGeneration = new Int32Array(KEY_AT + 1 + INT64_WORDS);
   /** See `lastExtendsOf`, for each reader of rows that has had an `extend`. */
-  readonly #lastExtends = new WeakMap<RowReader, ReadonlyMap<Key, number>>();
+  readonly #lastExtends = new WeakMap<RowReader, ReadonlyMap<string, number>>();
 
   constructor({ table, counter, environment, undo }: Dependencies) {
     this.#table = table;
@@ -282,7 +282,7 @@ export class Reservations {
     if (row.endAt === row.bytes.length) return false;
     const offsets = this.#lastExtends.get(row) ?? lastExtendsOf(row.bytes);
     this.#lastExtends.set(row, offsets);
-    return (offsets.get(row.key()) ?? 0) > row.startAt;
+    return (offsets.get(idOf(row)) ?? 0) > row.startAt;
   }
 
   /** Returns the offset in the table's `found` of the record with the row's ID, or `NO_RECORD`. */
@@ -329,13 +329,18 @@ export function reportPlain(results: Results, at: number, status: number, value 
  * Returns the offset of the last `extend` of each ID. It is empty if rows are linked, because that
  * last one could then be undone without the earlier ones.
  */
-function lastExtendsOf(bytes: Uint8Array): ReadonlyMap<Key, number> {
-  const offsets = new Map<Key, number>();
+function lastExtendsOf(bytes: Uint8Array): ReadonlyMap<string, number> {
+  const offsets = new Map<string, number>();
   for (const row = new RowReader(bytes); row.next();) {
     if (row.has(LINKED)) return new Map();
-    if (row.layout.type === 'extend') offsets.set(row.key(), row.startAt);
+    if (row.layout.type === 'extend') offsets.set(idOf(row), row.startAt);
   }
   return offsets;
+}
+
+/** The key of a map must be a text, which V8 hashes with a secret seed. Callers choose the IDs. */
+function idOf(row: RowReader): string {
+  return `${row.hasName ? 'name' : 'number'} ${row.key()}`;
 }
 
 /** Advances `row` over its parts, and returns it together with them. */

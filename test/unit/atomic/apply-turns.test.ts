@@ -36,9 +36,10 @@ describe('a backlog', () => {
     const machine = yieldingMachine({ ms: 1 });
     const entries = ticks.map((data, at) => ({ id: { index: at + 1, term: 1 }, data }));
     const applying = machine.onApply(new EntryIterator(entries as never, () => undefined));
-    for (let before = 0; before < ticks.length; await nextTurn()) {
+    for (let before = 0; before < ticks.length;) {
       expect(machine.appliedIndex - before).toBeLessThanOrEqual(TURN_MS);
       before = machine.appliedIndex;
+      await nextTurn();
     }
     await applying;
   });

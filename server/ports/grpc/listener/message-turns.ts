@@ -21,7 +21,8 @@ export function takeTurns(call: Readable, served: ServedCall): void {
     return waiting === undefined ? resume() : call;
   };
   const receive = (bytes: Buffer): void => {
-    const own = (waiting = { hasEnded: false });
+    const own: NonNullable<typeof waiting> = { hasEnded: false };
+    waiting = own;
     served.inTurn(bytes.length, () => {
       waiting = undefined;
       emit('data', bytes);

@@ -186,15 +186,21 @@ export class RequestReader {
         else this.#reject(status.INTERNAL, `the message is not valid ${encoding} data`);
       }
     };
-    this.#enqueue(() => {
-      let small: Buffer;
+    const decompressSmall = (): Buffer | undefined => {
+      // The time depends on the size of the input too, even if it yields no output.
+      if (compressed.length > SMALL_BYTES_MAX) return undefined;
       try {
         const maxOutputLength = Math.min(SMALL_BYTES_MAX, requestBytesMax);
-        small = decompressor.now(compressed, { maxOutputLength });
+        return decompressor.now(compressed, { maxOutputLength });
       } catch {
         // The second attempt reports the error, unless the message was only too large for this one.
-        return afterOtherDecompressions(this.#call.keyspace, decompressLarge);
+        return undefined;
       }
+    };
+    this.#enqueue(() => {
+      const small = decompressSmall();
+      if (small === undefined)
+        return afterOtherDecompressions(this.#call.keyspace, decompressLarge);
       deliver(small);
       return undefined;
     });

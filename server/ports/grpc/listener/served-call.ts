@@ -50,6 +50,9 @@ export class ServedCall {
   #unsentBytes = 0;
   #isClosed = false;
   #isExecuting = false;
+  #waitingSteps = 0;
+  /** The memory that counts although the stream has closed, because work on the call remains. */
+  #abandonedBytes = 0;
   #waitingSince: number | undefined;
 
   constructor(
@@ -149,7 +152,8 @@ export class ServedCall {
   /** Call it when the stream has closed. */
   closed(): void {
     this.#isClosed = true;
-    if (this.#isExecuting) this.#account.memory.abandoned.add(this.keyspace, this.#heldBytes);
+    this.#abandonedBytes = this.#hasWork ? this.#heldBytes : 0;
+    this.#account.memory.abandoned.add(this.keyspace, this.#abandonedBytes);
     this.#account.change(-this.#heldBytes);
   }
 
@@ -159,10 +163,8 @@ export class ServedCall {
   }
 
   executed(): void {
-    if (this.#isExecuting && this.#isClosed) {
-      this.#account.memory.abandoned.add(this.keyspace, -this.#heldBytes);
-    }
     this.#isExecuting = false;
+    this.#releaseAbandoned();
   }
 
   /** Call it periodically. */
@@ -189,12 +191,28 @@ export class ServedCall {
     }
   }
 
-  /** As `guard`, in a turn that has time left for work on a message of `bytes`. */
+  /**
+   * As `guard`, in a turn that has time left for work on a message of `bytes`. The call's memory
+   * counts until then, even if its caller cancels it.
+   */
   inTurn(bytes: number, code: () => void): void {
+    this.#waitingSteps++;
     // The memory of a member's stream has no keyspace, but it must not queue behind public calls.
     this.#deps.turns.run(this.identity?.keyspace ?? this.keyspace, bytes, () => {
       this.guard(code);
+      this.#waitingSteps--;
+      this.#releaseAbandoned();
     });
+  }
+
+  get #hasWork(): boolean {
+    return this.#isExecuting || this.#waitingSteps > 0;
+  }
+
+  #releaseAbandoned(): void {
+    if (this.#hasWork) return;
+    this.#account.memory.abandoned.add(this.keyspace, -this.#abandonedBytes);
+    this.#abandonedBytes = 0;
   }
 
   #cancel(): void {

@@ -62,8 +62,6 @@ export class UnaryCall implements HandledCall<never> {
         const frame = received;
         received = undefined;
         if (!isComplete || frame === undefined) return;
-        // The memory of a call that is cancelled while it waits must still count.
-        call.executing();
         call.inTurn(frame.length, () => {
           this.#serve(frame);
         });
@@ -96,11 +94,9 @@ export class UnaryCall implements HandledCall<never> {
   }
 
   #serve(frame: Buffer): void {
-    if (!this.#call.isOpen || !this.#decode(frame)) {
-      this.#call.executed();
-      return;
-    }
+    if (!this.#call.isOpen || !this.#decode(frame)) return;
     const { length } = frame;
+    this.#call.executing();
     this.#method.handler(this, (error, response) => {
       // One commit can complete all calls at once. A large request has a large response.
       this.#call.inTurn(length, () => {

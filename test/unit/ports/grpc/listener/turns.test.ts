@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { connect, constants, type ClientHttp2Session } from 'node:http2';
+import { connect, constants, type ClientHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import {
   Client,
   compressionAlgorithms,
@@ -8,7 +8,10 @@ import {
   type ServerDuplexStream,
 } from '@grpc/grpc-js';
 import { MonotonicMs } from '../../../../../proto/model/ids.ts';
+import { TurnQueues } from '../../../../../proto/model/turn-queue.ts';
 import { GrpcPort } from '../../../../../server/ports/grpc/listener/grpc-port.ts';
+import { ServedCall } from '../../../../../server/ports/grpc/listener/served-call.ts';
+import { Account, CallerMemory } from '../../../../../server/ports/resources/caller-memory.ts';
 import { systemClock } from '../../../../../server/raft/clock/clock.ts';
 import { grpcFrame } from '../../../../support/network/greedy-callers.ts';
 
@@ -121,4 +124,21 @@ it('rejects most of a burst of calls on many connections as safe to retry, and r
   } finally {
     for (const session of sessions) session.destroy();
   }
+});
+
+it('counts the memory of a cancelled call for as long as it waits for a turn', async () => {
+  const memory = new CallerMemory();
+  const account = new Account(memory, { isAuthenticated: true, keyspace: 'shop' }, () => undefined);
+  const turns = new TurnQueues({ ...systemClock, now: () => now });
+  const deps = { turns, stallMaxMs: Infinity, onException: () => undefined };
+  const call = new ServedCall({} as ServerHttp2Stream, {}, account, deps);
+  call.hold(1_000_000);
+  call.inTurn(0, () => work(''));
+  const waited = new Promise<void>((resolve) => {
+    call.inTurn(0, resolve);
+  });
+  call.closed();
+  expect(memory.abandoned.total).toBeGreaterThanOrEqual(1_000_000);
+  await waited;
+  expect(memory.abandoned.total).toBe(0);
 });
