@@ -180,7 +180,7 @@ function modeOptions(): readonly Option[] {
     ),
     new Option(
       '--turns [cases]',
-      'send the most expensive requests of every kind, and fail if a server answers nothing for 250 ms of CPU time; a regular expression selects cases by name',
+      'send the most expensive requests of every kind, and fail if a server responds to nothing for 250 ms of CPU time; a regular expression selects cases by name',
     )
       .preset('.')
       .argParser(pattern)

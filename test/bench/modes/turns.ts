@@ -34,7 +34,7 @@ const total = (runs: readonly Run[], field: 'elections' | 'overloaded' | 'failed
 
 /**
  * Sends the most expensive requests that users can make, and measures the longest turn of any member:
- * the processor time for which it answers nothing. The cases are in ../turns.
+ * the processor time for which it responds to nothing. The cases are in ../turns.
  */
 export async function measureTurns(options: TurnsOptions): Promise<Outcome> {
   const { filter, firstPort, stop, print } = options;

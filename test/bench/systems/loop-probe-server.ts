@@ -33,7 +33,7 @@ function probe(folder: string): void {
     busy.record(Math.max(1, now - used));
     used = now;
   }, RESOLUTION_MS).unref();
-  // Loading the program delays nobody, because no port is open yet.
+  // Loading the program delays no caller, because no port is open yet.
   let isListening = false;
   subscribe('tracing:net.server.listen:asyncEnd', () => {
     if (isListening) return;

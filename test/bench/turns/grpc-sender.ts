@@ -40,7 +40,7 @@ export async function sendCalls(
   using connection = new GrpcCaller(server);
   // A connection may have only a few calls that wait for the check of their password.
   await connection.call(AtomicServiceService.get.path, new Uint8Array(), headersOf(user));
-  const judged = Promise.withResolvers<string>();
+  const checked = Promise.withResolvers<string>();
   const endings = bodies.map(async (body, index) => {
     const stream = connection.begin(path, headersOf(user)).end(body);
     if (index === 0) {
@@ -48,7 +48,7 @@ export async function sendCalls(
         const text = describe(message);
         if (text === undefined) return;
         stream.off('data', read);
-        judged.resolve(text);
+        checked.resolve(text);
       };
       const read = messageReader(onMessage);
       stream.on('data', read);
@@ -56,11 +56,11 @@ export async function sendCalls(
     const text = await endingOf(stream).then(textOf, (error: unknown) => {
       return `no response: ${String(error)}`;
     });
-    if (index === 0) judged.resolve(text);
+    if (index === 0) checked.resolve(text);
   });
-  const cutOff = judged.promise.then(() => pause(LOAD_MS_MAX, undefined, { signal }));
+  const cutOff = checked.promise.then(() => pause(LOAD_MS_MAX, undefined, { signal }));
   await Promise.race([Promise.all(endings), cutOff]);
-  return await judged.promise;
+  return await checked.promise;
 }
 
 function messageReader(onMessage: (message: Buffer) => void): (chunk: Buffer) => void {

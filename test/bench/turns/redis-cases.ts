@@ -173,7 +173,7 @@ const RESERVATION_CASES = [
       ['MSET', ...pairs(times(2, (n) => longKey(5_000 + n)))],
       ['EXEC'],
     ],
-    { ...FULL, judgedAt: 1_002, reply: /OOM/, shapes: ['pipeline', 'connections'] },
+    { ...FULL, checkedAt: 1_002, reply: /OOM/, shapes: ['pipeline', 'connections'] },
   ),
 ];
 

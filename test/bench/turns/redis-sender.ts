@@ -13,7 +13,7 @@ export type Pipeline = {
    * The position of the reply that shows whether the server has done the work. The replies before it
    * must have one line each, and the first error among them takes its place. Default: 0.
    */
-  readonly judgedAt?: number;
+  readonly checkedAt?: number;
   /** Default: 1. */
   readonly connections?: number;
 };
@@ -24,10 +24,10 @@ const END = 'the end of the pipeline';
 export const inputOf = (requests: readonly Request[]): string =>
   requests.map(encodeRequest).join('');
 
-/** Sends a pipeline on each connection, and returns the start of the first one's judged reply. */
+/** Sends a pipeline on each connection, and returns the start of the first one's checked reply. */
 export async function sendPipeline(
   { server, user }: Caller,
-  { input, judgedAt = 0, connections = 1 }: Pipeline,
+  { input, checkedAt = 0, connections = 1 }: Pipeline,
   signal: AbortSignal,
 ): Promise<string> {
   using open = new DisposableStack();
@@ -41,11 +41,11 @@ export async function sendPipeline(
     sockets.push(socket);
   }
   const bytes = Buffer.from(input + inputOf([['ECHO', END]]), 'latin1');
-  const judged = Promise.withResolvers<string>();
-  sockets[0]?.on('data', replyFinder(judgedAt, judged.resolve));
+  const checked = Promise.withResolvers<string>();
+  sockets[0]?.on('data', replyFinder(checkedAt, checked.resolve));
   const ended = Promise.all(sockets.map((socket) => exchange(socket, bytes)));
-  await Promise.race([ended, judged.promise.then(() => pause(LOAD_MS_MAX, '', { signal }))]);
-  return await Promise.race([judged.promise, Promise.resolve('no response: closed')]);
+  await Promise.race([ended, checked.promise.then(() => pause(LOAD_MS_MAX, '', { signal }))]);
+  return await Promise.race([checked.promise, Promise.resolve('no response: closed')]);
 }
 
 /** Resolves after the last reply, or when the connection closes. */

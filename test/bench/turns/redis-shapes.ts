@@ -11,7 +11,7 @@ import { KEY, MIB, times } from './data.ts';
 import { inputOf, sendPipeline, type Pipeline } from './redis-sender.ts';
 
 /**
- * Returns the commands that a shape repeats. The first one is judged.
+ * Returns the commands that a shape repeats. The first one is checked.
  *
  * @param n - counts the repetitions.
  * @param width - how many keys or other repeated arguments the shape allows in one command.
@@ -21,8 +21,8 @@ export type Commands = (n: number, width: number) => readonly Request[];
 export type RedisOptions = Setup & {
   /** Matches the first command's reply. Default: anything but an error. */
   readonly reply?: RegExp;
-  /** Judges the reply of this command instead. */
-  readonly judgedAt?: number;
+  /** Checks the reply of this command instead. */
+  readonly checkedAt?: number;
   /** Default: `single`, `pipeline`, `multi`, and `script` if scripts may call the command. */
   readonly shapes?: readonly (keyof typeof SHAPES)[];
 };
@@ -87,7 +87,7 @@ function multi(commands: Commands): Pipeline {
   const count = Math.min(MULTI.operations / operationsOf(first), MULTI.bytes / bytes);
   const transaction: Request[] = [['MULTI'], ...repeated(commands, count, width), ['EXEC']];
   const requests: Request[] = [...transaction, ['WATCH', KEY], ...transaction];
-  return { input: inputOf(requests), judgedAt: transaction.length - 1 };
+  return { input: inputOf(requests), checkedAt: transaction.length - 1 };
 }
 
 /** A script that exceeds its time has no effect, so shorter ones precede the longest. */
@@ -117,7 +117,7 @@ function usualShapes(commands: Commands): NonNullable<RedisOptions['shapes']> {
 
 /** Returns the cases of one row. */
 export function redis(title: string, commands: Commands, options: RedisOptions = {}): Case[] {
-  const { reply = /^[+:$*%_=]/, judgedAt = 0, shapes = usualShapes(commands), ...setup } = options;
+  const { reply = /^[+:$*%_=]/, checkedAt = 0, shapes = usualShapes(commands), ...setup } = options;
   return shapes.map((shape) => ({
     ...setup,
     name: `redis ${title}: ${shape}`,
@@ -126,10 +126,10 @@ export function redis(title: string, commands: Commands, options: RedisOptions =
     isSingle: shape === 'single',
     build: () => {
       const connections = shape === 'connections' ? CONNECTIONS : 1;
-      const load = { judgedAt, connections, ...SHAPES[shape](commands) };
+      const load = { checkedAt, connections, ...SHAPES[shape](commands) };
       return async (caller, signal) => {
-        const judged = await sendPipeline(caller, load, signal);
-        return shape === 'multi' ? judged.replace(/^\*\d+\r\n/, '') : judged;
+        const checked = await sendPipeline(caller, load, signal);
+        return shape === 'multi' ? checked.replace(/^\*\d+\r\n/, '') : checked;
       };
     },
   }));

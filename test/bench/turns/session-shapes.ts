@@ -20,7 +20,7 @@ import type { Case, Send, Setup } from './case.ts';
 import { PLENTY, times } from './data.ts';
 import { headersOf, sendCalls, sessionCalls, type Sending } from './grpc-sender.ts';
 
-/** Returns the rows that a shape repeats, given the number of the repetition. The first is judged. */
+/** Returns the rows that a shape repeats, given the number of the repetition. The first is checked. */
 export type Rows = (n: number) => readonly RowOperation[];
 
 export type RowOptions = Setup & {

@@ -48,7 +48,7 @@ it.each([
   ['INVALID_ARGUMENT: split it', 'writer', false, 'too large'],
   ['INVALID_ARGUMENT: split it', 'writer', true, 'wrong'],
   ['RESOURCE_EXHAUSTED: try again later', 'writer', false, 'overloaded'],
-])('judges %s for a %s, with isSingle %s, as %s', (response, user, isSingle, verdict) => {
+])('classifies %s for a %s, with isSingle %s, as %s', (response, user, isSingle, verdict) => {
   const caller = { user, writer: 'writer' };
   expect(verdictOf({ expected: /^:1/, isSingle }, caller, response)).toBe(verdict);
 });
