@@ -35,7 +35,7 @@ const OK_TRAILERS = { 'grpc-status': '0' } as const;
 
 /** Returns the status of a call whose request does not match the method's message type. */
 export function undecodable(path: string): CallStatus {
-  const details = `cannot decode the request; generate the client from the .proto file of ${path}, and keep uint64 fields below 2^53`;
+  const details = `cannot decode the request; generate the client from the .proto file of ${path}, keep uint64 fields below 2^53, and send no field thousands of times`;
   return { code: status.INTERNAL, details };
 }
 

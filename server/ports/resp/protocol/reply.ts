@@ -12,9 +12,11 @@ export function simple(text: string): Reply {
   return `+${text}\r\n`;
 }
 
-/** `text` starts with an error code such as ERR. It may quote input, so line breaks are replaced. */
+const ERROR_BYTES_MAX = 32_768;
+
+/** `text` starts with a code such as ERR. It may quote input, so it is cut and loses its line breaks. */
 export function error(text: string): Reply {
-  return `-${text.replaceAll(/[\r\n]/g, ' ')}\r\n`;
+  return `-${text.slice(0, ERROR_BYTES_MAX).replaceAll(/[\r\n]/g, ' ')}\r\n`;
 }
 
 export function integer(value: bigint | number): Reply {
