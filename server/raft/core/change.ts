@@ -102,7 +102,12 @@ export function refreshConfiguration(state: RaftState, out: Outbox, leader: Lead
   if (!idle || !settled || latest.configuration.outgoing !== undefined) return;
   const configuration = bindMembers(latest.configuration, incarnationLookup(leader));
   const skipsAbsent = state.now - leader.electedAt >= ANNOUNCEMENT_GRACE_MS;
-  const common = commonFormat(state, configuration, { skipsAbsent });
+  const isPresent = (peer: PeerId): boolean => {
+    const progress = leader.progress.get(peer);
+    if (progress?.responded !== true || progress.consecutiveErrors > 0) return false;
+    return state.now - progress.lastContact < state.timing.electionTimeoutMs;
+  };
+  const common = commonFormat(state, configuration, { skipsAbsent, isPresent });
   const formatVersion = Math.max(latest.formatVersion, common);
   const bound = configuration.incarnations.size > latest.configuration.incarnations.size;
   if (!bound && formatVersion === latest.formatVersion) return;
@@ -121,7 +126,8 @@ export function firstConfiguration(
   const configuration = bindMembers(latest.configuration, (peer) =>
     peer === state.options.id ? state.options.incarnation : voters.get(peer),
   );
-  const common = commonFormat(state, configuration, { skipsAbsent: false });
+  const isPresent = (peer: PeerId): boolean => voters.has(peer);
+  const common = commonFormat(state, configuration, { skipsAbsent: false, isPresent });
   const formatVersion = Math.max(latest.formatVersion, common);
   return recordOf({ ...latest, configuration, formatVersion, elections: electionsWithOwn(state) });
 }

@@ -42,18 +42,23 @@ export function formatStatus(
 /**
  * Returns the highest format version that every member has announced it can read. With
  * `skipsAbsent`, a member that has never been heard from does not count, so that a group can raise
- * its version although one of its initial voters was never started.
+ * its version although one of its initial voters was never started. The announcement of a member that
+ * is no longer present does not count, because it may return with an older program.
  */
 export function commonFormat(
   state: RaftState,
   configuration: Configuration,
-  { skipsAbsent }: { readonly skipsAbsent: boolean },
+  {
+    skipsAbsent,
+    isPresent,
+  }: { readonly skipsAbsent: boolean; readonly isPresent: (peer: PeerId) => boolean },
 ): number {
   let common = state.options.formatVersionMax;
   for (const peer of membersOf(configuration)) {
     if (peer === state.options.id) continue;
-    const isSkipped = skipsAbsent && !configuration.incarnations.has(peer);
-    common = Math.min(common, state.announcedFormats.get(peer) ?? (isSkipped ? common : 0));
+    const isBound = configuration.incarnations.has(peer);
+    const announced = isBound && !isPresent(peer) ? 0 : state.announcedFormats.get(peer);
+    common = Math.min(common, announced ?? (skipsAbsent && !isBound ? common : 0));
   }
   // The transport rejects servers that lack the lowest version, so it needs no announcement.
   return Math.max(common, state.options.formatVersionMin);

@@ -258,6 +258,12 @@ export class NodeEngine<Context> {
     this.messages.recordIncarnation(peer, incarnation);
     if (!this.messages.mayRemember(this.state.announcedFormats, peer)) return;
     this.driver.submit({ type: 'peerAnnounced', peer, incarnation, formatVersionMax });
+    const { formatVersion } = this.state.configurations.latest();
+    if (formatVersionMax >= formatVersion) return;
+    this.#options.logger.warn(
+      `${peer} supports format version ${formatVersionMax}, but the group writes version ` +
+        `${formatVersion}, so it gets no entries: upgrade it`,
+    );
   }
 
   /** Stops the node permanently and fails all pending requests (braft on_error). */

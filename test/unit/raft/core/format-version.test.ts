@@ -82,6 +82,28 @@ describe('the format version', () => {
     expect(formatStatus(cluster.state('a'))).toMatchObject({ version: 1, unknown: [peer('c')] });
   });
 
+  it.each(['the same', 'a new'])(
+    'waits at %s leader for an upgraded member that has stopped',
+    (leader) => {
+      const cluster = electedWith({ b: 2, c: 1 });
+      cluster.run(500);
+      cluster.crash('b');
+      cluster.run(2_000);
+      if (leader === 'a new') {
+        cluster.crash('a');
+        cluster.restart('a');
+        announce(cluster, { b: 2, c: 2 });
+        cluster.elect('a');
+      }
+      announce(cluster, { c: 2 });
+      cluster.run(2_000);
+      expect([cluster.state('a').role.type, versionOf(cluster)]).toEqual(['leader', 1]);
+      cluster.restart('b');
+      cluster.run(500);
+      expect(versionOf(cluster)).toBe(2);
+    },
+  );
+
   it('waits only briefly for an initial voter that was never started', () => {
     const cluster = newCluster();
     cluster.crash('c');
