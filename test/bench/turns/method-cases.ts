@@ -104,7 +104,7 @@ const COUNTER_CASES = [
   method(COUNTERS.get, () => api.GetRequest.create({ name }), {
     title: 'on many connections',
     connections: 32,
-    result: /^OK|REFUSED_STREAM/,
+    result: /^OK|REFUSED_STREAM|GOAWAY/,
   }),
   write(COUNTERS.add, () => api.AddRequest.create({ name, delta: 1n, max: PLENTY, ttl })),
   write(COUNTERS.exchange, (n) => api.ExchangeRequest.create({ name: longKey(n), value: 2n, ttl })),

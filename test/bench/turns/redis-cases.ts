@@ -112,6 +112,9 @@ const MANY_KEY_CASES = [
     redis(`${name.toLowerCase()} long keys`, (_, width) => [[name, ...longKeys(width)]], LONG_KEYS),
     redis(`${name.toLowerCase()} aliased keys`, (_, width) => [[name, ...times(width, aliased)]]),
   ]),
+  redis('mget aliased keys', (_, width) => [['MGET', ...times(width, aliased)]], {
+    shapes: ['connections'],
+  }),
   redis('mget one key', (_, width) => [['MGET', ...fill(width, 'k0')]], {
     shapes: ['single', 'connections'],
   }),

@@ -65,7 +65,7 @@ export class CallServer {
     const { clock, logger, limits } = deps;
     this.#deps = deps;
     this.#audit = new AuditLog(clock, logger);
-    this.#bursts = new CallBursts(clock, limits.concurrentStreamsMax);
+    this.#bursts = new CallBursts(clock);
     this.#authorizer = new Authorizer(deps);
     const exceptions = new LogLimiter(clock, logger);
     this.#callDeps = {

@@ -36,10 +36,12 @@ const FAST = methodOf('fast', false);
 const STREAM = methodOf('stream', true);
 
 let now = 0;
+/** The time that passes between two readings of the port's clock. */
+let stepMs = 0;
 let inThisIteration = 0;
 let mostInOneIteration = 0;
 let number = 0;
-const port = new GrpcPort({ clock: { ...systemClock, now: () => MonotonicMs(now) } });
+const port = new GrpcPort({ clock: { ...systemClock, now: () => MonotonicMs((now += stepMs)) } });
 
 function work(request: string): string {
   now += REQUEST_MS;
@@ -102,7 +104,7 @@ describe.each(['identity', 'gzip'] as const)('costly requests in the encoding %s
   });
 });
 
-it('rejects most of a burst of calls on many connections as safe to retry, and recovers', async () => {
+it('rejects most of a burst of calls on many connections as safe to retry', async () => {
   /** Resolves to the stream's error code, which is 0 if the server has responded. */
   const call = (session: ClientHttp2Session): Promise<number> =>
     new Promise((resolve) => {
@@ -116,12 +118,18 @@ it('rejects most of a burst of calls on many connections as safe to retry, and r
   const sessions = Array.from({ length: 10 }, () => connect(`http://127.0.0.1:${number}`));
   try {
     await Promise.all(sessions.map(call));
+    stepMs = 1_000;
+    const alone = sessions
+      .slice(0, 1)
+      .flatMap((one) => Array.from({ length: 1_000 }, () => call(one)));
+    expect(new Set(await Promise.all(alone))).toEqual(new Set([0]));
     const burst = sessions.flatMap((session) => Array.from({ length: 500 }, () => call(session)));
     const codes = await Promise.all(burst);
     expect(new Set(codes)).toEqual(new Set([0, constants.NGHTTP2_REFUSED_STREAM]));
     expect(codes.filter((code) => code === 0).length).toBeLessThan(burst.length / 2);
-    expect(await Promise.all(sessions.map(call))).toEqual(sessions.map(() => 0));
+    expect(sessions.some(({ closed }) => closed)).toBe(true);
   } finally {
+    stepMs = 0;
     for (const session of sessions) session.destroy();
   }
 });
