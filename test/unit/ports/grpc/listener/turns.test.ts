@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect, constants, type ClientHttp2Session, type ServerHttp2Stream } from 'node:http2';
+import { PassThrough } from 'node:stream';
 import {
   Client,
   compressionAlgorithms,
@@ -139,7 +140,7 @@ it('counts the memory of a cancelled call for as long as it waits for a turn', a
   const account = new Account(memory, { isAuthenticated: true, keyspace: 'shop' }, () => undefined);
   const turns = new TurnQueues({ ...systemClock, now: () => now });
   const deps = { turns, stallMaxMs: Infinity, onException: () => undefined };
-  const call = new ServedCall({} as ServerHttp2Stream, {}, account, deps);
+  const call = new ServedCall(new PassThrough() as unknown as ServerHttp2Stream, {}, account, deps);
   call.hold(1_000_000);
   call.inTurn(0, () => work(''));
   const waited = new Promise<void>((resolve) => {
