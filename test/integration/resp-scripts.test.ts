@@ -74,7 +74,7 @@ it('counts and logs an unsupported command, without its arguments', async () => 
   expect(log()).not.toContain('"secret');
 });
 
-it('runs a loaded script at every member, and at its own member after a failover', async () => {
+it('runs a loaded script at every member, and on its open connections after a failover', async () => {
   using first = await connectToFollower(1);
   using second = await connectToFollower(2);
   const sources = [`${INCREMENT} -- 1`, `${INCREMENT} -- 2`] as const;
@@ -83,13 +83,17 @@ it('runs a loaded script at every member, and at its own member after a failover
   await first.call('SCRIPT', 'LOAD', sources[0]);
   await second.call('SCRIPT', 'LOAD', sources[1]);
   expect(await run(second, sources[0])).toBe(':1\r\n');
+  expect(await run(first, sources[1])).toBe(':2\r\n');
+  const third = `${INCREMENT} -- 3`;
+  await first.call('SCRIPT', 'LOAD', third);
+  expect(await second.call('SCRIPT', 'EXISTS', digestOf(third))).toBe('*1\r\n:1\r\n');
   await cluster.kill(await cluster.leader());
   await cluster.until('both members serve', async () => {
     const replies = [await first.call('INCR', 'other'), await second.call('INCR', 'other')];
     return replies.every((reply) => reply.startsWith(':'));
   });
-  expect([await run(first, sources[0]), await run(second, sources[1])]).toEqual([
-    ':2\r\n',
-    ':3\r\n',
-  ]);
+  // Whichever member leads now, one of these runs a script there that the other has loaded.
+  const uses = [run(second, sources[0]), run(first, sources[1])];
+  expect((await Promise.all(uses)).toSorted()).toEqual([':3\r\n', ':4\r\n']);
+  expect(await run(second, third)).toBe(':5\r\n');
 });

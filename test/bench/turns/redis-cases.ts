@@ -218,6 +218,7 @@ const SCRIPT_CASES = [
     (_, width) => [['SCRIPT', 'EXISTS', ...fill(width, digestOf(LONGEST_SCRIPT))]],
     { ...LOADS_LONGEST, reply: /^\*\d+\r\n:1/ },
   ),
+  fixed(['SCRIPT', 'SHOW', digestOf(LONGEST_SCRIPT)], LOADS_LONGEST),
   fixed(['SCRIPT', 'FLUSH'], LOADS_LONGEST),
   fixed(['SCRIPT', 'KILL'], { reply: /^-NOTBUSY/ }),
   fixed(['SCRIPT', 'HELP']),

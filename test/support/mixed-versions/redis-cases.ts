@@ -6,7 +6,7 @@ import { logIn, PASSWORD } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
 /** The commands that 0.2.0 lacks, as COMMAND LIST names them. Every other one needs a case. */
-export const NEWER_COMMANDS: readonly string[] = [];
+export const NEWER_COMMANDS: readonly string[] = ['script|show'];
 
 /** Who sends a command. Only `atLeader`, who is also a writer, does not connect to the target. */
 type Sender = 'writer' | 'reader' | 'other' | 'atLeader';

@@ -66,6 +66,7 @@ const READS: readonly (readonly [string | readonly string[], RegExp])[] = [
   [['eval_ro', SCRIPT, '0'], NIL],
   [`evalsha ${DIGEST} 0`, NO_SCRIPT],
   [`evalsha_ro ${DIGEST} 0`, NO_SCRIPT],
+  [`script|show ${DIGEST}`, NO_SCRIPT],
   [`script|exists ${DIGEST}`, /^\*1\r\n:0\r\n$/],
 ];
 

@@ -30,6 +30,7 @@ export const DIFFERENCES: readonly Difference[] = [
     tolerances: { scan: both(/^\*2\r\n\$/) },
   },
   { example: 'MULTI; SCAN 0; EXEC' },
+  { example: `MULTI; INCR k; EVALSHA ${'0'.repeat(40)} 0; EXEC` },
   { example: 'WAIT 0 0', tolerances: { wait: both(/^:/), waitaof: both(/^\*2\r\n:/) } },
   {
     example: 'HELLO',

@@ -200,14 +200,17 @@ function withAnyArity(command: Part): Part {
 
 const transactionEnd = mostly(words('exec'), words('discard'));
 
-/** SCAN would abort a transaction, which is a documented difference. */
-function withoutQueuedScans(sequence: readonly Words[]): Words[] {
+/** SCAN or an absent script would discard a transaction, which are documented differences. */
+function withoutDiscardingCommands(sequence: readonly Words[]): Words[] {
   let isQueuing = false;
-  return sequence.filter(([first = '', ...rest]) => {
+  return sequence.filter(([first = '', ...rest], at) => {
+    const [, previous = '', source = ''] = sequence[at - 1] ?? [];
     const name = first.toLowerCase();
     if (name === 'multi') isQueuing = true;
     if (['exec', 'discard', 'reset'].includes(name) && rest.length === 0) isQueuing = false;
-    return !isQueuing || name !== 'scan';
+    const isJustLoaded =
+      previous === 'load' && !CACHED.includes(source) && rest[0] === digestOf(source);
+    return !isQueuing || (name !== 'scan' && (!name.startsWith('evalsha') || isJustLoaded));
   });
 }
 
@@ -221,7 +224,7 @@ function sequencesOf(command: Part, ...groups: readonly Sequence[]): Sequence {
   const step = fc.oneof({ weight: 8, arbitrary: fc.tuple(command) }, ...groups);
   return fc
     .array(step, { maxLength: 30, size: 'max' })
-    .map((steps) => withoutQueuedScans(steps.flat()));
+    .map((steps) => withoutDiscardingCommands(steps.flat()));
 }
 
 const valkeyCommand = withAnyArity(

@@ -5,6 +5,8 @@ import { SizedCache } from './sized-cache.ts';
 
 /** The start of the error for a script that does not compile. */
 export const COMPILE_ERROR = 'ERR Error compiling script (new function): ';
+export const NO_SCRIPT = 'NOSCRIPT No matching script.';
+export const DIGEST_LENGTH = 40;
 
 /** It leaves each of 128 keyspaces room for the largest script. */
 const CACHE_BYTES = 32 << 20;

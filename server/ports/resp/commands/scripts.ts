@@ -11,11 +11,9 @@ import {
   type LeaderPlan,
   type Script,
 } from './command.ts';
-import { COMPILE_ERROR, digestOf } from './script-cache.ts';
+import { COMPILE_ERROR, DIGEST_LENGTH, NO_SCRIPT, digestOf } from './script-cache.ts';
 
 const SOURCE_BYTES_MAX = 256 * 1_024;
-const DIGEST_LENGTH = 40;
-const NO_SCRIPT = 'NOSCRIPT No matching script.';
 /** Only `no-writes` has a meaning here. */
 const SHEBANG_FLAGS: ReadonlySet<string> = new Set([
   'no-writes',
@@ -32,6 +30,7 @@ export const SCRIPT_COMMANDS: DataCommands = {
   evalsha_ro: evalCommand(cachedScript, true),
   'script|load': { arity: 3, isDeniedInScripts: true, plan: planLoad },
   'script|exists': { arity: -3, isDeniedInScripts: true, plan: planExists },
+  'script|show': { arity: 3, isDeniedInScripts: true, plan: planShow },
   'script|flush': { arity: -2, changesKeyspace: true, isDeniedInScripts: true, plan: planFlush },
   'script|kill': {
     arity: 2,
@@ -44,7 +43,11 @@ export const SCRIPT_COMMANDS: DataCommands = {
     arity: 2,
     isDeniedInScripts: true,
     plan: () =>
-      array(['EXISTS <sha1> [<sha1> ...]', 'FLUSH [ASYNC|SYNC]', 'LOAD <script>'].map(simple)),
+      array(
+        ['EXISTS <sha1> [<sha1> ...]', 'FLUSH [ASYNC|SYNC]', 'LOAD <script>', 'SHOW <sha1>'].map(
+          simple,
+        ),
+      ),
   },
 };
 
@@ -146,6 +149,11 @@ function shebangFlagsOf(source: string): string[] | undefined {
 function planLoad(request: Request, context: CommandContext): LeaderPlan {
   const { get, ...reference } = sentScript(argument(request, 2), context);
   return { run: (leader) => bulk(get(leader).digest), ...reference };
+}
+
+function planShow(request: Request, context: CommandContext): LeaderPlan {
+  const { get, ...reference } = cachedScript(argument(request, 2), context);
+  return { run: (leader) => bulk(get(leader).source), ...reference };
 }
 
 function planExists(request: Request, { server: { scripts } }: CommandContext): LeaderPlan {

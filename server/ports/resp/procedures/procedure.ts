@@ -1,13 +1,18 @@
 import { Buffer } from 'node:buffer';
-import type { ScriptCache } from '../commands/script-cache.ts';
+import { DIGEST_LENGTH, type ScriptCache } from '../commands/script-cache.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { decodeOutcomes, encodeStep, type Step, type StepPlan } from './step.ts';
 
 /** A procedure takes no further command once it has this many commands or bytes. */
 const COMMANDS_MAX = 256;
 const BYTES_MAX = 64 * 1_024;
-/** A transaction that needs more gets NOSCRIPT for its last scripts. */
+/** A transaction that needs more is discarded with NOSCRIPT. */
 const SOURCES_BYTES_MAX = 1 << 20;
+/** The scripts that one procedure fetches from the leader. */
+const FETCHES_MAX = 16;
+
+/** A fetch is a step that the connection has not sent, so it has no reply. */
+type QueuedStep = StepPlan & { readonly isFetch?: true };
 
 /**
  * Consecutive commands of one connection that the leader evaluates in order. It may evaluate only
@@ -20,7 +25,8 @@ export class Procedure {
   bytes = 0;
   readonly #scripts: ScriptCache;
   readonly #caller: Step['caller'];
-  readonly #plans: (Reply | StepPlan)[] = [];
+  readonly #plans: (Reply | QueuedStep)[] = [];
+  readonly #fetched: string[] = [];
   #changesClient = false;
   /** Whether the leader lacks a script of the first step. */
   #suppliesScripts = false;
@@ -37,10 +43,11 @@ export class Procedure {
 
   /** The number of commands and transactions that wait for the leader. */
   get steps(): number {
-    return this.#plans.filter((plan) => typeof plan !== 'string').length;
+    return this.#plans.filter((plan) => typeof plan !== 'string' && plan.isFetch !== true).length;
   }
 
   add(plan: Reply | StepPlan): void {
+    if (typeof plan !== 'string') for (const digest of plan.step.digests) this.#fetch(digest);
     this.#plans.push(plan);
     if (typeof plan === 'string') {
       this.bytes += plan.length;
@@ -90,8 +97,26 @@ export class Procedure {
   takeFailureReplies(failure: Reply): Reply {
     return this.#plans
       .splice(0)
-      .map((plan) => (typeof plan === 'string' ? plan : failure))
+      .map((plan) => (typeof plan === 'string' ? plan : plan.isFetch === true ? '' : failure))
       .join('');
+  }
+
+  /**
+   * Copies a script that this member lacks from the leader, so that it can supply it to the next one.
+   * A leader of version 0.2.0 rejects that step, which affects no other.
+   */
+  #fetch(digest: string): void {
+    if (digest.length !== DIGEST_LENGTH || this.#fetched.length >= FETCHES_MAX) return;
+    if (this.#scripts.get(digest) !== undefined || this.#fetched.includes(digest)) return;
+    this.#fetched.push(digest);
+    this.#plans.push({
+      isFetch: true,
+      step: { protocols: [2], requests: [['script', 'show', digest]], watched: [], digests: [] },
+      reply: ({ replies: [reply = ''] }) => {
+        if (reply.startsWith('$')) this.#scripts.add(reply.slice(reply.indexOf('\n') + 1, -2));
+        return '';
+      },
+    });
   }
 
   #sourcesOf(digests: readonly string[]): string[] {

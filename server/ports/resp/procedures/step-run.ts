@@ -16,7 +16,7 @@ import {
   type Script,
   type ScriptCall,
 } from '../commands/command.ts';
-import type { ScriptCache } from '../commands/script-cache.ts';
+import { NO_SCRIPT, type ScriptCache } from '../commands/script-cache.ts';
 import {
   DATA_COMMANDS,
   checkPermission,
@@ -176,6 +176,10 @@ export class StepRun implements Leader {
       throw new LimitError('ERR SCAN is not supported in scripts; send it on its own');
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
+      // Valkey never loses a script, so the other commands of a transaction may rely on this one.
+      if (thrown.message === NO_SCRIPT && this.#step.requests.length > 1) {
+        throw new AbortError(NO_SCRIPT);
+      }
       if (thrown instanceof LimitError) {
         this.#unsupported = labelOf(request[0].toLowerCase());
         this.#limitsHit++;

@@ -22,6 +22,22 @@ describe('a script', () => {
     expect(hit()).toBe('*2\r\n:1\r\n:1000\r\n');
   });
 
+  it('that is absent discards its whole transaction', () => {
+    const session = new MemorySession();
+    session.call('MULTI');
+    session.call('DECRBY', 'alice', '30');
+    session.call('EVALSHA', digestOf('return 7'), '0');
+    expect(session.call('EXEC')).toMatch(/^-EXECABORT .*NOSCRIPT/);
+    expect(session.call('EXISTS', 'alice')).toBe(':0\r\n');
+  });
+
+  it('is shown by its digest', () => {
+    const session = new MemorySession();
+    expect(session.call('SCRIPT', 'SHOW', digestOf('return 7'))).toMatch(/^-NOSCRIPT[^\n]*\n$/);
+    session.call('SCRIPT', 'LOAD', 'return 7');
+    expect(session.call('SCRIPT', 'SHOW', digestOf('return 7'))).toBe(bulk('return 7'));
+  });
+
   it('is cached only if it compiles, and until it is flushed', () => {
     const session = new MemorySession();
     const [good, bad] = [digestOf('return 7'), digestOf('return +')];
