@@ -1,5 +1,8 @@
 /** The first format version of the counters' data. Development builds used 1 to 4. */
 export const FIRST_FORMAT = 5;
 
-/** The format version that follows that of release 0.2.0. It sweeps each keyspace separately. */
+/**
+ * The format version that follows that of release 0.2.0. It sweeps each keyspace separately, and omits
+ * the large outputs of procedures.
+ */
 export const SECOND_FORMAT = 6;

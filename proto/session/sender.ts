@@ -1,7 +1,7 @@
 import { invalid, type Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
 import type { RowOperation } from '../counters/operation.ts';
-import { DEFERRED, packedBytes } from '../counters/procedures.ts';
+import { DEFERRED, isOmitted, packedBytes } from '../counters/procedures.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
   Call,
@@ -69,6 +69,13 @@ const TICK_MS = 10;
 const REGISTRATION_TIMEOUT_MS = 5_000;
 /** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
 const PROMPT_REDIRECTS_MAX = 2;
+
+const OUTPUT_OMITTED: Failure = {
+  outcome: 'unknown',
+  code: 'unknown',
+  reason: 'EIO',
+  message: 'the response was lost, and it was too large for the group to keep a copy',
+};
 
 const EVALUATE: Request = { type: 'evaluate' };
 const REQUESTS: Readonly<Record<Path, Request>> = {
@@ -161,7 +168,9 @@ export class Sender implements CounterService {
     batch.bytes += bytes;
     this.#bytes += bytes;
     const succeeded = (outputs: readonly Uint8Array[], _position: unknown, at: number): void => {
-      call.succeeded(outputs[at] ?? DEFERRED);
+      const output = outputs[at] ?? DEFERRED;
+      if (isOmitted(output)) failed(OUTPUT_OMITTED);
+      else call.succeeded(output);
     };
     this.#join(batch, { procedure, deadline, isPinned, succeeded, failed }, 1);
   }

@@ -1,4 +1,5 @@
-import { DEFERRED, packParts, unpackParts } from '../../../proto/counters/procedures.ts';
+import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import { DEFERRED, OMITTED, packParts, unpackParts } from '../../../proto/counters/procedures.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { EvaluateCall } from '../../../proto/counters/service.ts';
@@ -54,6 +55,8 @@ type EvaluatedBatch = {
 
 /** A round takes no further batch once it has this many bytes of procedures. */
 const ROUND_BYTES_MAX = 1 << 20;
+/** Every member would write a larger output to its disk, only for the rare case of a resend. */
+const LOGGED_OUTPUT_BYTES_MAX = 32 * 1_024;
 
 /**
  * The procedures that wait at the leader. A round evaluates them on a draft of the applied state,
@@ -168,7 +171,7 @@ export class Evaluations {
               keyspace: pending.keyspace,
               writeId: pending.request.writeId,
               rows,
-              outputs: packParts(outputs),
+              outputs: packParts(outputs.map(this.#loggedOutput)),
             },
           ]
         : [],
@@ -191,6 +194,13 @@ export class Evaluations {
     if (proposal.applied) this.#distribute(batches, proposal);
     else for (const { pending } of batches) pending.fail(RESULT_LOST);
   }
+
+  /** A member of the first format would not recognize the replacement. */
+  readonly #loggedOutput = (output: Uint8Array): Uint8Array =>
+    output.length > LOGGED_OUTPUT_BYTES_MAX &&
+    this.#deps.node.formatStatus().version >= SECOND_FORMAT
+      ? OMITTED
+      : output;
 
   /** The batches after one that was not executed have read its writes, so they are evaluated again. */
   #distribute(

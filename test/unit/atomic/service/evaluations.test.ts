@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import type { Failure } from '../../../../proto/counters/failure.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
 import { reserveOperations } from '../../../../proto/counters/reservations.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { EvaluateCall } from '../../../../proto/counters/service.ts';
@@ -13,6 +14,7 @@ import { DIALECT } from '../../../../server/ports/grpc/counters/messages.ts';
 import { RaftError, Term } from '../../../../server/raft/index.ts';
 import { OTHER, applyData } from '../../../support/counters/atomic-node.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
+import { leaderSender } from '../../../support/counters/leader-sender.ts';
 import { DEFAULT_KEYSPACE } from '../../../../proto/model/keyspace.ts';
 import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
@@ -252,4 +254,51 @@ it('a member skips evaluated writes if a later stamp has overtaken them', async 
   expect(rig.value).toBe(5n);
   await applyAt(machine.state.timeMs);
   expect(rig.value).toBe(6n);
+});
+
+describe('a large output', () => {
+  const LARGE = 100_000;
+  /** Each procedure raises `k`, and its output has as many bytes as the procedure's number. */
+  const padded: Evaluator = (procedures, ...rest) =>
+    countUpTo(procedures, ...rest).map(({ mark }, at) => {
+      return { mark, output: Buffer.alloc(Number(String(procedures[at])), 'x') };
+    });
+
+  it.each([
+    { version: SECOND_FORMAT, isLogged: false, resent: [9, 'unknown'] },
+    { version: FIRST_FORMAT, isLogged: true, resent: [9, LARGE] },
+  ])('in format $version is logged: $isLogged', async ({ version, isLogged, resent }) => {
+    const rig = await Rig.create(padded);
+    const { node, core, clock } = rig.service;
+    node.formats = { ...node.formats, version };
+    const first = await rig.settle(rig.evaluate([9, LARGE], { sequence: 1 }));
+    expect(first).toEqual(['x'.repeat(9), 'x'.repeat(LARGE)]);
+    expect(node.proposed.some(({ data }) => data.length > LARGE)).toBe(isLogged);
+    // This sender uses the same session and numbers, so its batch is a duplicate.
+    const sender = leaderSender(clock, {
+      registerSession: (call) => {
+        call.succeeded(rig.sessionId);
+      },
+      evaluate: (call) => {
+        core.evaluate(DEFAULT_KEYSPACE, { ...call, isOnlyCopy: false });
+      },
+    });
+    const outcomes = [9, LARGE].map(
+      (bytes) =>
+        new Promise((resolve) => {
+          sender.evaluate({
+            procedure: Buffer.from(String(bytes)),
+            deadline: core.deadlineAfter(0),
+            succeeded: ({ length }) => {
+              resolve(length);
+            },
+            failed: ({ outcome }) => {
+              resolve(outcome);
+            },
+          });
+        }),
+    );
+    expect(await rig.settle(Promise.all(outcomes))).toEqual(resent);
+    expect(rig.value).toBe(2n);
+  });
 });
