@@ -137,7 +137,8 @@ const STORAGE_FLAGS = section('Data and log', {
   ),
   snapshotInterval: integer(
     { min: 0, max: 1_000_000, fallback: 30 },
-    'Seconds between snapshots, if the state has changed. 0 disables periodic snapshots.',
+    'Seconds between snapshots, if the state has changed. A large state that changes little ' +
+      'skips some. 0 disables periodic snapshots.',
   ),
   snapshotLogBytes: integer(
     { min: 0, max: 1024 * GIB, fallback: 64 * MIB },

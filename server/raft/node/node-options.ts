@@ -47,7 +47,10 @@ export type NodeOptions<Context> = {
   readonly catchUpTotalTimeoutMs?: number;
   /** A peer is caught up when it lags by at most this many entries. Default: 1000. */
   readonly catchUpMarginEntries?: number;
-  /** The interval between snapshots; 0 disables periodic snapshots. Default: 1 hour. */
+  /**
+   * The interval between snapshots; 0 disables periodic snapshots. Default: 1 hour. Intervals are
+   * skipped while the state machine's `snapshotBytes` is large and the log grows little.
+   */
   readonly snapshotIntervalMs?: number;
   /**
    * Saves a snapshot when the log has grown by this many bytes and by the state machine's

@@ -17,15 +17,24 @@ type ScheduleDependencies = SnapshotSaver & {
   readonly limits: Pick<Limits, 'snapshotIntervalMs' | 'snapshotLogBytes'>;
 };
 
+/** What the timer may write for each interval that passes, and for each byte of the log. */
+const BYTES_PER_INTERVAL = 4 << 20;
+const BYTES_PER_LOG_BYTE = 8;
+
 /**
  * Triggers a snapshot when the interval has passed or the log has grown enough since the last
  * trigger. The first interval is randomly shortened, so that members do not save simultaneously.
+ *
+ * The timer skips intervals while a large state changes little. The log then stays below an eighth of
+ * the snapshot, so replaying it takes about as long as loading that.
  */
 export class SnapshotSchedule {
   readonly #deps: ScheduleDependencies;
   #cancel: () => void = () => undefined;
   #dueAt: number | undefined;
   #logBytes = 0;
+  /** Since the last trigger. The size of a recovered log is unknown, so the first interval saves. */
+  #intervals = Infinity;
 
   constructor(deps: ScheduleDependencies) {
     this.#deps = deps;
@@ -45,7 +54,7 @@ export class SnapshotSchedule {
     if (this.#logBytes >= snapshotBytes() && canSave()) this.#save();
   }
 
-  /** Milliseconds until the next periodic snapshot; undefined if none is scheduled. */
+  /** Milliseconds until the timer next considers a snapshot; undefined if none is scheduled. */
   remainingMs(): number | undefined {
     if (this.#dueAt === undefined) return undefined;
     return Math.max(0, this.#dueAt - this.#deps.clock.now());
@@ -58,16 +67,19 @@ export class SnapshotSchedule {
 
   #save(): void {
     this.#logBytes = 0;
+    this.#intervals = 0;
     this.#deps.save();
     if (this.#dueAt !== undefined) this.#arm(this.#deps.limits.snapshotIntervalMs);
   }
 
   #arm(delayMs: number): void {
-    const { clock, limits, canSave } = this.#deps;
+    const { clock, limits, canSave, snapshotBytes } = this.#deps;
     this.#cancel();
     this.#dueAt = clock.now() + delayMs;
     this.#cancel = clock.after(delayMs, () => {
-      if (canSave()) this.#save();
+      const affordable =
+        ++this.#intervals * BYTES_PER_INTERVAL + this.#logBytes * BYTES_PER_LOG_BYTE;
+      if (snapshotBytes() <= affordable && canSave()) this.#save();
       else this.#arm(limits.snapshotIntervalMs);
     });
   }

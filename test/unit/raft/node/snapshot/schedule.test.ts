@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../../../../server/raft/core/prng.ts';
 import { SnapshotSchedule } from '../../../../../server/raft/node/snapshot/schedule.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
@@ -65,4 +65,31 @@ it('sets no timer after a save by size if the interval is 0 or the schedule is s
     schedule.logged(100);
     expect(schedule.remainingMs()).toBeUndefined();
   }
+});
+
+describe('the timer of a state of 250 MiB', () => {
+  const MIB = 1 << 20;
+
+  /** Returns the intervals in which it saves, after the first. */
+  async function intervalsWithSave(logBytesPerInterval: number, intervals: number) {
+    const options = { snapshotLogBytes: 64 * MIB, snapshotBytes: 250 * MIB };
+    const { clock, schedule, savedAt } = started(options);
+    while (savedAt.length === 0) await clock.advance(10);
+    // The first interval saves, so a member that restarts often still compacts its log.
+    expect(clock.now()).toBeLessThanOrEqual(1_000);
+    for (let interval = 0; interval < intervals; interval++) {
+      schedule.logged(logBytesPerInterval);
+      await clock.advance(1_000, 1_000);
+    }
+    const [first = NaN, ...later] = savedAt;
+    return later.map((at) => (at - first) / 1_000);
+  }
+
+  it('skips most intervals while few writes arrive, but not all', async () => {
+    expect(await intervalsWithSave(MIB / 4, 100)).toEqual([42, 84]);
+  });
+
+  it('saves once the log has an eighth of that size', async () => {
+    expect(await intervalsWithSave(16 * MIB, 6)).toEqual([2, 4, 6]);
+  });
 });
