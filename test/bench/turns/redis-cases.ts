@@ -218,7 +218,10 @@ const SCRIPT_CASES = [
     (_, width) => [['SCRIPT', 'EXISTS', ...fill(width, digestOf(LONGEST_SCRIPT))]],
     { ...LOADS_LONGEST, reply: /^\*\d+\r\n:1/ },
   ),
-  fixed(['SCRIPT', 'SHOW', digestOf(LONGEST_SCRIPT)], LOADS_LONGEST),
+  fixed(['SCRIPT', 'SHOW', digestOf(LONGEST_SCRIPT)], {
+    ...LOADS_LONGEST,
+    shapes: ['single', 'pipeline'],
+  }),
   fixed(['SCRIPT', 'FLUSH'], LOADS_LONGEST),
   fixed(['SCRIPT', 'KILL'], { reply: /^-NOTBUSY/ }),
   fixed(['SCRIPT', 'HELP']),
