@@ -200,17 +200,20 @@ function withAnyArity(command: Part): Part {
 
 const transactionEnd = mostly(words('exec'), words('discard'));
 
+/** Whether a command loads the generated script that has a digest. */
+function loads([, subcommand, source = '']: Words = [], sha: string | undefined): boolean {
+  return subcommand === 'load' && !CACHED.includes(source) && sha === digestOf(source);
+}
+
 /** SCAN or an absent script would discard a transaction, which are documented differences. */
 function withoutDiscardingCommands(sequence: readonly Words[]): Words[] {
   let isQueuing = false;
   return sequence.filter(([first = '', ...rest], at) => {
-    const [, previous = '', source = ''] = sequence[at - 1] ?? [];
     const name = first.toLowerCase();
     if (name === 'multi') isQueuing = true;
     if (['exec', 'discard', 'reset'].includes(name) && rest.length === 0) isQueuing = false;
-    const isJustLoaded =
-      previous === 'load' && !CACHED.includes(source) && rest[0] === digestOf(source);
-    return !isQueuing || (name !== 'scan' && (!name.startsWith('evalsha') || isJustLoaded));
+    const mayDiscard = name.startsWith('evalsha') && !loads(sequence[at - 1], rest[0]);
+    return !isQueuing || (name !== 'scan' && !mayDiscard);
   });
 }
 
