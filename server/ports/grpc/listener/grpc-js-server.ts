@@ -100,7 +100,8 @@ export class GrpcJsServer {
       const run = (): void => {
         if (!(bytes instanceof Buffer)) start();
         // A handler that starts after a cancellation would wait for that event forever.
-        else if (served.isOpen) decode(bytes, served, method, start);
+        else if (served.isOpen && !served.stream.writableEnded)
+          decode(bytes, served, method, start);
       };
       if (takesTurns && bytes instanceof Buffer) served.inTurn(bytes.length, run);
       else served.guard(run);

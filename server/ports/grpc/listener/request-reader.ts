@@ -221,7 +221,9 @@ export class RequestReader {
         });
       });
       this.#queued--;
+      this.#call.unretain();
     };
+    this.#call.retain();
     this.#steps = this.#queued++ === 0 ? run() : this.#steps?.then(run);
   }
 

@@ -196,13 +196,22 @@ export class ServedCall {
    * counts until then, even if its caller cancels it.
    */
   inTurn(bytes: number, code: () => void): void {
-    this.#waitingSteps++;
+    this.retain();
     // The memory of a member's stream has no keyspace, but it must not queue behind public calls.
     this.#deps.turns.run(this.identity?.keyspace ?? this.keyspace, bytes, () => {
       this.guard(code);
-      this.#waitingSteps--;
-      this.#releaseAbandoned();
+      this.unretain();
     });
+  }
+
+  /** Keeps counting the call's memory until `unretain`, because a queue refers to it. */
+  retain(): void {
+    this.#waitingSteps++;
+  }
+
+  unretain(): void {
+    this.#waitingSteps--;
+    this.#releaseAbandoned();
   }
 
   get #hasWork(): boolean {
