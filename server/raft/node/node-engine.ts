@@ -153,7 +153,8 @@ export class NodeEngine<Context> {
     };
     const compaction = new EarlyCompaction({ ...context, ...saver, space: storage.log.space });
     this.space = new DiskSpace({ ...context, compaction, log: storage.log });
-    this.snapshotSchedule = new SnapshotSchedule({ ...saver, clock, limits });
+    const snapshotIndex = () => this.state.snapshot?.lastIncluded.index ?? 0;
+    this.snapshotSchedule = new SnapshotSchedule({ ...saver, clock, limits, snapshotIndex });
     this.#health = new HealthMonitor(context);
     const scrubbing = { intervalMs: limits.scrubIntervalMs, save: () => this.snapshots.save() };
     this.#scrubber =

@@ -14,6 +14,8 @@ export type SnapshotSaver = {
 
 type ScheduleDependencies = SnapshotSaver & {
   readonly clock: Clock;
+  /** Returns the last index of the newest snapshot, or 0. */
+  readonly snapshotIndex: () => number;
   readonly limits: Pick<Limits, 'snapshotIntervalMs' | 'snapshotLogBytes'>;
 };
 
@@ -68,7 +70,12 @@ export class SnapshotSchedule {
   #save(): void {
     this.#logBytes = 0;
     this.#intervals = 0;
-    this.#deps.save();
+    const { save, snapshotIndex } = this.#deps;
+    const before = snapshotIndex();
+    void Promise.resolve(save()).then(() => {
+      // It has failed, or nothing had changed, so the next interval tries again.
+      if (snapshotIndex() === before) this.#intervals = Infinity;
+    });
     if (this.#dueAt !== undefined) this.#arm(this.#deps.limits.snapshotIntervalMs);
   }
 

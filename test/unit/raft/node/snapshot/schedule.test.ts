@@ -6,11 +6,12 @@ import { ManualClock } from '../../../../support/manual-clock.ts';
 function started({ snapshotIntervalMs = 1_000, snapshotLogBytes = 100, snapshotBytes = 0 } = {}) {
   const clock = new ManualClock();
   const savedAt: number[] = [];
-  const node = { isBusy: false };
+  const node = { isBusy: false, isFailing: false };
   const schedule = new SnapshotSchedule({
     clock,
     limits: { snapshotIntervalMs, snapshotLogBytes },
     snapshotBytes: () => snapshotBytes,
+    snapshotIndex: () => (node.isFailing ? 0 : savedAt.length),
     canSave: () => !node.isBusy,
     save: () => savedAt.push(clock.now()),
   });
@@ -87,6 +88,13 @@ describe('the timer of a state of 250 MiB', () => {
 
   it('skips most intervals while few writes arrive, but not all', async () => {
     expect(await intervalsWithSave(MIB / 4, 100)).toEqual([42, 84]);
+  });
+
+  it('tries again in the next interval after a failure', async () => {
+    const { node, clock, savedAt } = started({ snapshotBytes: 250 * MIB });
+    node.isFailing = true;
+    await clock.advance(3_000);
+    expect(savedAt).toHaveLength(3);
   });
 
   it('saves once the log has an eighth of that size', async () => {
