@@ -246,6 +246,7 @@ function serve(
   const router = new ForwardingRouter({
     node,
     local: (keyspace) => service.serviceOf(keyspace),
+    pacer: service.pacer,
     connect: (leader, origin) => connectToLeader(leader, origin, { group, clock, members }),
     clock,
     availability,

@@ -24,10 +24,14 @@ export type Call<Value> = {
   readonly failed: (failure: Failure) => void;
 };
 
-/** Lets the leader respond without a log entry if the call changes nothing. */
 type Attempt = {
-  /** No other attempt with the same numbers may have been applied, or may still arrive. */
+  /**
+   * No other attempt with the same numbers may have been applied, or may still arrive. The leader can
+   * then respond without a log entry if the call changes nothing.
+   */
   readonly isOnlyCopy?: boolean | undefined;
+  /** How many calls a sender in this process has merged into this one. Default: 1. */
+  readonly requests?: number;
 };
 
 export type WriteCall = Call<ResultColumns> & Attempt & { readonly batch: WriteBatch };

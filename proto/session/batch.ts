@@ -165,6 +165,7 @@ export class Batch {
     const seen = this.calls[0]?.caller.seen;
     const isAwaited = (): boolean => this.state !== 'done';
     const isOnlyCopy = this.#isOnlyCopy();
+    const requests = this.calls.length;
     let deadline = 0;
     for (const { caller } of this.calls) deadline = Math.max(deadline, caller.deadline);
     switch (request.type) {
@@ -172,14 +173,23 @@ export class Batch {
         const { transaction, requestId } = request;
         const writeId = request.writeId ?? numbers?.numbering.writeIdOf(numbers);
         const batch = { rows: this.rows(), transaction, writeId, requestId };
-        link.write({ deadline, seen, isAwaited, succeeded, failed, batch, isOnlyCopy });
+        link.write({ deadline, seen, isAwaited, succeeded, failed, batch, isOnlyCopy, requests });
         return;
       }
       case 'evaluate': {
         if (numbers === undefined) throw new Error('procedures need a session');
         const writeId = numbers.numbering.writeIdOf(numbers);
         const procedures = this.calls.flatMap(({ caller }) => caller.procedure ?? []);
-        link.evaluate({ deadline, isAwaited, succeeded, failed, procedures, writeId, isOnlyCopy });
+        link.evaluate({
+          deadline,
+          isAwaited,
+          succeeded,
+          failed,
+          procedures,
+          writeId,
+          isOnlyCopy,
+          requests,
+        });
         return;
       }
       case 'read': {

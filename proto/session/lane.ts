@@ -23,7 +23,7 @@ export type LaneRules = {
   readonly inFlightMax: number;
   /** A call with less time is not sent: "not applied" is more useful than an unknown outcome. */
   readonly marginMs: number;
-  readonly createPacer: (release: () => void) => Pacer;
+  readonly createPacer: (release: () => void, isRead: boolean) => Pacer;
 };
 
 /** Upper bound for an encoded operation without its name. */
@@ -44,10 +44,10 @@ export class Lane {
   readonly #waiting = { requests: 0, operations: 0 };
   #inFlight = 0;
 
-  constructor(rules: LaneRules, release: (batch: Batch) => void) {
+  constructor(rules: LaneRules, isRead: boolean, release: (batch: Batch) => void) {
     this.#rules = rules;
     this.#release = release;
-    this.#pacer = rules.createPacer(this.#flush);
+    this.#pacer = rules.createPacer(this.#flush, isRead);
   }
 
   /** Returns the batch that a new call must join. A call that `isAlone` gets one of its own. */

@@ -261,7 +261,8 @@ export class Sender implements CounterService {
     const { clock, lanes } = this.#options;
     let lane = this.#lanes.get(path);
     if (lane !== undefined) return lane;
-    lane = new Lane(lanes, (batch) => {
+    const isRead = path !== 'evaluate' && REQUESTS[path].type === 'read';
+    lane = new Lane(lanes, isRead, (batch) => {
       this.#expire(batch, clock.now() + lanes.marginMs);
       if (batch.state === 'forming') this.#start(batch);
     });

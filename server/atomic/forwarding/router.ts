@@ -11,7 +11,7 @@ import type { Call, LinkService } from '../../../proto/counters/service.ts';
 import { fitsShare, type Use } from '../../../proto/model/fair-share.ts';
 import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import type { Caller } from '../../../proto/session/batch.ts';
-import { OPERATION_BYTES_MAX } from '../../../proto/session/lane.ts';
+import { OPERATION_BYTES_MAX, type Pacer } from '../../../proto/session/lane.ts';
 import type { Route, RoutedBatch } from '../../../proto/session/route.ts';
 import { Sender } from '../../../proto/session/sender.ts';
 import { MEMBER_WINDOW } from '../../../proto/session/window.ts';
@@ -58,6 +58,8 @@ export type RouterOptions = {
   readonly node: Pick<NodeApi<unknown>, 'peer' | 'leaderId' | 'origin'>;
   /** Returns this member's service for a keyspace. */
   readonly local: (keyspace: string) => LinkService;
+  /** The pacer of the local service. Default: the lanes use their own at the leader too. */
+  readonly pacer?: Pick<BatchPacer, 'scheduleLane'>;
   /** Must return immediately. */
   readonly connect: (leader: PeerId, origin: Origin) => LeaderConnection;
   readonly clock: Clock;
@@ -231,9 +233,24 @@ export class ForwardingRouter {
         // A batch has a large fixed cost, so under load it is faster to let the next one grow.
         inFlightMax: 2,
         marginMs: 200,
-        createPacer: (release) => new BatchPacer(clock, release),
+        createPacer: (release, isRead) =>
+          isRead ? new BatchPacer(clock, release) : this.#createWritePacer(release),
       },
     });
+  }
+
+  /** At the leader, the service's pacer releases the lane and proposes its batches in one turn. */
+  #createWritePacer(release: () => void): Pacer {
+    const { clock, node, pacer } = this.#options;
+    const own = new BatchPacer(clock, release);
+    return {
+      schedule: (waiting) => {
+        if (pacer !== undefined && this.#leader === node.peer) pacer.scheduleLane(release, waiting);
+        else own.schedule(waiting);
+      },
+      started: own.started.bind(own),
+      finished: own.finished.bind(own),
+    };
   }
 
   #admit(

@@ -11,6 +11,7 @@ import {
   type Failure,
 } from '../../../proto/counters/failure.ts';
 import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../proto/model/fair-share.ts';
+import type { Load } from '../../../proto/session/lane.ts';
 
 /** The most that an entry's header and a batch's header, without its names, take together. */
 const BATCH_HEADER_BYTES = 52;
@@ -19,8 +20,7 @@ const BATCH_HEADER_BYTES = 52;
 const OWN_ENTRIES_MAX = 1_024;
 
 /** The capacity that a write holds until it completes. */
-export type AdmittedLoad = {
-  readonly operations: number;
+export type AdmittedLoad = Load & {
   /** What the operations count as, in units of one plain operation; see `Keyspace.costOf`. */
   readonly cost: number;
   readonly bytes: number;
@@ -133,6 +133,15 @@ export class Admission {
     }
     return undefined;
   }
+}
+
+export function loadOf(batches: readonly { readonly load: Load }[]): Load {
+  const sum = { requests: 0, operations: 0 };
+  for (const { load } of batches) {
+    sum.requests += load.requests;
+    sum.operations += load.operations;
+  }
+  return sum;
 }
 
 /** Returns an upper bound of the size of a batch in an entry. */

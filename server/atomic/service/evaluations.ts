@@ -8,7 +8,7 @@ import type { Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import { encodeEvaluated } from '../state/command.ts';
 import { Results } from '../state/results.ts';
-import type { AdmittedLoad } from './admission.ts';
+import { loadOf, type AdmittedLoad } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';
 import { Draft } from './draft.ts';
 import {
@@ -233,9 +233,4 @@ export class Evaluations {
     else if (failure !== undefined) pending.fail(failure);
     return failure !== undefined;
   }
-}
-
-function loadOf(batches: readonly PendingBatch[]): Load {
-  const operations = batches.reduce((sum, { load }) => sum + load.operations, 0);
-  return { requests: batches.length, operations };
 }

@@ -28,6 +28,7 @@ import {
   type ServiceLimits,
 } from './admission.ts';
 import { Backpressure } from './backpressure.ts';
+import type { BatchPacer } from './batch-pacer.ts';
 import { BoundService, type GroupService } from './bound-service.ts';
 import type {
   Call,
@@ -179,6 +180,11 @@ export class AtomicServiceCore implements GroupService {
     return this.#options.clock;
   }
 
+  /** Decides when writes and procedures are proposed. */
+  get pacer(): BatchPacer {
+    return this.#writes.pacer;
+  }
+
   get operationsInFlight(): number {
     return this.#admission.operationsInFlight;
   }
@@ -252,13 +258,13 @@ export class AtomicServiceCore implements GroupService {
   }
 
   #write(keyspace: string, call: WriteCall): void {
-    const { batch } = call;
+    const { batch, requests = 1 } = call;
     const operations = batch.rows.count;
     const view = this.#options.stateMachine.state.keyspaces.view(keyspace);
     // A costly batch counts at most like the largest one, so that it is admitted on its own.
     const costMax = Math.max(operations, this.#limits.batchOperationsMax);
     const cost = Math.min(view.costOf(batch.rows), costMax);
-    const load = { operations, cost, bytes: batchBytes(keyspace, batch) };
+    const load = { requests, operations, cost, bytes: batchBytes(keyspace, batch) };
     const rejection =
       this.#checkLeader(call.deadline) ??
       this.#formats.check(batch.rows, this.#options.stateMachine.leaderTerm) ??
@@ -270,8 +276,9 @@ export class AtomicServiceCore implements GroupService {
 
   /** Evaluates a member's procedures once the earlier writes are applied, and logs their writes. */
   evaluate(keyspace: string, call: EvaluateCall): void {
-    const { procedures, writeId } = call;
+    const { procedures, writeId, requests = 1 } = call;
     const load = {
+      requests,
       operations: procedures.length,
       cost: procedures.length,
       bytes: packedBytes(procedures),

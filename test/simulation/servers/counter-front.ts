@@ -126,6 +126,7 @@ export class CounterFront {
       node,
       clock,
       local: this.localOf,
+      pacer: this.core.pacer,
       connect: forwarding,
       availability: this.#availability,
       limits: { window: settings.forwardWindowMax },

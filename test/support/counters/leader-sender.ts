@@ -2,7 +2,11 @@ import type { LinkService } from '../../../proto/counters/service.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { toPeerId } from '../../../proto/model/peer-id.ts';
 import type { Sender } from '../../../proto/session/sender.ts';
-import { ForwardingRouter, type RouterLimits } from '../../../server/atomic/forwarding/router.ts';
+import {
+  ForwardingRouter,
+  type RouterLimits,
+  type RouterOptions,
+} from '../../../server/atomic/forwarding/router.ts';
 import type { Clock } from '../../../server/raft/index.ts';
 
 /** Returns the sender of a leader. The calls that `service` lacks never complete. */
@@ -11,17 +15,24 @@ export function leaderSender(
   service: Partial<LinkService>,
   limits: Partial<RouterLimits> = {},
 ): Sender {
+  return leaderRouter({ clock, limits }, () => service).senderOf(DEFAULT_KEYSPACE);
+}
+
+/** Like `leaderSender`, for all keyspaces. */
+export function leaderRouter(
+  options: Pick<RouterOptions, 'clock' | 'limits' | 'pacer'>,
+  serviceOf: (keyspace: string) => Partial<LinkService>,
+): ForwardingRouter {
   const peer = toPeerId('self:1');
   const ignore = (): void => undefined;
   return new ForwardingRouter({
-    clock,
-    limits,
+    ...options,
     node: {
       peer,
       leaderId: () => peer,
       origin: () => ({ clusterId: '', lineage: 'first', incarnation: '' }),
     },
-    local: () => ({
+    local: (keyspace) => ({
       write: ignore,
       evaluate: ignore,
       read: ignore,
@@ -30,10 +41,10 @@ export function leaderSender(
       registerSession: ({ succeeded }) => {
         succeeded(1);
       },
-      ...service,
+      ...serviceOf(keyspace),
     }),
     connect: () => {
       throw new Error('a leader forwards nothing');
     },
-  }).senderOf(DEFAULT_KEYSPACE);
+  });
 }

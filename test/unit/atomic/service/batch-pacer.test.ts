@@ -65,9 +65,9 @@ describe('BatchPacer', () => {
   it('sends a full batch while others are in flight', async () => {
     const queue = new Queue();
     await queue.add(10);
-    await queue.add(63);
+    await queue.add(2_047);
     await queue.add(1);
-    expect(queue.batches).toEqual([10, 64]);
+    expect(queue.batches).toEqual([10, 2_048]);
   });
 
   it('waits 10 ms for a slow batch', async () => {

@@ -359,7 +359,10 @@ describe('many busy connections', () => {
     const { server, client } = connected();
     for (let count = 0; count < 40; count++) new Client(server).write('INCR k\r\n'.repeat(1_024));
     await client.send('INCR k');
-    for (let count = 0; count < 8; count++) await server.commit();
+    for (let count = 0; count < 8; count++) {
+      await server.commit();
+      await server.clock.advance(1);
+    }
     expect(client.lines()).toEqual([expect.stringMatching(/^:/)]);
   });
 
