@@ -12,6 +12,10 @@ type Program = {
   readonly assets?: readonly string[];
 };
 
+export const LUA_MODULE = 'server/ports/resp/lua/lua.wasm';
+/** LUA_MODULE is generated from this file, so its package belongs in the notices and the SBOM. */
+export const LUA_SOURCE = 'node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm';
+
 const PROGRAMS = {
   'atomic-server': {
     entry: 'server/main.ts',
@@ -19,7 +23,7 @@ const PROGRAMS = {
     assets: [
       'server/ports/http/*.{css,html,js}',
       'node_modules/uplot/dist/uPlot.{min.css,iife.min.js}',
-      'node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm',
+      LUA_MODULE,
     ],
   },
   atomic: { entry: 'server/cli/main.ts', format: 'esm' },
@@ -73,7 +77,7 @@ export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'):
  * to `root`. Resolves with the paths of all input files.
  */
 export async function bundleStandalonePrograms(root: string): Promise<readonly string[]> {
-  const inputs: string[] = [];
+  const inputs = [LUA_SOURCE];
   for (const name of NAMES) inputs.push(...(await bundleWithAssets(name, root, OPTIONAL_PACKAGES)));
   // The package loads `${__dirname}/../../proto`, and __dirname is now the folder of the bundle.
   const protoFiles = 'node_modules/@grpc/reflection/build/proto';

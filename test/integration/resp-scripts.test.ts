@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { digestOf } from '../../server/ports/resp/commands/script-cache.ts';
 import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { RawClient, encodeRequest } from '../support/resp/raw-client.ts';
@@ -47,6 +48,29 @@ it('serves the commands around a script that exceeds its time', async () => {
   const replies = await pipeline((key) => sources.map((source) => ['EVAL', source, '1', key]));
   const limit = expect.stringContaining('100 ms');
   expect(replies).toEqual([limit, ':1\r\n', limit, ':2\r\n']);
+});
+
+it('names the time limit at a leader that has a fifth of a core', async () => {
+  const { child } = await cluster.leader();
+  const stop = new AbortController();
+  const throttling = (async () => {
+    while (!stop.signal.aborted) {
+      child.kill('SIGSTOP');
+      await sleep(80);
+      child.kill('SIGCONT');
+      await sleep(20);
+    }
+  })();
+  try {
+    const replies = await pipeline((key) => [
+      ['EVAL', 'redis.call("INCR", KEYS[1]) while true do end', '1', key],
+      ['EVAL', INCREMENT, '1', key],
+    ]);
+    expect(replies).toEqual([expect.stringContaining('more than 100 ms'), ':1\r\n']);
+  } finally {
+    stop.abort();
+    await throttling;
+  }
 });
 
 it('gives other connections their turn while one has a pipeline of slow scripts', async () => {

@@ -36,13 +36,18 @@ export class SizedCache<Value> {
     return entry.value;
   }
 
-  /** Adds up the sizes each time, because a script's time limit may have interrupted a change. */
+  /** Adds a value whose key is absent. */
   set(keyspace: string, given: string, value: Value): void {
     // The caller's key may be a slice that keeps a whole request in memory.
     const entry = { key: structuredClone(given), value };
-    const entries = this.#partitions.get(keyspace)?.entries ?? new Map<string, Entry<Value>>();
-    const partition = { entries: entries.set(entry.key, entry), newest: entry, size: 0 };
-    for (const each of entries.values()) partition.size += this.#sizeOf(each.value);
+    const partition: Partition<Value> = this.#partitions.get(keyspace) ?? {
+      entries: new Map(),
+      newest: entry,
+      size: 0,
+    };
+    partition.entries.set(entry.key, entry);
+    partition.newest = entry;
+    partition.size += this.#sizeOf(value);
     this.#partitions.set(keyspace, partition);
     while (partition.size > this.#limits.keyspaceSizeMax()) this.#evictOldest(keyspace, partition);
     for (let largest = this.#excess(); largest !== undefined; largest = this.#excess()) {

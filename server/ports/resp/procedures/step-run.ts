@@ -31,6 +31,7 @@ import type { LuaEngine } from '../lua/engine.ts';
 import { error, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request-parser.ts';
 import type { Outcome, Step } from './step.ts';
+import type { TimeLimit } from './time-limit.ts';
 
 /** Bounds the size of a log entry. Most commands take one operation for each of their keys. */
 const OPERATIONS_MAX = 8_192;
@@ -44,6 +45,7 @@ export type StepRunDependencies = {
   readonly scripts: ScriptCache;
   /** The keys whose versions the leader keeps for the keyspace. */
   readonly watchedKeysMax: number;
+  readonly timeLimit: TimeLimit;
   readonly engine: () => LuaEngine;
 };
 
@@ -69,7 +71,8 @@ export class StepRun implements Leader {
   /** The caller rolls the draft back unless the status is `done`. */
   evaluate(): Outcome {
     const step = this.#step;
-    const { scripts } = this.#deps;
+    const { scripts, timeLimit } = this.#deps;
+    timeLimit.start();
     for (const source of step.sources) scripts.add(source);
     const lacksScript = step.digests.some((digest) => scripts.get(digest) === undefined);
     if (lacksScript && step.sources.length === 0) return this.#outcome('needsScripts', []);
@@ -130,6 +133,7 @@ export class StepRun implements Leader {
   #runRequests({ requests, protocols }: Step): Reply[] {
     let bytes = 0;
     return requests.map((request, at) => {
+      this.#deps.timeLimit.check();
       const name = request[0].toLowerCase();
       const command = DATA_COMMANDS.get(fullNameOf(name, request));
       if (command === undefined) {

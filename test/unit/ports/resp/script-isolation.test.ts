@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
+import { AbortError } from '../../../../server/ports/resp/commands/command.ts';
 import { ScriptCaches, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { LuaEngine } from '../../../../server/ports/resp/lua/engine.ts';
 import { LuaMachine } from '../../../../server/ports/resp/lua/machine.ts';
@@ -11,7 +12,7 @@ describe("Lua's memory", () => {
 
   /** Returns a function that runs a script, and reports whether it could have found the secret. */
   function newRunner(): (keyspace: string, source: string, ...parameters: string[]) => boolean {
-    const machine = new LuaMachine();
+    const machine = new LuaMachine(() => undefined);
     const engine = new LuaEngine(machine);
     return (keyspace, source, ...parameters) => {
       const script = { source, digest: digestOf(source) };
@@ -31,6 +32,37 @@ describe("Lua's memory", () => {
     const fills = `local copies = string.rep(ARGV[1], 100000) ${CALLS_OUT}`;
     expect(run('shop', fills, SECRET)).toBe(true);
     expect(run('other', CALLS_OUT)).toBe(false);
+  });
+
+  it.each([
+    ['a large string', 'local s = ARGV[1]:rep(6e4):rep(4)'],
+    ['a growing table', 'local t = {} for i = 1, 2e5 do t[i] = i end'],
+    ['deep C calls', 'local function f() (ARGV[1]):gsub(".+", f) end pcall(f)'],
+    ['a deep match', 'ARGV[1]:rep(1e5):find((".?"):rep(1e6))'],
+    ['formatted numbers', 'return ("%99.99f"):format(math.sqrt(2) ^ 900.5)'],
+    ['all memory', 'local t = {} for i = 1, 1e9 do t[i] = ARGV[1]:rep(1e3) .. i end'],
+    ['a long source', `local list = { ${'"x", 1.5, '.repeat(20_000)} }`],
+  ])('is the same for a keyspace after another has used %s', (_, source) => {
+    const memoryAfter = (...earlier: string[]): Buffer => {
+      const machine = new LuaMachine(() => undefined);
+      const engine = new LuaEngine(machine);
+      const run = (keyspace: string, text: string): void => {
+        const script = { source: text, digest: digestOf(text) };
+        const call = { script, keys: [], parameters: [SECRET], protocol: 2 } as const;
+        try {
+          engine.run(keyspace, { ...call, isReadOnly: false }, () => '');
+        } catch (thrown) {
+          if (!(thrown instanceof AbortError)) throw thrown;
+        }
+      };
+      for (const text of earlier) run('shop', text);
+      run('other', 'return 1');
+      return Buffer.from(machine.api.memory.buffer);
+    };
+    const fresh = memoryAfter();
+    expect(memoryAfter(source).equals(fresh)).toBe(true);
+    // These runs start from a cached image, and the last one uses less memory.
+    expect(memoryAfter(source, source, 'return 2').equals(fresh)).toBe(true);
   });
 
   it('is not restored from an image that was made for another keyspace', () => {

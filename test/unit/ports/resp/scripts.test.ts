@@ -1,5 +1,5 @@
-import { describe, expect, it, jest } from '@jest/globals';
-import { ScriptCache, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
+import { describe, expect, it } from '@jest/globals';
+import { digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 
@@ -59,26 +59,10 @@ describe('a script', () => {
     const session = new MemorySession();
     const sources = Array.from({ length: 1_025 }, (_, n) => `return ${n}`.padEnd(4_096));
     for (const source of sources) {
-      const load = (): string => session.call('SCRIPT', 'LOAD', source);
-      const reply = load();
-      // An overloaded machine can exceed the time limit twice.
-      expect(reply.includes('100 ms') ? load() : reply).toBe(bulk(digestOf(source)));
+      expect(session.call('SCRIPT', 'LOAD', source)).toBe(bulk(digestOf(source)));
     }
     const digests = sources.slice(0, 2).map(digestOf);
     expect(session.call('SCRIPT', 'EXISTS', ...digests)).toBe('*2\r\n:0\r\n:1\r\n');
-  });
-
-  it('does not fail because of one long pause, such as a garbage collection', () => {
-    const session = new MemorySession();
-    const lookup = jest.spyOn(ScriptCache.prototype, 'get').mockImplementationOnce(() => {
-      // Only the time limit ends this.
-      for (;;);
-    });
-    try {
-      expect(session.call('EVAL', FIXED_WINDOW, '1', 'k', '1000')).toBe('*2\r\n:1\r\n:1000\r\n');
-    } finally {
-      lookup.mockRestore();
-    }
   });
 
   it.each([
