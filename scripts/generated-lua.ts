@@ -9,7 +9,17 @@ const ITERATIONS = 10_000;
 /** Large enough for Binaryen to inline each added function. */
 const INLINED_SIZE_MAX = 20;
 
+/** The imports that the host provides. The others, for files, processes and time, are removed. */
+const KEPT_IMPORTS: ReadonlySet<string> = new Set([
+  '_emscripten_throw_longjmp',
+  'emscripten_memcpy_js',
+  'emscripten_resize_heap',
+  'invoke_vii',
+]);
+
+const IMPORT = /\(import "\w+" "(\w+)" (\(func .*)\)\)\n/g;
 const LOOP_HEADER = /\(loop \S+(?: \(result \w+\))?\n/g;
+const MODULE_END = /\)\s*$/;
 /** Emscripten's first global. */
 const STACK_POINTER = '$global$0';
 
@@ -24,7 +34,7 @@ export async function staleLuaModule(): Promise<string[]> {
 
 async function luaModule(): Promise<Uint8Array> {
   const module = binaryen.parseText(
-    instrumented(binaryen.readBinary(await readFile(LUA_SOURCE)).emitText()),
+    instrumented(withoutHostAccess(binaryen.readBinary(await readFile(LUA_SOURCE)).emitText())),
   );
   // Without bulk memory, no single instruction takes long.
   module.setFeatures(binaryen.Features.MutableGlobals | binaryen.Features.SignExt);
@@ -34,6 +44,17 @@ async function luaModule(): Promise<Uint8Array> {
   module.optimize();
   if (!module.validate()) throw new Error(`cannot instrument ${LUA_SOURCE}; see the errors above`);
   return module.emitBinary();
+}
+
+function withoutHostAccess(text: string): string {
+  const stubs: string[] = [];
+  const kept = text.replaceAll(IMPORT, (line, name: string, signature: string) => {
+    if (KEPT_IMPORTS.has(name)) return line;
+    // The memory starts as zeros, which is an empty environment.
+    stubs.push(`${signature} ${name.startsWith('environ_') ? '(i32.const 0)' : '(unreachable)'})`);
+    return '';
+  });
+  return kept.replace(MODULE_END, (end) => stubs.join('\n') + end);
 }
 
 /**
@@ -48,7 +69,7 @@ function instrumented(text: string): string {
     .replaceAll(`(global.set ${STACK_POINTER}\n`, () => '(call $set_stack\n')
     .replaceAll(`(call ${malloc}\n`, () => '(call $malloc\n')
     .replaceAll(`(call ${realloc}\n`, () => '(call $realloc\n')
-    .replace(/\)\s*$/, (end) => additions(malloc, realloc) + end);
+    .replace(MODULE_END, (end) => additions(malloc, realloc) + end);
 }
 
 /** Returns the function to which an export forwards. The module's own code calls it directly. */
