@@ -64,7 +64,7 @@ it('compares with Valkey, etcd and a baseline, and fails only if a goal is misse
   expect(readFileSync(svg, 'utf8')).toContain('Asynchronous Valkey');
 });
 
-it('measures users, and fails only if the goal is missed', async () => {
+it('measures users, and fails only if a goal is missed', async () => {
   const json = join(folder, 'users.json');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
     '--users',
@@ -79,7 +79,7 @@ it('measures users, and fails only if the goal is missed', async () => {
     readonly slots: object;
     readonly goals: readonly Goal[];
   };
-  expect(Object.values(slots)).toMatchObject(Array(5).fill([{ failures: 0, discrepancy: 0 }]));
+  expect(Object.values(slots)).toMatchObject(Array(7).fill([{ failures: 0, discrepancy: 0 }]));
   expect(code).toBe(goals.every(holds) ? 0 : 1);
 });
 

@@ -44,7 +44,7 @@ import { UpgradingGroup, type Version } from '../support/processes/upgrading-gro
 import { writeUsersFile } from '../support/processes/users.ts';
 import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { fixturesOf, linesOf } from '../support/releases/fixtures.ts';
-import { elementsOf } from '../support/resp/raw-client.ts';
+import { elementsOf, type RawClient } from '../support/resp/raw-client.ts';
 
 const VERSIONS = ['old', 'new'] as const;
 const MEMBERS = [0, 1, 2];
@@ -147,6 +147,25 @@ describe('a group that is upgraded under load', () => {
 
   it('serves with a new leader and old followers', async () => {
     await expectServing({ leader: 0 });
+  });
+
+  it('applies an entry with the scripts of several keyspaces at old followers', async () => {
+    const leader = group.cluster.server(0);
+    using open = new DisposableStack();
+    const connections: RawClient[] = [];
+    for (const member of MEMBERS)
+      connections.push(open.use(await logIn(leader, usersAt(member).keyspace)));
+    await Promise.all(writers().map((writer) => writer.stop()));
+    for (const value of [1, 2, 3]) {
+      // The leader then reads all scripts in one turn.
+      leader.child.kill('SIGSTOP');
+      const replies = connections.map((each) =>
+        each.call('EVAL', "return redis.call('INCR', 'together')", '0'),
+      );
+      leader.child.kill('SIGCONT');
+      expect(await Promise.all(replies)).toEqual(MEMBERS.map(() => `:${value}\r\n`));
+    }
+    await expectEqualStates(group, MEMBERS);
   });
 
   it('serves after a member has returned to the old version', async () => {

@@ -14,7 +14,7 @@ import { OVERDRAFT_FACTOR, SharedCapacity } from '../../../proto/model/fair-shar
 import type { Load } from '../../../proto/session/lane.ts';
 
 /** The most that an entry's header and a batch's header, without its names, take together. */
-const BATCH_HEADER_BYTES = 52;
+export const BATCH_HEADER_BYTES = 52;
 
 /** About this many calls that each need a log entry of their own fill the capacity. */
 const OWN_ENTRIES_MAX = 1_024;

@@ -1,5 +1,11 @@
 import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
-import { DEFERRED, OMITTED, packParts, unpackParts } from '../../../proto/counters/procedures.ts';
+import {
+  DEFERRED,
+  OMITTED,
+  packParts,
+  packedBytes,
+  unpackParts,
+} from '../../../proto/counters/procedures.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { EvaluateCall } from '../../../proto/counters/service.ts';
@@ -8,9 +14,9 @@ import type { Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import { encodeEvaluated } from '../state/command.ts';
 import { Results } from '../state/results.ts';
-import { loadOf, type AdmittedLoad } from './admission.ts';
+import { BATCH_HEADER_BYTES, loadOf, type AdmittedLoad } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';
-import { Draft } from './draft.ts';
+import { Draft, type DraftTime } from './draft.ts';
 import {
   BATCH_FAILURES,
   RESULT_LOST,
@@ -25,23 +31,33 @@ import { confirmTerm } from './unchanged-writes.ts';
 /** The output of a procedure, and the draft's mark after it. */
 export type Evaluated = { readonly output: Uint8Array; readonly mark: number };
 
+/** A round starts no further step at `endsAt`, on the service's clock, or after `bytes` of writes and outputs. */
+export type RoundLimits = { readonly endsAt: number; readonly bytes: number };
+
 /**
- * Evaluates the first procedures in order, as many as its limits on time and size allow, and at
- * least one. It must not throw.
+ * Evaluates the first procedures in order, as many as `limits` allow, and at least one. It must not
+ * throw.
  */
 export type Evaluator = (
   procedures: readonly Uint8Array[],
   draft: Draft,
   keyspace: string,
+  limits: RoundLimits,
 ) => readonly Evaluated[];
 
-/** The batches that were evaluated on one draft. */
+export type EvaluationDependencies = BatcherDependencies & {
+  readonly evaluator: Evaluator;
+  /** The largest log entry that the node accepts. */
+  readonly entryBytesMax: number;
+};
+
+/** The batches that were evaluated at one instant, and share at most one log entry. */
 export type Round = {
   readonly load: Load;
   /** Whether the round has proposed writes. */
   readonly isWriting: boolean;
   /** Resolves when every batch has a response or waits again. It never rejects. */
-  readonly done: Promise<void>;
+  readonly done: Promise<unknown>;
 };
 
 type PendingBatch = PendingWrite<readonly Uint8Array[], EvaluateCall>;
@@ -53,30 +69,38 @@ type EvaluatedBatch = {
   readonly rows: Rows | undefined;
 };
 
+/** One keyspace's part of a round. `bytes` is at least what it adds to the entry. */
+type Part = {
+  readonly draft: Draft;
+  readonly batches: readonly EvaluatedBatch[];
+  readonly bytes: number;
+};
+
+/** The `RoundLimits` of all keyspaces together. */
+const ROUND_MS = 20;
+const ROUND_BYTES = 512 * 1_024;
 /** A round takes no further batch once it has this many bytes of procedures. */
-const ROUND_BYTES_MAX = 1 << 20;
+const PROCEDURE_BYTES_MAX = 1 << 20;
 /** Every member would write a larger output to its disk, only for the rare case of a resend. */
 const LOGGED_OUTPUT_BYTES_MAX = 32 * 1_024;
 
 /**
- * The procedures that wait at the leader. A round evaluates them on a draft of the applied state,
- * and proposes what they wrote as ordinary operations. See docs/design/scripts.md.
+ * The procedures that wait at the leader. A round evaluates them on a draft of each keyspace's applied
+ * state, and proposes what they wrote as ordinary operations. See docs/design/scripts.md.
  */
 export class Evaluations {
-  readonly #deps: BatcherDependencies;
-  readonly #evaluator: Evaluator;
+  readonly #deps: EvaluationDependencies;
   readonly #waiting: ProcedureQueue<PendingBatch>;
 
   /** @param onRested - called when `ready` may have grown after a pause. */
-  constructor(deps: BatcherDependencies, evaluator: Evaluator, onRested: () => void) {
+  constructor(deps: EvaluationDependencies, onRested: () => void) {
     this.#deps = deps;
-    this.#evaluator = evaluator;
     this.#waiting = new ProcedureQueue(deps, onRested);
   }
 
   /** The batches that the next round could take now. */
   get ready(): Load {
-    return loadOf(this.#waiting.ready);
+    return this.#waiting.ready;
   }
 
   /** Queues an admitted call. */
@@ -89,48 +113,75 @@ export class Evaluations {
    * holds writes that follow from the applied state.
    */
   startRound(): Round | undefined {
-    const { stateMachine, groupClock, clock, leader } = this.#deps;
+    const { stateMachine, groupClock, expiry, leader } = this.#deps;
     const term = stateMachine.leaderTerm;
-    const candidates = this.#takeCandidates();
-    const keyspace = candidates[0]?.keyspace;
-    if (term === undefined || keyspace === undefined) {
-      for (const pending of candidates) pending.fail(notLeader(leader()));
+    if (term === undefined) {
+      const all = this.#waiting
+        .readyKeyspaces()
+        .flatMap((name) => this.#waiting.take(name, Infinity));
+      this.#waiting.refresh();
+      for (const pending of all) pending.fail(notLeader(leader()));
       return undefined;
     }
-    const startedAt = clock.now();
-    const draft = new Draft(stateMachine.state, keyspace, {
-      wallTimeMs: Date.now(),
-      timeMs: groupClock.now(),
-    });
-    const batches = this.#evaluate(candidates, draft, keyspace);
-    this.#waiting.recordRound(keyspace, startedAt, draft.wasBlocked);
-    if (draft.wasFull) this.#deps.expiry.hurry(keyspace);
-    const isWriting = batches.some(({ rows }) => rows !== undefined);
-    const load = loadOf(batches.map(({ pending }) => pending));
-    const done = isWriting
-      ? this.#commit(batches, draft, term)
-      : this.#confirm(batches, draft, term);
-    // The stamp is later than the draft, so it must follow the round's entry. Without it, each round
+    const time = { wallTimeMs: Date.now(), timeMs: groupClock.now() };
+    const parts = this.#evaluateReady(time);
+    // A keyspace that only reads must not fail with an entry, for example while the disks are full.
+    const writing = parts.filter(needsEntry);
+    const reading = parts.filter((part) => !needsEntry(part));
+    const isWriting = writing.length > 0;
+    const done = Promise.all([
+      isWriting && this.#commit(batchesOf(writing), time, term),
+      reading.length > 0 && this.#confirm(reading, time, term),
+    ]);
+    // The stamp is later than the drafts, so it must follow the round's entry. Without it, each round
     // would be blocked by the same reservations, or end them again.
-    if (draft.wasBlocked || (draft.hasEndedReservations && !isWriting)) {
-      this.#deps.expiry.endReservations();
+    if (parts.some(({ draft }) => draft.wasBlocked || (draft.hasEndedReservations && !isWriting))) {
+      expiry.endReservations();
     }
-    return { load, isWriting, done };
+    return { load: loadOf(batchesOf(parts).map(({ pending }) => pending)), isWriting, done };
   }
 
-  /** Takes batches of one keyspace, because a draft has only one. */
-  #takeCandidates(): PendingBatch[] {
-    const taken = this.#waiting.take(ROUND_BYTES_MAX);
+  /** Evaluates one keyspace after another. Those beyond the round's limits wait for the next one. */
+  #evaluateReady(time: DraftTime): Part[] {
+    const { stateMachine, clock, expiry, entryBytesMax } = this.#deps;
+    const endsAt = clock.now() + ROUND_MS;
+    let bytes = Math.min(ROUND_BYTES, entryBytesMax / 4);
+    let procedureBytes = PROCEDURE_BYTES_MAX;
+    const parts: Part[] = [];
+    for (const keyspace of this.#waiting.readyKeyspaces()) {
+      const candidates = this.#takeCandidates(keyspace, procedureBytes);
+      if (candidates.length === 0) continue;
+      const startedAt = clock.now();
+      const draft = new Draft(stateMachine.state, keyspace, time);
+      const part = this.#evaluate(candidates, draft, keyspace, { endsAt, bytes });
+      parts.push(part);
+      this.#waiting.record(keyspace, startedAt, draft.wasBlocked);
+      if (draft.wasFull) expiry.hurry(keyspace);
+      bytes -= part.bytes;
+      for (const { load } of candidates) procedureBytes -= load.bytes;
+      if (bytes <= 0 || procedureBytes <= 0 || clock.now() >= endsAt) break;
+    }
+    this.#waiting.refresh();
+    return parts;
+  }
+
+  #takeCandidates(keyspace: string, bytes: number): PendingBatch[] {
+    const taken = this.#waiting.take(keyspace, bytes);
     for (const pending of taken) if (pending.hasExpired) pending.fail(RESULT_LOST);
     return taken.filter(({ hasExpired }) => !hasExpired);
   }
 
   /** Returns the batches that the evaluator has started. The others wait for the next round. */
-  #evaluate(candidates: readonly PendingBatch[], draft: Draft, keyspace: string): EvaluatedBatch[] {
+  #evaluate(
+    candidates: readonly PendingBatch[],
+    draft: Draft,
+    keyspace: string,
+    limits: RoundLimits,
+  ): Part {
     // A deleted keyspace keeps no versions for WATCH, and only the log tells a sender to register again.
     const isDeleted = this.#deps.stateMachine.state.keyspaces.get(keyspace) === undefined;
     const procedures = candidates.flatMap(({ request }) => request.procedures);
-    const evaluated = this.#evaluator(procedures, draft, keyspace);
+    const evaluated = this.#deps.evaluator(procedures, draft, keyspace, limits);
     const batches: EvaluatedBatch[] = [];
     let at = 0;
     let from = 0;
@@ -146,23 +197,28 @@ export class Evaluations {
       from = to;
     }
     this.#waiting.putBack(candidates.slice(batches.length));
-    return batches;
+    const bytes = from + packedBytes(evaluated.map(({ output }) => output));
+    return {
+      draft,
+      batches,
+      bytes: bytes + batches.length * (BATCH_HEADER_BYTES + keyspace.length),
+    };
   }
 
   /** Responds as to reads: the applied state was current if this member has remained the leader. */
-  async #confirm(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
+  async #confirm(parts: readonly Part[], time: DraftTime, term: Term): Promise<void> {
     const { node, expiry } = this.#deps;
-    const roundTrip = draft.needsStamp
-      ? expiry.commitStamp(term, draft.timeMs)
+    const roundTrip = parts.some(({ draft }) => draft.needsStamp)
+      ? expiry.commitStamp(term, time.timeMs)
       : node.readIndex({ consistency: 'linearizable' });
     const failure = await confirmTerm(term, roundTrip, this.#deps);
-    for (const { pending, outputs } of batches) {
+    for (const { pending, outputs } of batchesOf(parts)) {
       if (failure === undefined) pending.succeed(outputs, node.commitPosition());
       else pending.fail(failure);
     }
   }
 
-  async #commit(batches: readonly EvaluatedBatch[], draft: Draft, term: Term): Promise<void> {
+  async #commit(batches: readonly EvaluatedBatch[], time: DraftTime, term: Term): Promise<void> {
     const { node, expiry, clock, leader, onLatency } = this.#deps;
     const logged = batches.flatMap(({ pending, rows, outputs }) =>
       rows
@@ -180,7 +236,7 @@ export class Evaluations {
     const proposal = { results: new Results(logged.length), applied: false, executed: 0 };
     const startedAt = clock.now();
     try {
-      const data = encodeEvaluated(draft.timeMs, logged);
+      const data = encodeEvaluated(time.timeMs, logged);
       const applying = node.apply({ data, context: proposal, expectedTerm: term });
       for (const { keyspace, rows } of logged) expiry.recordWrites(keyspace, rows.count);
       await applying;
@@ -202,7 +258,7 @@ export class Evaluations {
       ? OMITTED
       : output;
 
-  /** The batches after one that was not executed have read its writes, so they are evaluated again. */
+  /** The batches after one that was not executed may have read its writes, so they are evaluated again. */
   #distribute(
     batches: readonly EvaluatedBatch[],
     { results, executed }: Required<Pick<Proposal, 'results' | 'executed'>>,
@@ -215,6 +271,7 @@ export class Evaluations {
         const isSettled = this.#settleSkipped(pending, results.statuses[executed]);
         const repeated = batches.slice(isSettled ? at + 1 : at);
         this.#waiting.putBack(repeated.map((batch) => batch.pending));
+        this.#waiting.refresh();
         return;
       }
       if (rows !== undefined)
@@ -233,4 +290,12 @@ export class Evaluations {
     else if (failure !== undefined) pending.fail(failure);
     return failure !== undefined;
   }
+}
+
+function needsEntry({ batches }: Part): boolean {
+  return batches.some(({ rows }) => rows !== undefined);
+}
+
+function batchesOf(parts: readonly Part[]): EvaluatedBatch[] {
+  return parts.flatMap(({ batches }) => batches);
 }

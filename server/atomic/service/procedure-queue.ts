@@ -1,4 +1,5 @@
-import type { AdmittedLoad } from './admission.ts';
+import type { Load } from '../../../proto/session/lane.ts';
+import { loadOf, type AdmittedLoad } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';
 import { ScriptTime } from './script-time.ts';
 
@@ -6,8 +7,6 @@ import { ScriptTime } from './script-time.ts';
 const CONTENDED_MS = 1_000;
 /** The pause before procedures that wait for expired reservations are tried again. */
 const BLOCKED_PAUSE_MS = 20;
-
-const NONE: readonly never[] = [];
 
 type Queued = { readonly keyspace: string; readonly load: AdmittedLoad };
 
@@ -19,6 +18,7 @@ export class ProcedureQueue<Batch extends Queued> {
   /** The batches of each keyspace that has some, oldest first. */
   readonly #lines = new Map<string, Batch[]>();
   readonly #blockedUntil = new Map<string, number>();
+  #ready = loadOf([]);
   #keyspaceChanges = 0;
   #contendedUntil = -Infinity;
   #cancelWake: (() => void) | undefined;
@@ -29,53 +29,45 @@ export class ProcedureQueue<Batch extends Queued> {
     this.#onReady = onReady;
   }
 
-  /** The batches of the keyspace whose turn it is. It is empty while all keyspaces pause. */
-  get ready(): readonly Batch[] {
-    if (this.#lines.size === 0) return NONE;
+  /** What waits in the keyspaces that do not pause. After any change but `add`, call `refresh`. */
+  get ready(): Load {
+    return this.#ready;
+  }
+
+  /** Returns the waiting keyspaces that do not pause, starting with the one that has used the least time. */
+  readyKeyspaces(): string[] {
     const now = this.#deps.clock.now();
-    let next: readonly Batch[] = NONE;
-    let leastMs = Infinity;
-    for (const [keyspace, line] of this.#lines) {
-      const usedMs = this.#time.usedMs(keyspace);
-      if (usedMs >= leastMs || this.#readyAt(keyspace) > now) continue;
-      next = line;
-      leastMs = usedMs;
-    }
-    return next;
+    return [...this.#lines.keys()]
+      .filter((keyspace) => this.#readyAt(keyspace) <= now)
+      .sort((first, second) => this.#time.usedMs(first) - this.#time.usedMs(second));
   }
 
   add(batch: Batch): void {
-    const line = this.#lines.get(batch.keyspace);
-    if (line === undefined) this.putBack([batch]);
-    else line.push(batch);
+    this.#lineOf(batch.keyspace).push(batch);
+    if (this.#readyAt(batch.keyspace) > this.#deps.clock.now()) this.refresh();
+    else this.#ready = loadOf([{ load: this.#ready }, batch]);
   }
 
-  /** Queues batches of one keyspace ahead of its others. */
+  /** Queues batches ahead of the others of their keyspaces. */
   putBack(batches: readonly Batch[]): void {
-    const keyspace = batches[0]?.keyspace;
-    if (keyspace === undefined) return;
-    this.#lines.set(keyspace, [...batches, ...(this.#lines.get(keyspace) ?? [])]);
-    this.#scheduleWake();
+    for (const batch of batches.toReversed()) this.#lineOf(batch.keyspace).unshift(batch);
   }
 
-  /** Removes and returns the first of `ready`, until they have `bytes`. */
-  take(bytes: number): readonly Batch[] {
-    const { ready } = this;
+  /** Removes and returns the first batches of a keyspace, until they have `bytes`. */
+  take(keyspace: string, bytes: number): readonly Batch[] {
+    const line = this.#lineOf(keyspace);
     let count = 0;
-    let left = bytes;
-    for (const { keyspace, load } of ready) {
-      // Among keyspaces with equal time, this one is then the last.
-      this.#lines.delete(keyspace);
-      count++;
-      left -= load.bytes;
-      if (left <= 0) break;
+    for (let left = bytes; left > 0 && count < line.length; count++) {
+      left -= line[count]?.load.bytes ?? 0;
     }
-    this.putBack(ready.slice(count));
-    return ready.slice(0, count);
+    // Among keyspaces with equal time, this one is then the last.
+    this.#lines.delete(keyspace);
+    if (count < line.length) this.#lines.set(keyspace, line.splice(count));
+    return line;
   }
 
-  /** Records a round that ends now. A blocked one has had to wait for expired reservations. */
-  recordRound(keyspace: string, startedAt: number, wasBlocked: boolean): void {
+  /** Records a keyspace's evaluation that ends now. A blocked one has had to wait for expired reservations. */
+  record(keyspace: string, startedAt: number, wasBlocked: boolean): void {
     const endedAt = this.#deps.clock.now();
     const { keyspaceChanges } = this.#deps.admission;
     if (keyspaceChanges !== this.#keyspaceChanges) this.#contendedUntil = endedAt + CONTENDED_MS;
@@ -86,25 +78,36 @@ export class ProcedureQueue<Batch extends Queued> {
       if (until <= endedAt) this.#blockedUntil.delete(name);
     }
     if (wasBlocked) this.#blockedUntil.set(keyspace, endedAt + BLOCKED_PAUSE_MS);
-    this.#scheduleWake();
+  }
+
+  /** Updates `ready`, and sets the timer to the first end of a waiting keyspace's pause. */
+  refresh(): void {
+    const { clock } = this.#deps;
+    const now = clock.now();
+    const ready: Batch[][] = [];
+    let wakeAt = Infinity;
+    for (const [keyspace, line] of this.#lines) {
+      const readyAt = this.#readyAt(keyspace);
+      if (readyAt <= now) ready.push(line);
+      else wakeAt = Math.min(wakeAt, readyAt);
+    }
+    this.#ready = loadOf(ready.flat());
+    this.#cancelWake?.();
+    this.#cancelWake = wakeAt === Infinity ? undefined : clock.after(wakeAt - now, this.#wake);
+  }
+
+  #lineOf(keyspace: string): Batch[] {
+    const line = this.#lines.get(keyspace) ?? [];
+    this.#lines.set(keyspace, line);
+    return line;
   }
 
   #readyAt(keyspace: string): number {
     return Math.max(this.#time.readyAt(keyspace), this.#blockedUntil.get(keyspace) ?? -Infinity);
   }
 
-  /** Sets the timer to the first end of a waiting keyspace's pause. */
-  #scheduleWake(): void {
-    const { clock } = this.#deps;
-    const now = clock.now();
-    const ends = [...this.#lines.keys()].map((keyspace) => this.#readyAt(keyspace));
-    const wakeAt = Math.min(...ends.filter((end) => end > now));
-    this.#cancelWake?.();
-    this.#cancelWake = wakeAt === Infinity ? undefined : clock.after(wakeAt - now, this.#wake);
-  }
-
   readonly #wake = (): void => {
-    this.#scheduleWake();
+    this.refresh();
     this.#onReady();
   };
 }

@@ -7,12 +7,14 @@ const HEAVY_SHARE = 1 / 2;
 /** With a longer pause ahead, light keyspaces wait too. Many of them could otherwise take all time. */
 const OWED_MS_MAX = 250;
 const HALF_LIFE_MS = 1_000;
+/** Fading visits every keyspace, so it is not repeated for each of them in one round. */
+const FADE_INTERVAL_MS = 10;
 const FORGOTTEN_BELOW_MS = 0.01;
 
 /**
  * Divides the leader's time for procedures between the keyspaces. The heavy ones together get at most
  * half of the time if their rounds are slow or if other keyspaces have calls. The light ones can use
- * the pauses. All times are milliseconds on the service's clock.
+ * the pauses. A round here is one keyspace's part of it. All times are milliseconds on the service's clock.
  */
 export class ScriptTime {
   /** The time of each keyspace's rounds, which fades with `HALF_LIFE_MS`. */
@@ -38,7 +40,7 @@ export class ScriptTime {
   ): void {
     const { startedAt, endedAt, isContended } = round;
     const durationMs = endedAt - startedAt;
-    this.#fade(endedAt);
+    if (endedAt - this.#fadedAt >= FADE_INTERVAL_MS) this.#fade(endedAt);
     const usedMs = this.usedMs(keyspace) + durationMs;
     this.#usedMs.set(keyspace, usedMs);
     this.#heaviestMs = Math.max(this.#heaviestMs, usedMs);

@@ -167,6 +167,7 @@ export class AtomicServiceCore implements GroupService {
       ...shared,
       apply: this.#apply,
       entryOperationsMax: limits.entryOperationsMax,
+      entryBytesMax: limits.inFlightBytesMax,
       evaluator: options.evaluator ?? (() => []),
       ...(options.onWriteLatency === undefined ? {} : { onLatency: options.onWriteLatency }),
     });

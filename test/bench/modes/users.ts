@@ -19,6 +19,9 @@ const SHOP = ['shop', PASSWORD] as const;
 const FLOODER = ['flooder', PASSWORD] as const;
 const CALLERS = 64;
 const PIPELINE = 1_000;
+const TENANTS = Array.from({ length: 32 }, (_, at) => [`tenant-${at}`, PASSWORD] as const);
+/** With so few keys, nearly every call finds its window, however many keyspaces there are. */
+const SCRIPTS = { inFlight: TENANTS.length, request: 'script', keys: 100 } as const;
 
 const WORKLOADS = {
   anonymous: `${CALLERS} anonymous callers`,
@@ -26,6 +29,8 @@ const WORKLOADS = {
   alone: 'one caller',
   besideFlood: "one caller beside another user's flood",
   flood: `that flood: ${CALLERS} pipelines of ${PIPELINE}`,
+  oneKeyspace: `${TENANTS.length} callers of a script in one keyspace`,
+  manyKeyspaces: 'the same, each in its own keyspace',
 } as const;
 
 /** The results of each round. The operations of `flood` are whole pipelines. */
@@ -33,35 +38,54 @@ type Slots = Record<keyof typeof WORKLOADS, CountingOutcome[]>;
 
 type Load = (plan: Omit<IncrPlan, 'wait' | 'durationMs'>) => Promise<CountingOutcome>;
 
-/** Measures INCR at the leader: what a login costs, and what another user's flood costs. */
+/** Measures at the leader what a login, another user's flood, and scripts in many keyspaces cost. */
 export async function measureUsers(options: ModeOptions): Promise<Outcome> {
   const { rounds, stop, print } = options;
   await using running = new AsyncDisposableStack();
   const [load, otherLoad] = await start(running, options);
-  const slots: Slots = { anonymous: [], authenticated: [], alone: [], besideFlood: [], flood: [] };
+  const slots: Slots = {
+    anonymous: [],
+    authenticated: [],
+    alone: [],
+    besideFlood: [],
+    flood: [],
+    oneKeyspace: [],
+    manyKeyspaces: [],
+  };
   for (let round = 1; round <= rounds && !stop.aborted; round++) {
     for (const workload of orderIn(round, ['anonymous', 'authenticated'] as const)) {
-      const login = workload === 'authenticated' && { login: SHOP };
+      const login = workload === 'authenticated' && { logins: [SHOP] };
       slots[workload].push(await load({ inFlight: CALLERS, ...login }));
     }
-    slots.alone.push(await load({ inFlight: 1, login: SHOP }));
+    slots.alone.push(await load({ inFlight: 1, logins: [SHOP] }));
     const [besideFlood, flood] = await Promise.all([
-      load({ inFlight: 1, login: SHOP }),
-      otherLoad({ inFlight: CALLERS, login: FLOODER, pipeline: PIPELINE }),
+      load({ inFlight: 1, logins: [SHOP] }),
+      otherLoad({ inFlight: CALLERS, logins: [FLOODER], pipeline: PIPELINE }),
     ]);
     slots.besideFlood.push(besideFlood);
     slots.flood.push(flood);
+    for (const workload of orderIn(round, ['oneKeyspace', 'manyKeyspaces'] as const)) {
+      const logins = workload === 'oneKeyspace' ? [SHOP] : TENANTS;
+      slots[workload].push(await load({ ...SCRIPTS, logins }));
+    }
     print(`round ${round} of ${rounds}: p99 beside the flood ${besideFlood.p99Us} us`);
   }
-  const goal: Goal = {
-    what: 'authenticated INCR / anonymous INCR',
-    measured: ratioOf(slots.authenticated, slots.anonymous, rateOf),
-    atLeast: 0.95,
-  };
+  const goals: Goal[] = [
+    {
+      what: 'authenticated INCR / anonymous INCR',
+      measured: ratioOf(slots.authenticated, slots.anonymous, rateOf),
+      atLeast: 0.95,
+    },
+    {
+      what: `a script in ${TENANTS.length} keyspaces / in one`,
+      measured: ratioOf(slots.manyKeyspaces, slots.oneKeyspace, rateOf),
+      atLeast: 0.7,
+    },
+  ];
   return {
-    table: `${tableOf(slots)}\n\n${verdictTable([goal])}`,
-    data: { slots, goals: [goal] },
-    failures: faultsOf(Object.values(slots).flat()) + (holds(goal) ? 0 : 1),
+    table: `${tableOf(slots)}\n\n${verdictTable(goals)}`,
+    data: { slots, goals },
+    failures: faultsOf(Object.values(slots).flat()) + goals.filter((goal) => !holds(goal)).length,
   };
 }
 
@@ -74,7 +98,7 @@ async function start(
   const folder = running.use(await mkdtempDisposable(join(tmpdir(), 'atomicraft-users-')));
   const file = join(folder.path, 'users.json');
   const passwordHashes = [await hashPassword(PASSWORD)];
-  const users = [SHOP, FLOODER].map(([name]) => ({ name, passwordHashes }));
+  const users = [SHOP, FLOODER, ...TENANTS].map(([name]) => ({ name, passwordHashes }));
   await writeFile(file, JSON.stringify({ allowAnonymous: true, users }));
   const secretFile = join(folder.path, 'secret');
   await writeFile(secretFile, randomUUID());
@@ -112,11 +136,13 @@ function tableOf(slots: Slots): string {
     faultsOf(slots[workload]),
   ];
   return table([
-    ['workload', 'INCR/s', 'p50 us', 'p99 us', 'failures'],
+    ['workload', 'commands/s', 'p50 us', 'p99 us', 'failures'],
     row('anonymous'),
     row('authenticated'),
     row('alone'),
     row('besideFlood'),
     row('flood', PIPELINE),
+    row('oneKeyspace'),
+    row('manyKeyspaces'),
   ]);
 }

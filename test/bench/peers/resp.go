@@ -66,8 +66,9 @@ type respPlan struct {
 	Pipeline int `json:"pipeline"`
 	// Skips the totals, which take long to read from many keys.
 	IsWarmUp bool `json:"isWarmUp"`
-	// The arguments of AUTH, if the connections log in.
-	Login []string `json:"login"`
+	// The arguments of AUTH, if the connections log in. They use the logins in turn, each of which
+	// must have a keyspace of its own.
+	Logins [][]string `json:"logins"`
 }
 
 // serveResp increments keys over the Redis protocol. Each caller has its own connection, and the
@@ -94,7 +95,7 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 			return countingReport{}, err
 		}
 		connections[i] = respConnection{socket, bufio.NewReader(socket)}
-		if err := connections[i].logIn(p.Login); err != nil {
+		if err := connections[i].logIn(p.Logins, i); err != nil {
 			return countingReport{}, err
 		}
 	}
@@ -109,7 +110,17 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	// take most of a short slot from Valkey.
 	p.fromFirstReply = p.Wait != "none"
 	increment := func(caller int64) error { return connections[caller].increment(workload, p.Wait) }
-	total := func() (int64, error) { return connections[0].sum(workload) }
+	total := func() (int64, error) {
+		var total int64
+		for _, connection := range connections[:max(1, len(p.Logins))] {
+			sum, err := connection.sum(workload)
+			if err != nil {
+				return 0, err
+			}
+			total += sum
+		}
+		return total, nil
+	}
 	if p.IsWarmUp {
 		return measureCounting(p.plan, 0, increment, func() (int64, error) { return 0, nil })
 	}
@@ -167,10 +178,11 @@ func (c respConnection) send(request []byte) error {
 	return err
 }
 
-func (c respConnection) logIn(arguments []string) error {
-	if len(arguments) == 0 {
+func (c respConnection) logIn(logins [][]string, caller int) error {
+	if len(logins) == 0 {
 		return nil
 	}
+	arguments := logins[caller%len(logins)]
 	if err := c.send(encodeCommand(append([]string{"AUTH"}, arguments...)...)); err != nil {
 		return err
 	}

@@ -22,8 +22,8 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly perSecond?: number;
   /** Skips the check of the total, which takes long with many keys. */
   readonly isWarmUp?: boolean;
-  /** Each connection first sends AUTH with these. */
-  readonly login?: readonly [user: string, password: string];
+  /** The connections send AUTH with these in turn. Each user must have a keyspace of its own. */
+  readonly logins?: readonly (readonly [user: string, password: string])[];
 };
 
 type RespOutcome = CountingOutcome & Pick<LoadOutcome, 'longestGapMs'>;

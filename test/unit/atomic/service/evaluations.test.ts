@@ -5,8 +5,10 @@ import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.t
 import { reserveOperations } from '../../../../proto/counters/reservations.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { EvaluateCall } from '../../../../proto/counters/service.ts';
+import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
 import { ReleasePending } from '../../../../server/atomic/service/draft.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
+import type { AtomicServiceOptions } from '../../../../server/atomic/service/service-core.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { decodeCommand, encodeEvaluated } from '../../../../server/atomic/state/command.ts';
 import { ENTRY_HOLDS_MAX } from '../../../../server/atomic/state/reservations.ts';
@@ -26,7 +28,7 @@ const countUpTo: Evaluator = (procedures, draft) =>
     return { output: Buffer.from(String(result?.value)), mark: draft.mark };
   });
 
-type Attempt = { readonly sequence: number } & Partial<
+type Attempt = { readonly sequence: number; readonly keyspace?: string } & Partial<
   Pick<EvaluateCall, 'isOnlyCopy' | 'writeId'>
 >;
 
@@ -38,20 +40,28 @@ class Rig {
     this.service = service;
   }
 
-  static async create(evaluator = countUpTo): Promise<Rig> {
-    const rig = new Rig(await ServiceRig.configured({ evaluator, drawSessionId: () => 7 }));
-    await rig.settle(
-      rig.service.call<number>((call) => rig.service.core.registerSession(DEFAULT_KEYSPACE, call)),
+  static async create(
+    evaluator = countUpTo,
+    options: Partial<AtomicServiceOptions> = {},
+  ): Promise<Rig> {
+    const rig = new Rig(
+      await ServiceRig.configured({ ...options, evaluator, drawSessionId: () => 7 }),
     );
+    await rig.register(DEFAULT_KEYSPACE);
     return rig;
   }
 
+  async register(keyspace: string): Promise<void> {
+    const { service } = this;
+    await this.settle(service.call<number>((call) => service.core.registerSession(keyspace, call)));
+  }
+
   async evaluate(limits: readonly number[], attempt: Attempt): Promise<string[] | Failure> {
-    const { sequence, isOnlyCopy = true } = attempt;
+    const { sequence, isOnlyCopy = true, keyspace = DEFAULT_KEYSPACE } = attempt;
     const { writeId = { sessionId: this.sessionId, sequence, lowestPending: 1 } } = attempt;
     const procedures = limits.map((limit) => Buffer.from(String(limit)));
     const result = await this.service.call<readonly Uint8Array[]>((call) => {
-      this.service.core.evaluate(DEFAULT_KEYSPACE, { ...call, procedures, writeId, isOnlyCopy });
+      this.service.core.evaluate(keyspace, { ...call, procedures, writeId, isOnlyCopy });
     });
     return 'reason' in result ? result : result.map((output) => Buffer.from(output).toString());
   }
@@ -189,6 +199,93 @@ describe('procedures at the leader', () => {
   });
 });
 
+describe('procedures of several keyspaces', () => {
+  const KEYSPACES = ['a', 'b', 'c'];
+
+  async function create(...args: Parameters<typeof Rig.create>): Promise<Rig> {
+    const rig = await Rig.create(...args);
+    for (const keyspace of KEYSPACES) await rig.register(keyspace);
+    return rig;
+  }
+
+  /** Sends one procedure in each keyspace, with these limits for `k`. */
+  function evaluateAll(rig: Rig, limits = [9, 9, 9]): Promise<(string[] | Failure)[]> {
+    const all = KEYSPACES.map((keyspace, at) =>
+      rig.evaluate(limits.slice(at, at + 1), { sequence: 1, keyspace }),
+    );
+    return rig.settle(Promise.all(all));
+  }
+
+  /** Returns the keyspaces of each entry's batches. */
+  function entriesOf({ service }: Rig): string[] {
+    return service.node.proposed.flatMap(({ data }) => {
+      const command = decodeCommand(data);
+      return command.type === 'evaluated'
+        ? [command.batches.map(({ keyspace }) => keyspace).join('')]
+        : [];
+    });
+  }
+
+  it('share one entry', async () => {
+    const rig = await create();
+    expect(await evaluateAll(rig)).toEqual([['1'], ['1'], ['1']]);
+    expect(entriesOf(rig)).toEqual(['abc']);
+  });
+
+  it('are applied once behind a batch that the state machine skips', async () => {
+    const rig = await create();
+    const writeId = { sessionId: 8, sequence: 1, lowestPending: 1 };
+    const expired = rig.evaluate([9], { sequence: 1, keyspace: 'a', writeId });
+    expect(await evaluateAll(rig)).toEqual([['1'], ['1'], ['1']]);
+    expect(await expired).toMatchObject({ reason: 'SESSION_EXPIRED' });
+    expect(entriesOf(rig)).toEqual(['aabc', expect.stringMatching(/^[abc]{3}$/)]);
+  });
+
+  it('cannot each take the last free memory', async () => {
+    const unlimited = await create();
+    await evaluateAll(unlimited, [9, 0, 0]);
+    const memoryBudgetBytes = unlimited.service.machine.state.usage().keyBytes;
+    const rig = await create(countUpTo, { settings: { ...DEFAULT_SETTINGS, memoryBudgetBytes } });
+    expect(await evaluateAll(rig)).toEqual([['1'], ['0'], ['0']]);
+    expect(rig.service.machine.state.usage().keys).toBe(1);
+  });
+
+  it("that only read do not fail with another keyspace's writes", async () => {
+    const rig = await create();
+    rig.service.node.applyError = new RaftError('EREADONLY', 'the group is read-only');
+    expect(await evaluateAll(rig, [0, 9, 0])).toMatchObject([
+      ['0'],
+      { reason: 'EREADONLY' },
+      ['0'],
+    ]);
+  });
+
+  it("share the round's bytes", async () => {
+    const allowed: number[] = [];
+    const rig = await create((procedures, draft, keyspace, limits) => {
+      allowed.push(Math.round(limits.bytes / 1_024));
+      const output = Buffer.alloc(300 * 1_024);
+      return countUpTo(procedures, draft, keyspace, limits).map(({ mark }) => ({ mark, output }));
+    });
+    await evaluateAll(rig);
+    expect(allowed).toEqual([512, 212, 512]);
+    expect(entriesOf(rig)).toEqual(['ab', 'c']);
+  });
+
+  it("share the round's time", async () => {
+    const allowed: number[] = [];
+    const rig: Rig = await create((procedures, draft, keyspace, limits) => {
+      const { clock } = rig.service;
+      allowed.push(limits.endsAt - clock.now());
+      void clock.advance(12, 12);
+      return countUpTo(procedures, draft, keyspace, limits);
+    });
+    await evaluateAll(rig);
+    expect(allowed).toEqual([20, 8, 20]);
+    expect(entriesOf(rig)).toEqual(['ab', 'c']);
+  });
+});
+
 describe('expired reservations', () => {
   /** Creates reservations on the key `held` that have expired, but not ended, when this returns. */
   async function withExpired(rig: Rig, count: number): Promise<void> {
@@ -206,9 +303,9 @@ describe('expired reservations', () => {
   }
 
   it('that block a step get a stamp only after the entry of its round', async () => {
-    const rig = await Rig.create((procedures, draft, keyspace) => {
+    const rig = await Rig.create((procedures, draft, ...rest) => {
       expect(() => draft.execute([{ type: 'get', key: 'held' }])).toThrow(ReleasePending);
-      return countUpTo(procedures, draft, keyspace);
+      return countUpTo(procedures, draft, ...rest);
     });
     await withExpired(rig, ENTRY_HOLDS_MAX + 1);
     const before = rig.entries;
