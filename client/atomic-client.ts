@@ -8,6 +8,7 @@ import {
   settleOperations,
 } from '../proto/counters/reservations.ts';
 import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
+import { encodeRows } from '../proto/counters/row-writer.ts';
 import { typeName, type Draft } from '../proto/counters/validation.ts';
 import type { CounterPage as ServicePage } from '../proto/counters/service.ts';
 import { parsePosition } from '../proto/model/commit-position.ts';
@@ -488,7 +489,7 @@ export class AtomicClient implements AsyncDisposable {
       const dispatcher = path === 'member' ? this.#members : this.#dispatcher;
       const call = dispatcher.sender.enqueue({
         path,
-        operations,
+        rows: encodeRows(operations),
         transaction,
         requestId,
         deadline: this.#admit(dispatcher, options),

@@ -43,7 +43,8 @@ export class Dispatcher implements Route {
       random: Math.random,
       lanes: {
         operationsMax: Math.min(options.operationsPerBatchMax, options.operationsInFlightMax),
-        bytesMax: MESSAGE_BYTES,
+        // A message can exceed its size by one batch.
+        bytesMax: MESSAGE_BYTES / 2,
         inFlightMax: Infinity,
         marginMs: 0,
         createPacer: (release) => clock.pacer(release),

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { ASCII_MAX, NAME_BYTES_MAX, canonicalKey, type RowOperation } from './operation.ts';
-import { findField, type Layout } from './operations/layout.ts';
+import { ASCII_MAX, canonicalKey, type Key, type RowOperation } from './operation.ts';
+import type { Field, Layout } from './operations/layout.ts';
 import { layoutOf } from './operations/table.ts';
 import {
   ABSOLUTE,
@@ -8,111 +8,175 @@ import {
   FIELD_BITS_AT,
   FIELD_BYTES,
   FLAGS_AT,
+  LINKED,
   NAME,
   NAME_LENGTH_BYTES,
   ROW_HEADER_BYTES,
   type Rows,
 } from './rows.ts';
-import { writeSigned } from './words.ts';
+import { readUint16, writeSigned, writeUint16 } from './words.ts';
 
-const ROW_BYTES_MAX =
-  ROW_HEADER_BYTES + NAME_LENGTH_BYTES + NAME_BYTES_MAX + FIELDS_MAX * FIELD_BYTES;
-const INITIAL_BYTES = 16_384;
-const SHORT_NAME_BYTES = 24;
+/** The size of a row without its key. */
+const FIXED_BYTES_MAX = ROW_HEADER_BYTES + NAME_LENGTH_BYTES + FIELDS_MAX * FIELD_BYTES;
+/** Up to this length, a loop copies a name faster than a call into Node. */
+const SHORT_NAME_BYTES = 48;
+const NO_BYTES = Buffer.alloc(0);
 
-/** Encodes rows into a buffer that it reuses between batches. */
-class RowWriter {
-  #bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES);
-  #view = new DataView(this.#bytes.buffer);
-  #at = 0;
-  /** The values of the current row's fields, by their index. */
-  readonly #values = Array.from<unknown>({ length: FIELDS_MAX });
-  /** That of the last row, because most rows have the type of the one before. */
-  #layout = layoutOf('add');
+/**
+ * Encodes rows. A row is begun with its key, and then receives its fields in the order of their
+ * definition. The caller must have validated all of them; see `operationOf`.
+ */
+export class RowWriter {
+  #bytes = NO_BYTES;
+  #end = 0;
+  /** The offset of each row, and that of the current one. */
+  #starts: number[] = [];
+  #start = 0;
+  /** The number of rows before the first write. */
+  #leadingReads = 0;
+  #hasAbsoluteTimes = false;
 
-  encode(operations: readonly RowOperation[]): Rows {
-    this.#at = 0;
-    let flags = 0;
-    for (const operation of operations) flags |= this.#writeRow(operation);
-    const bytes = Buffer.allocUnsafe(this.#at);
-    this.#bytes.copy(bytes, 0, 0, this.#at);
-    return { bytes, count: operations.length, hasAbsoluteTimes: (flags & ABSOLUTE) !== 0 };
+  get count(): number {
+    return this.#starts.length;
   }
 
-  /** Returns the row's flags. */
-  #writeRow(operation: RowOperation): number {
-    if (this.#at + ROW_BYTES_MAX > this.#bytes.length) this.#grow();
-    if (operation.type !== this.#layout.type) this.#layout = layoutOf(operation.type);
-    const start = this.#at;
-    this.#at += ROW_HEADER_BYTES;
-    const key = canonicalKey(operation.key);
-    if (typeof key === 'bigint') this.#writeValue(key);
-    else this.#writeName(key);
-    const flags = (operation.modifiers ?? 0) | (typeof key === 'bigint' ? 0 : NAME);
-    this.#view.setUint8(start, this.#layout.code);
-    this.#view.setUint16(start + FLAGS_AT, flags, true);
-    this.#view.setUint8(start + FIELD_BITS_AT, this.#writeFields(this.#layout, operation));
-    return flags;
+  get hasWrites(): boolean {
+    return this.#leadingReads < this.count;
   }
 
-  #writeName(name: string): void {
+  begin(layout: Layout, given: Key): this {
+    const key = canonicalKey(given);
+    if (typeof key === 'bigint') {
+      this.#writeHeader(layout, 0, FIELD_BYTES);
+      this.#writeValue(key);
+    } else if (isShortAscii(key)) {
+      const at = this.#beginNamed(layout, key.length);
+      for (let n = 0; n < key.length; n++) this.#bytes[at + n] = key.charCodeAt(n);
+    } else {
+      const at = this.#beginNamed(layout, Buffer.byteLength(key));
+      this.#bytes.write(key, at);
+    }
+    return this;
+  }
+
+  /** As `begin`, for a name in `source` that is valid UTF-8 and not the decimal form of an ID. */
+  beginWithName(layout: Layout, source: Buffer, from: number, to: number): this {
+    const at = this.#beginNamed(layout, to - from);
     const bytes = this.#bytes;
-    const start = this.#at + NAME_LENGTH_BYTES;
-    let length = 0;
-    // For a short ASCII name, this loop is faster than the call into Node.
-    for (; length < name.length && length < SHORT_NAME_BYTES; length++) {
-      const code = name.charCodeAt(length);
-      if (code > ASCII_MAX) break;
-      bytes[start + length] = code;
-    }
-    if (length < name.length) length = bytes.write(name, start);
-    this.#view.setUint16(this.#at, length, true);
-    this.#at = start + length;
+    if (to - from > SHORT_NAME_BYTES) source.copy(bytes, at, from, to);
+    else for (let n = 0; n < to - from; n++) bytes[at + n] = source[from + n] ?? 0;
+    return this;
   }
 
-  /** Returns the field bits. */
-  #writeFields(
-    { fields, valueBits }: Layout,
-    operation: Readonly<Record<string, unknown>>,
-  ): number {
-    const values = this.#values;
-    let bits = 0;
-    // V8 reads the properties that a loop enumerates much faster than those that it must look up.
-    for (const name in operation) {
-      if (name === 'type' || name === 'key') continue;
-      const value = operation[name];
-      if (value === undefined || value === false) continue;
-      const field = findField(fields, name);
-      if (field === undefined) continue;
-      values[field.index] = value;
-      bits |= field.bit;
+  /** Gives the current row a field, unless the value is undefined or false. */
+  set({ bit, name }: Field, value: bigint | number | boolean | undefined): this {
+    if (value === undefined || value === false) return this;
+    const bits = this.#bytes[this.#start + FIELD_BITS_AT] ?? 0;
+    if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
+    this.#bytes[this.#start + FIELD_BITS_AT] = bits | bit;
+    if (value !== true) this.#writeValue(value);
+    return this;
+  }
+
+  /** Adds modifiers (rows.ts) to the current row. */
+  modify(modifiers: number): this {
+    this.#addFlags(this.#start, modifiers);
+    this.#hasAbsoluteTimes ||= (modifiers & ABSOLUTE) !== 0;
+    return this;
+  }
+
+  /** Writes a whole row. */
+  write(operation: RowOperation): void {
+    const layout = layoutOf(operation.type);
+    // The type of an operation is derived from the fields of its layout.
+    const values = operation as unknown as Record<string, Parameters<RowWriter['set']>[1]>;
+    this.begin(layout, operation.key).modify(operation.modifiers ?? 0);
+    for (const field of layout.fields) this.set(field, values[field.name]);
+  }
+
+  /** Links all rows but the first `count`, so that none applies if one exceeds the memory budget. */
+  linkAfter(count: number): void {
+    for (let row = count; row < this.count - 1; row++)
+      this.#addFlags(this.#starts[row] ?? 0, LINKED);
+  }
+
+  /** Removes all rows but the first `count`. */
+  truncate(count: number): void {
+    if (count >= this.count) return;
+    this.#end = this.#starts[count] ?? 0;
+    this.#starts.length = count;
+    this.#leadingReads = Math.min(this.#leadingReads, count);
+  }
+
+  /** Returns the rows without copying them, and starts again with none. */
+  take(): Rows {
+    const { count } = this;
+    const bytes = this.#bytes.subarray(0, this.#end);
+    const hasAbsoluteTimes = this.#hasAbsoluteTimes;
+    this.#bytes = NO_BYTES;
+    this.#starts = [];
+    this.#end = this.#leadingReads = 0;
+    this.#hasAbsoluteTimes = false;
+    return { bytes, count, hasAbsoluteTimes };
+  }
+
+  /** Returns the offset at which the caller must write the name. */
+  #beginNamed(layout: Layout, nameBytes: number): number {
+    this.#writeHeader(layout, NAME, nameBytes);
+    writeUint16(this.#bytes, this.#end, nameBytes);
+    this.#end += NAME_LENGTH_BYTES + nameBytes;
+    return this.#end - nameBytes;
+  }
+
+  /** Also makes room for the whole row. */
+  #writeHeader({ code, isRead }: Layout, flags: number, keyBytes: number): void {
+    const start = (this.#start = this.#end);
+    if (start + FIXED_BYTES_MAX + keyBytes > this.#bytes.length) {
+      const larger = Buffer.allocUnsafe(2 * start + FIXED_BYTES_MAX + keyBytes);
+      if (start > 0) larger.set(this.#bytes);
+      this.#bytes = larger;
     }
-    for (let index = 0, rest = bits & valueBits; rest !== 0; index++, rest >>= 1) {
-      if ((rest & 1) === 0) continue;
-      const value = values[index];
-      if (typeof value === 'bigint' || typeof value === 'number') this.#writeValue(value);
-    }
-    return bits;
+    if (isRead && !this.hasWrites) this.#leadingReads++;
+    this.#starts.push(start);
+    this.#bytes[start] = code;
+    writeUint16(this.#bytes, start + FLAGS_AT, flags);
+    this.#bytes[start + FIELD_BITS_AT] = 0;
+    this.#end += ROW_HEADER_BYTES;
+  }
+
+  #addFlags(start: number, flags: number): void {
+    writeUint16(this.#bytes, start + FLAGS_AT, readUint16(this.#bytes, start + FLAGS_AT) | flags);
   }
 
   #writeValue(value: bigint | number): void {
-    if (typeof value === 'bigint') this.#view.setBigInt64(this.#at, value, true);
-    else if (Number.isSafeInteger(value)) writeSigned(this.#bytes, this.#at, value);
+    const number = Number(value);
+    if (Number.isSafeInteger(number)) writeSigned(this.#bytes, this.#end, number);
+    else if (typeof value === 'bigint') this.#bytes.writeBigInt64LE(value, this.#end);
     else throw new RangeError(`${value} is not a safe integer`);
-    this.#at += FIELD_BYTES;
-  }
-
-  #grow(): void {
-    const larger = Buffer.allocUnsafeSlow(this.#bytes.length * 2);
-    larger.set(this.#bytes);
-    this.#bytes = larger;
-    this.#view = new DataView(larger.buffer);
+    this.#end += FIELD_BYTES;
   }
 }
 
-const writer = new RowWriter();
-
 /** Encodes operations whose keys and arguments are valid; see `operationOf`. */
 export function encodeRows(operations: readonly RowOperation[]): Rows {
-  return writer.encode(operations);
+  const writer = new RowWriter();
+  for (const operation of operations) writer.write(operation);
+  return writer.take();
+}
+
+/** Returns the rows of all parts, in order. */
+export function joinRows(parts: readonly Rows[]): Rows {
+  const [first] = parts;
+  if (first !== undefined && parts.length === 1) return first;
+  return {
+    bytes: Buffer.concat(parts.map(({ bytes }) => bytes)),
+    count: parts.reduce((sum, { count }) => sum + count, 0),
+    hasAbsoluteTimes: parts.some(({ hasAbsoluteTimes }) => hasAbsoluteTimes !== false),
+  };
+}
+
+function isShortAscii(name: string): boolean {
+  if (name.length > SHORT_NAME_BYTES) return false;
+  for (let at = 0; at < name.length; at++) if (name.charCodeAt(at) > ASCII_MAX) return false;
+  return true;
 }

@@ -1,6 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
-import { encodeRows } from '../counters/row-writer.ts';
-import type { RowOperation } from '../counters/operation.ts';
+import { encodeRows, joinRows } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
   Call,
@@ -25,8 +24,9 @@ export type Request =
 
 /** Any call of a `Sender`. The value of `succeeded` depends on the request. */
 export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
-  /** Present if the call can share a batch. Its results then start at `at`. */
-  readonly operations?: readonly RowOperation[];
+  /** Present if the call can share a batch with other rows. Its results then start at `at`. */
+  readonly path?: string;
+  readonly rows?: Rows;
   readonly procedure?: Uint8Array;
   succeeded(value: unknown, position: CommitPosition | undefined, at: number): void;
 };
@@ -75,7 +75,7 @@ export class Batch {
   #hadUnknownOutcome = false;
   #rows: Rows | undefined;
 
-  /** @param rows - the operations of a single call, if they are already encoded. */
+  /** @param rows - those of a call that is not merged. */
   constructor(request: Request, rows?: Rows) {
     this.request = request;
     this.#rows = this.isBarrier ? BARRIER_ROWS : rows;
@@ -150,13 +150,9 @@ export class Batch {
     return { ...cause, outcome: 'unknown', message };
   }
 
-  /** Returns the operations of all calls, which it encodes on first use. */
+  /** Returns the operations of all calls, which it joins on first use. */
   rows(): Rows {
-    if (this.#rows !== undefined) return this.#rows;
-    const all: RowOperation[] = [];
-    for (const { caller } of this.calls) for (const each of caller.operations ?? []) all.push(each);
-    this.#rows = encodeRows(all);
-    return this.#rows;
+    return (this.#rows ??= joinRows(this.calls.map(({ caller }) => caller.rows ?? BARRIER_ROWS)));
   }
 
   /** Makes one attempt, which lasts until the latest deadline of the calls. */

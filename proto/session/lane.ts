@@ -1,10 +1,9 @@
-import { BYTES_PER_CODE_UNIT_MAX, type RowOperation } from '../counters/operation.ts';
 import { Batch, type Request } from './batch.ts';
 
 /** An amount of work. A request has any number of operations. */
 export type Load = { readonly requests: number; readonly operations: number };
 
-/** The size of a call. `bytes` is an upper bound of its encoding. */
+/** The size of a call. `bytes` is that of its encoding. */
 type CallSize = { readonly operations: number; readonly bytes: number };
 
 /** Decides when a lane releases its batches. It never does so synchronously. */
@@ -109,11 +108,4 @@ export class Lane {
       this.#waiting.operations += size;
     }
   }
-}
-
-export function sizeOf(operations: readonly RowOperation[]): CallSize {
-  let codeUnits = 0;
-  for (const { key } of operations) if (typeof key === 'string') codeUnits += key.length;
-  const bytes = operations.length * OPERATION_BYTES_MAX + codeUnits * BYTES_PER_CODE_UNIT_MAX;
-  return { operations: operations.length, bytes };
 }

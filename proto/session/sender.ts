@@ -1,6 +1,5 @@
-import { invalid, type Failure } from '../counters/failure.ts';
+import type { Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
-import type { RowOperation } from '../counters/operation.ts';
 import { DEFERRED, isOmitted, packedBytes } from '../counters/procedures.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
@@ -15,10 +14,9 @@ import type {
   WriteCall,
 } from '../counters/service.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
-import { messageOf } from '../model/error.ts';
 import { LinkedList } from '../model/linked-list.ts';
 import { Batch, type BatchState, type Caller, type PendingCall, type Request } from './batch.ts';
-import { Lane, sizeOf, type LaneRules } from './lane.ts';
+import { Lane, type LaneRules } from './lane.ts';
 import { Numbering } from './numbering.ts';
 import { backoffMs, decide } from './retry.ts';
 import type { Route, RoutedBatch, SenderClock } from './route.ts';
@@ -44,10 +42,11 @@ export type SenderOptions = {
  */
 export type Path = ReadConsistency | 'write' | 'barrier';
 
-/** A call that the sender may merge with others. Its operations must be valid. */
+/** A call that the sender may merge with others. Its rows must be valid. */
 export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
   readonly path: Path;
-  readonly operations: readonly RowOperation[];
+  /** Only a barrier has none. */
+  readonly rows?: Rows;
   /** These two apply to a whole batch, so a write with either is not merged. */
   readonly transaction?: boolean | undefined;
   readonly requestId?: string | undefined;
@@ -147,13 +146,15 @@ export class Sender implements CounterService {
 
   /** Queues a call for the next batch of its path. Returns undefined if it was rejected. */
   enqueue(call: MergedCall): PendingCall | undefined {
-    const { path, operations, transaction, requestId } = call;
-    const size = Math.max(1, operations.length);
+    const { path, rows, transaction, requestId } = call;
+    const operations = rows?.count ?? 0;
+    const size = Math.max(1, operations);
     if (!this.#admit(call, size, 0)) return undefined;
     const isAlone = path === 'write' && (transaction === true || requestId !== undefined);
     const request: Request = isAlone ? { type: 'write', transaction, requestId } : REQUESTS[path];
+    const bytes = rows?.bytes.length ?? 0;
     return this.#join(
-      this.#laneOf(path).batchFor(request, sizeOf(operations), isAlone),
+      this.#laneOf(path).batchFor(request, { operations, bytes }, isAlone),
       call,
       size,
     );
@@ -345,23 +346,11 @@ export class Sender implements CounterService {
     }
     const needsNumbers = batch.isUnnumbered && this.#options.window !== undefined;
     if (needsNumbers && !this.#canNumber(batch)) return 'noNumbers';
-    if (!this.#encode(batch)) return 'ok';
     const link = this.#options.route.linkFor(batch);
     if (link === undefined) return 'noLink';
     if (needsNumbers) batch.numbers = this.#numbering?.take(batch.operations);
     this.#attempt(batch, link);
     return 'ok';
-  }
-
-  /** Only a bug in a port can make this fail. Nothing has been sent, so the process continues. */
-  #encode(batch: Batch): boolean {
-    try {
-      if (batch.request.type === 'write' || batch.request.type === 'read') batch.rows();
-      return true;
-    } catch (error) {
-      this.#fail(batch, invalid(`an operation cannot be encoded: ${messageOf(error)}`));
-      return false;
-    }
   }
 
   #canNumber(batch: Batch): boolean {

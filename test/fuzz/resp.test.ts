@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { TTL_MS_MAX } from '../../proto/counters/operation.ts';
-import { ProtocolError } from '../../server/ports/resp/protocol/protocol-error.ts';
-import { RequestParser, type Request } from '../../server/ports/resp/protocol/request-parser.ts';
+import { ProtocolError } from '../../server/ports/resp/protocol/errors.ts';
+import { RequestParser } from '../../server/ports/resp/protocol/request-parser.ts';
 import { budget } from '../support/budget.ts';
 import { MemorySession } from '../support/resp/memory-session.ts';
 import { increxSequences, valkeySequences } from '../support/resp/random-commands.ts';
@@ -17,16 +17,16 @@ const sequences = fc.oneof(valkeySequences, increxSequences);
 const corrupted = respInputs().map((bytes) => Buffer.from(bytes).toString('latin1'));
 
 /** Returns the requests, followed by the message of a protocol error if there is one. */
-function parse(chunks: readonly string[], limits = LIMITS): (Request | string)[] {
+function parse(chunks: readonly string[], limits = LIMITS): (string[] | string)[] {
   const parser = new RequestParser();
-  const requests: Request[] = [];
-  const nextRequest = (): Request | undefined => {
+  const requests: string[][] = [];
+  const nextRequest = (): string[] | undefined => {
     const next = parser.next(limits);
-    return next === 'empty' ? nextRequest() : next;
+    return next?.length === 0 ? nextRequest() : next?.texts();
   };
   try {
     for (const chunk of chunks) {
-      parser.push(chunk);
+      parser.push(Buffer.from(chunk, 'latin1'));
       for (let next = nextRequest(); next; next = nextRequest()) requests.push(next);
     }
     return requests;
@@ -100,9 +100,9 @@ describe('the parser', () => {
   });
 });
 
-// `MemorySession` throws if a command plans an invalid row, which would stop every member.
+// `MemorySession` throws if a command writes an invalid row, which would stop every member.
 describe('the commands', () => {
-  it('plan only valid rows and give one reply each, whatever their arguments', () => {
+  it('write only valid rows and give one reply each, whatever their arguments', () => {
     const limits = [TTL_MS_MAX, TTL_MS_MAX + 1, TTL_MS_MAX / 1_000, Date.UTC(2026, 0) + TTL_MS_MAX];
     const argument = fc.oneof(
       fc.constantFrom(

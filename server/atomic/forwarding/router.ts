@@ -266,7 +266,7 @@ export class ForwardingRouter {
     if (caller.deadline <= clock.now()) return DEADLINE_PASSED;
     this.#observeNode();
     const fits =
-      caller.operations === undefined
+      caller.path === undefined
         ? this.#fitsCall(route.sender, operations, bytes)
         : this.#fitsMerged(route.sender, operations);
     if (!fits) return TOO_MANY_OPERATIONS;

@@ -1,59 +1,108 @@
-import { isRead } from '../../../proto/counters/operations/table.ts';
-import { resultAt, type Result, type ResultColumns } from '../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import type { ResultReader } from '../../../proto/counters/result-reader.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
-import type { OperationsPlan } from './commands/command.ts';
-import { error, utf8Bytes, type Reply } from './protocol/reply.ts';
+import {
+  OOM_MESSAGE,
+  type Client,
+  type Command,
+  type LoginChange,
+  type RowsReply,
+  type Scan,
+} from './commands/command.ts';
+import { CommandStep } from './procedures/pending-step.ts';
+import { encoded, error, utf8Bytes, type Protocol, type Reply } from './protocol/reply.ts';
+import type { Request } from './protocol/request.ts';
 
-/** A connection plans no further command in one step once it has built this many bytes of replies. */
+/** A connection decodes no further command in one step once it has built this many bytes of replies. */
 export const READY_BYTES_MAX = 64 * 1_024;
 
-/** Consecutive commands of one connection whose operations are executed together, in order. */
+/** A command or a transaction whose rows are in its connection's forming batch. */
+export type PendingRows = {
+  readonly type: 'rows';
+  readonly rowCount: number;
+  /** `reply` may change the `Client`, so the next command must not be decoded before it has run. */
+  readonly changesClient: boolean;
+  /** Advances `results` to its rows. */
+  reply(results: ResultReader): Reply;
+};
+
+export class CommandRows implements PendingRows {
+  readonly type = 'rows';
+  readonly rowCount: number;
+  readonly changesClient = false;
+  readonly protocol: Protocol;
+  readonly #reply: RowsReply;
+
+  constructor(reply: RowsReply, rowCount: number, protocol: Protocol) {
+    this.#reply = reply;
+    this.rowCount = rowCount;
+    this.protocol = protocol;
+  }
+
+  reply(results: ResultReader): Reply {
+    if (results.next(this.rowCount).isMemoryFull) return error(OOM_MESSAGE);
+    return encoded(this.#reply(results, this.protocol));
+  }
+}
+
+/** Decodes a command into the client's forming batch. @throws CommandError, and then adds no row. */
+export function decodeCommand(
+  command: Command,
+  request: Request,
+  client: Client,
+): Reply | CommandRows | CommandStep | Scan | LoginChange {
+  const { rows, protocol } = client;
+  const { count } = rows;
+  try {
+    const decoded = command.decode(request, client);
+    if (typeof decoded === 'function')
+      return new CommandRows(decoded, rows.count - count, protocol);
+    if (typeof decoded === 'string' || decoded.type !== 'leader') return decoded;
+    return new CommandStep(request, client, protocol, decoded);
+  } catch (thrown) {
+    rows.truncate(count);
+    throw thrown;
+  }
+}
+
+/** Consecutive commands of one connection whose rows are executed together, in order. */
 export class CommandBatch {
-  readonly operations: RowOperation[] = [];
-  readonly #plans: (Reply | OperationsPlan)[] = [];
+  readonly #size: number;
+  readonly #commands: (Reply | PendingRows)[] = [];
+  #rowCount = 0;
   #readyBytes = 0;
   #changesClient = false;
 
-  /** False after large replies, or after a command whose result decides how the next is planned. */
+  /** @param size - the batch ends once it has this many commands or rows. */
+  constructor(size: number) {
+    this.#size = size;
+  }
+
+  /** Also false after large replies, or after a command whose result decides how the next is decoded. */
   get isOpen(): boolean {
-    return !this.#changesClient && this.#readyBytes < READY_BYTES_MAX;
+    if (this.#changesClient || this.#readyBytes >= READY_BYTES_MAX) return false;
+    return Math.max(this.#commands.length, this.#rowCount) < this.#size;
   }
 
-  get commands(): number {
-    return this.#plans.length;
-  }
-
-  /** If true, the reads also go through the log, which keeps them in order with the writes. */
-  get hasWrites(): boolean {
-    return !this.operations.every(isRead);
-  }
-
-  add(plan: Reply | OperationsPlan): void {
-    this.#plans.push(plan);
-    if (typeof plan === 'string') {
-      this.#readyBytes += plan.length;
+  add(command: Reply | PendingRows): void {
+    this.#commands.push(command);
+    if (typeof command === 'string') {
+      this.#readyBytes += command.length;
       return;
     }
-    this.#changesClient ||= plan.changesClient === true;
-    for (const operation of plan.operations) this.operations.push(operation);
+    this.#changesClient = command.changesClient;
+    this.#rowCount += command.rowCount;
   }
 
-  /** Returns the replies of all commands, given results that start at `firstAt`. */
-  replies(columns: ResultColumns, firstAt: number): Reply {
-    let at = firstAt;
+  replies(results: ResultReader): Reply {
     let replies = '';
-    for (const plan of this.#plans) {
-      if (typeof plan === 'string') replies += plan;
-      else replies += plan.reply(plan.operations.map((): Result => resultAt(columns, at++)));
-    }
+    for (const each of this.#commands)
+      replies += typeof each === 'string' ? each : each.reply(results);
     return replies;
   }
 
-  /** Returns the replies of all commands after their operations have failed. */
-  failureReplies(failure: Failure): Reply {
-    const reply = failureReply(failure);
-    return this.#plans.map((plan) => (typeof plan === 'string' ? plan : reply)).join('');
+  /** Returns the replies of all commands after their rows have failed. */
+  failureReplies(failure: Reply): Reply {
+    return this.#commands.map((each) => (typeof each === 'string' ? each : failure)).join('');
   }
 }
 

@@ -1,90 +1,72 @@
-import { arityError } from './commands/arguments.ts';
+import { RowWriter } from '../../../proto/counters/row-writer.ts';
+import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
+import type { Client, LoginChange, LoginState, Scan, ServerFacts } from './commands/command.ts';
+import { checkPermission, findCommand, labelOf } from './commands/table.ts';
+import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
 import {
   CommandError,
   LimitError,
+  ProtocolError,
   UnsupportedError,
-  type Client,
-  type Command,
-  type LoginPlan,
-  type LoginState,
-  type OperationsPlan,
-  type ScanPlan,
-  type ServerFacts,
-} from './commands/command.ts';
-import { checkPermission, findCommand, labelOf } from './commands/table.ts';
-import { stepPlanOf, type StepPlan } from './procedures/step.ts';
-import { ProtocolError } from './protocol/protocol-error.ts';
+  arityError,
+} from './protocol/errors.ts';
 import { OK, error, simple, type Reply } from './protocol/reply.ts';
-import { REQUEST_LIMITS, type Request, type RequestLimits } from './protocol/request-parser.ts';
+import { REQUEST_LIMITS, type RequestLimits } from './protocol/request-parser.ts';
+import type { Request } from './protocol/request.ts';
 import { Transaction, discarded } from './transaction.ts';
 import { WatchedKeys } from './watched-keys.ts';
 
-/** How a connection executes a request. */
-export type RequestPlan = Reply | OperationsPlan | ScanPlan | StepPlan | LoginPlan;
+/** A decoded request: its reply, or what the connection must do to get one. */
+export type Pending = Reply | PendingRows | PendingStep | Scan | LoginChange;
 
-/** What an interpreter reports to its connection. */
-export type InterpreterEvents = {
+/** What an interpreter needs of its connection. */
+export type InterpreterOwner = {
+  readonly id: number;
+  readonly login: LoginState;
+  /** Returns the facts of the connection's current keyspace. */
+  readonly server: () => ServerFacts;
   /** See `Client.sentUnsupported`. */
-  readonly unsupported?: (label: string, clientName: string | undefined) => void;
+  readonly unsupported: (label: string, clientName: string | undefined) => void;
 };
 
 /** A caller without the password must not be able to occupy much memory. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = { argumentsMax: 10, bytesMax: 16_384 };
 
+/** A command with more rows does not join a procedure. */
+const STEP_ROWS_MAX = 32;
+
 const ALLOWED_WITHOUT_PASSWORD: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
-/** A class, because V8 stores an object literal with a getter as a dictionary, which is slower. */
-class ConnectionClient implements Client {
+/**
+ * Decodes the requests of one connection, in order, and keeps the connection's state. A
+ * request can be decoded before earlier ones have completed, unless one of them has `changesClient`.
+ */
+export class Interpreter implements Client {
   readonly id: number;
   readonly login: LoginState;
-  readonly sentUnsupported: Client['sentUnsupported'];
+  /** The rows of the commands that have been decoded and not sent. */
+  readonly rows = new RowWriter();
   protocol: Client['protocol'] = 2;
   name: string | undefined;
-  readonly #server: () => ServerFacts;
+  /** Whether the connection must be closed after the last command's reply. */
+  hasQuit = false;
+  readonly #owner: InterpreterOwner;
+  readonly #watched = new WatchedKeys();
+  #transaction: Transaction | undefined;
 
-  constructor(
-    id: number,
-    server: () => ServerFacts,
-    login: LoginState,
-    sentUnsupported: Client['sentUnsupported'],
-  ) {
-    this.id = id;
-    this.#server = server;
-    this.login = login;
-    this.sentUnsupported = sentUnsupported;
+  constructor(owner: InterpreterOwner) {
+    this.id = owner.id;
+    this.login = owner.login;
+    this.#owner = owner;
   }
 
   get server(): ServerFacts {
-    return this.#server();
-  }
-}
-
-/**
- * Converts the requests of one connection to plans, in order, and keeps the connection's state. A
- * request can be planned before earlier ones have completed, unless one of them has `changesClient`.
- */
-export class Interpreter {
-  readonly #watched = new WatchedKeys();
-  readonly #newClient: () => Client;
-  #client: Client;
-  #transaction: Transaction | undefined;
-  #hasQuit = false;
-
-  /** @param server - returns the facts of the connection's current keyspace. */
-  constructor(
-    id: number,
-    server: () => ServerFacts,
-    login: LoginState,
-    events: InterpreterEvents = {},
-  ) {
-    const sentUnsupported = (label: string): void => events.unsupported?.(label, this.#client.name);
-    this.#newClient = () => new ConnectionClient(id, server, login, sentUnsupported);
-    this.#client = this.#newClient();
+    return this.#owner.server();
   }
 
   /** The limits of the next request. */
   get limits(): RequestLimits {
-    return this.#client.login.identity === undefined ? UNAUTHENTICATED_LIMITS : REQUEST_LIMITS;
+    return this.login.identity === undefined ? UNAUTHENTICATED_LIMITS : REQUEST_LIMITS;
   }
 
   /** The memory of the open transaction and of the watched keys. */
@@ -96,100 +78,85 @@ export class Interpreter {
     return this.#transaction !== undefined;
   }
 
-  /** Whether the connection must be closed after the last plan's reply. */
-  get hasQuit(): boolean {
-    return this.#hasQuit;
+  sentUnsupported(label: string): void {
+    this.#owner.unsupported(label, this.name);
   }
 
   /**
-   * Returns the plan of a request, which is an error reply if the request is rejected.
+   * Decodes a request. The result is an error reply if the request is rejected.
    *
+   * @param joinsProcedure - makes a small command a step, because the commands before it are steps.
    * @throws ProtocolError if the caller uses HTTP.
    */
-  plan(request: Request): RequestPlan {
-    this.#client.server.counts.totalCommands++;
-    const name = request[0].toLowerCase();
+  decode(request: Request, joinsProcedure: boolean): Pending {
+    this.server.counts.totalCommands++;
+    const name = request.word(0);
     // A web page can send a request to a local port, whose body would be read as inline commands.
     if (name === 'post' || name === 'host:')
       throw new ProtocolError('this port does not serve HTTP');
     try {
-      if (this.#client.login.identity === undefined && !ALLOWED_WITHOUT_PASSWORD.has(name)) {
+      if (this.login.identity === undefined && !ALLOWED_WITHOUT_PASSWORD.has(name)) {
         throw new CommandError('NOAUTH Authentication required.');
       }
-      return this.#plan(name, request);
+      return this.#decode(name, request, joinsProcedure);
     } catch (thrown) {
       if (!(thrown instanceof CommandError)) throw thrown;
       if (thrown instanceof LimitError || thrown instanceof UnsupportedError) {
-        this.#client.sentUnsupported(labelOf(name));
+        this.sentUnsupported(labelOf(name));
       }
       this.#transaction?.abort();
       return error(thrown.message);
     }
   }
 
-  /** Returns a plan that has the leader evaluate the last request, whose plan has operations. */
-  asStep(request: Request): StepPlan | undefined {
-    return request[0].toLowerCase() === 'exec' ? undefined : stepPlanOf(request, {}, this.#client);
-  }
-
-  #plan(name: string, request: Request): RequestPlan {
-    switch (name) {
-      case 'multi':
-        return this.#multi(request);
-      case 'exec':
-        return this.#exec(request);
-      case 'discard':
-        return this.#discard(request);
-      case 'reset':
-        return this.#reset(request);
-      case 'quit':
-        this.#hasQuit = true;
-        return OK;
-      default:
-        return this.#planCommand(name, request);
+  #decode(name: string, request: Request, joinsProcedure: boolean): Pending {
+    if (name === 'quit') {
+      this.hasQuit = true;
+      return OK;
     }
+    if (name === 'exec') return this.#exec(request);
+    if (name === 'multi' || name === 'discard' || name === 'reset') {
+      if (request.length > 1) throw arityError(name);
+      return name === 'multi' ? this.#multi() : name === 'reset' ? this.#reset() : this.#discard();
+    }
+    const pending = this.#decodeCommand(name, request);
+    if (!joinsProcedure || !(pending instanceof CommandRows)) return pending;
+    if (pending.rowCount > STEP_ROWS_MAX) return pending;
+    this.rows.truncate(0);
+    return new CommandStep(request, this, this.protocol);
   }
 
-  #assertPermitted(command: Command, request: Request): void {
-    const { identity } = this.#client.login;
-    const denial = identity && checkPermission(identity, command, request);
-    if (identity === undefined || denial === undefined) return;
-    identity.denials.read_only++;
-    throw new CommandError(`NOPERM ${denial}`);
-  }
-
-  #planCommand(name: string, request: Request): RequestPlan {
+  #decodeCommand(name: string, request: Request): Pending {
     const command = findCommand(name, request);
-    this.#assertPermitted(command, request);
+    const { identity } = this.login;
+    const denial = identity && checkPermission(identity, command, request);
+    if (identity !== undefined && denial !== undefined) {
+      identity.denials.read_only++;
+      throw new CommandError(`NOPERM ${denial}`);
+    }
     if (name === 'watch') return this.#watch(request);
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
     if (name === 'unwatch') this.#watched.take();
-    const plan = command.plan(request, this.#client);
-    if (typeof plan === 'string') return plan;
-    if ('credentials' in plan) return this.#planLogin(plan);
-    return 'run' in plan ? stepPlanOf(request, plan, this.#client) : plan;
+    const pending = decodeCommand(command, request, this);
+    return typeof pending !== 'string' && pending.type === 'login' ? this.#logIn(pending) : pending;
   }
 
   /** The versions of the watched keys mean nothing in another keyspace. */
-  #planLogin({ credentials, reply }: LoginPlan): LoginPlan {
-    const { login } = this.#client;
-    const keyspace = login.identity?.keyspace;
-    return {
-      credentials,
-      reply: () => {
-        if (login.identity?.keyspace !== keyspace) this.#watched.invalidate();
-        return reply();
-      },
+  #logIn(change: LoginChange): LoginChange {
+    const keyspace = this.login.identity?.keyspace;
+    const reply = (): Reply => {
+      if (this.login.identity?.keyspace !== keyspace) this.#watched.invalidate();
+      return change.reply();
     };
+    return { ...change, reply };
   }
 
-  #watch(request: Request): StepPlan {
-    if (this.#transaction === undefined) return this.#watched.plan(request, this.#client.protocol);
+  #watch(request: Request): PendingStep {
+    if (this.#transaction === undefined) return this.#watched.add(request, this.protocol);
     throw new CommandError("ERR Command 'watch' not allowed inside a transaction");
   }
 
-  #multi(request: Request): Reply {
-    if (request.length > 1) throw arityError('multi');
+  #multi(): Reply {
     if (this.#transaction !== undefined) {
       throw new CommandError("ERR Command 'multi' not allowed inside a transaction");
     }
@@ -197,31 +164,31 @@ export class Interpreter {
     return OK;
   }
 
-  #exec(request: Request): RequestPlan {
+  #exec({ length }: Request): Pending {
     const transaction = this.#transaction;
-    this.#transaction = undefined;
-    if (request.length > 1) {
-      this.#watched.take();
-      return discarded("wrong number of arguments for 'exec' command");
-    }
-    if (transaction === undefined) return error('ERR EXEC without MULTI');
-    return transaction.plan(this.#client, this.#watched.take());
+    if (length === 1 && transaction === undefined) return error('ERR EXEC without MULTI');
+    const watched = this.#endTransaction();
+    if (length === 1 && transaction !== undefined) return transaction.decode(this, watched);
+    return discarded("wrong number of arguments for 'exec' command");
   }
 
-  #discard(request: Request): Reply {
-    if (request.length > 1) throw arityError('discard');
+  #discard(): Reply {
     if (this.#transaction === undefined) return error('ERR DISCARD without MULTI');
-    this.#transaction = undefined;
-    this.#watched.take();
+    this.#endTransaction();
     return OK;
   }
 
-  #reset(request: Request): Reply | LoginPlan {
-    if (request.length > 1) throw arityError('reset');
-    this.#transaction = undefined;
-    this.#watched.take();
-    this.#client = this.#newClient();
+  #reset(): Reply | LoginChange {
+    this.#endTransaction();
+    this.protocol = 2;
+    this.name = undefined;
     const reply = (): Reply => simple('RESET');
-    return this.#client.login.isInitial ? reply() : { credentials: undefined, reply };
+    return this.login.isInitial ? reply() : { type: 'login', credentials: undefined, reply };
+  }
+
+  /** Returns the keys that were watched; see `WatchedKeys.take`. */
+  #endTransaction(): string[] {
+    this.#transaction = undefined;
+    return this.#watched.take();
   }
 }

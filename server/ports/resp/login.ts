@@ -1,9 +1,10 @@
 import type { Identity } from '../access/identity.ts';
 import type { PendingLogin, Users } from '../access/users.ts';
 import type { CallerIdentity } from '../tls/caller-role.ts';
-import type { LoginPlan, LoginState } from './commands/command.ts';
+import type { LoginChange, LoginState } from './commands/command.ts';
 import { WRONG_PASSWORD } from './commands/handshake.ts';
 import { error, type Reply } from './protocol/reply.ts';
+import type { RespMonitor } from './stats.ts';
 
 /** Clients recognize this text. */
 export const TOO_MANY_CLIENTS = error('ERR max number of clients reached');
@@ -11,32 +12,26 @@ export const TOO_MANY_CLIENTS = error('ERR max number of clients reached');
 /** A connection is closed after this many. */
 const WRONG_PASSWORDS_MAX = 5;
 
-/** What a login reports to its connection. */
-export type LoginEvents = {
-  readonly wrongPassword: () => void;
-  /** The user has too many connections. */
-  readonly overLimit: (reason: string) => void;
-  /** The connection must start no further command, and close after its pending replies. */
-  readonly finish: () => void;
-};
+type LoginContext = RespMonitor & { readonly users: Users };
 
 /** The identity of one connection, and its place within the connection limit of its user. */
 export class Login implements LoginState {
-  readonly #users: Users;
+  readonly #context: LoginContext;
   readonly #caller: CallerIdentity;
   readonly #host: string;
-  readonly #events: LoginEvents;
+  readonly #finish: () => void;
   #identity: Identity | undefined;
   /** It outlasts RESET, which would otherwise evade the limit and the removal of the user. */
   #counted: { readonly identity: Identity; readonly release: () => void } | undefined;
   #pending: PendingLogin | undefined;
   #wrongPasswords = 0;
 
-  constructor(users: Users, caller: CallerIdentity, host: string, events: LoginEvents) {
-    this.#users = users;
+  /** @param finish - makes the connection start no further command, and close after its replies. */
+  constructor(context: LoginContext, caller: CallerIdentity, host: string, finish: () => void) {
+    this.#context = context;
     this.#caller = caller;
     this.#host = host;
-    this.#events = events;
+    this.#finish = finish;
   }
 
   get identity(): Identity | undefined {
@@ -44,11 +39,11 @@ export class Login implements LoginState {
   }
 
   get hasUsers(): boolean {
-    return this.#users.hasFile;
+    return this.#context.users.hasFile;
   }
 
   get isInitial(): boolean {
-    return this.#identity === this.#users.withoutPassword(this.#caller);
+    return this.#identity === this.#context.users.withoutPassword(this.#caller);
   }
 
   /** Whether the connection has had an identity. */
@@ -63,23 +58,24 @@ export class Login implements LoginState {
 
   /** Takes the identity of a new connection. Returns false if its user has too many. */
   reset(): boolean {
-    return this.#become(this.#users.withoutPassword(this.#caller));
+    return this.#become(this.#context.users.withoutPassword(this.#caller));
   }
 
-  /** Executes a plan and passes its reply to `done`, possibly at once. */
-  execute({ credentials, reply }: LoginPlan, done: (reply: () => Reply) => void): void {
+  /** Makes a change and passes its reply to `done`, possibly at once. */
+  execute({ credentials, reply }: LoginChange, done: (reply: () => Reply) => void): void {
     const tooMany = (): Reply => TOO_MANY_CLIENTS;
     if (credentials === undefined) {
       done(this.reset() ? reply : tooMany);
       return;
     }
-    this.#pending = this.#users.logIn(credentials, this.#host, (identity, mayRetry) => {
+    this.#pending = this.#context.users.logIn(credentials, this.#host, (identity, mayRetry) => {
       if (identity !== undefined) {
         done(this.#become(identity) ? reply : tooMany);
         return;
       }
-      this.#events.wrongPassword();
-      if (!mayRetry || ++this.#wrongPasswords >= WRONG_PASSWORDS_MAX) this.#events.finish();
+      this.#context.stats.wrongPasswords++;
+      this.#context.onWrongPassword(this.#host);
+      if (!mayRetry || ++this.#wrongPasswords >= WRONG_PASSWORDS_MAX) this.#finish();
       done(() => error(WRONG_PASSWORD));
     });
   }
@@ -94,12 +90,12 @@ export class Login implements LoginState {
     if (identity !== undefined && identity !== this.#counted?.identity) {
       const reason = identity.checkConnectionLimit();
       if (reason !== undefined) {
-        this.#events.overLimit(reason);
-        this.#events.finish();
+        this.#context.onRejected('user_limit', this.#host, reason);
+        this.#finish();
         return false;
       }
       this.#counted?.release();
-      this.#counted = { identity, release: identity.addConnection(this.#events.finish) };
+      this.#counted = { identity, release: identity.addConnection(this.#finish) };
     }
     this.#identity = identity;
     return true;

@@ -1,39 +1,31 @@
-import type { RowOperation } from '../../../proto/counters/operation.ts';
+import type { ResultReader } from '../../../proto/counters/result-reader.ts';
+import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import { compactKey } from './commands/arguments.ts';
-import {
-  CommandError,
-  LimitError,
-  OOM_MESSAGE,
-  isMemoryFull,
-  keyPositions,
-  linked,
-  type Client,
-  type Command,
-  type LeaderPlan,
-  type OperationsPlan,
-} from './commands/command.ts';
+import { OOM_MESSAGE, keyPositions, type Client, type Command } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
-import type { StepPlan } from './procedures/step.ts';
-import { array, error, nilArray, simple, type Protocol, type Reply } from './protocol/reply.ts';
-import { ARGUMENT_OVERHEAD_BYTES, type Request } from './protocol/request-parser.ts';
+import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
+import { CommandError, LimitError } from './protocol/errors.ts';
+import { array, error, nilArray, simple, type Reply } from './protocol/reply.ts';
+import { requestOf } from './protocol/request-parser.ts';
+import {
+  ARGUMENT_OVERHEAD_BYTES,
+  BUFFER_OVERHEAD_BYTES,
+  type Request,
+} from './protocol/request.ts';
 
 /** A command counts as one operation for each of its keys, and as at least one. */
 const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
-/** A copy costs more than the rest of a command, and a limiter's transaction has two or three. */
-const UNCOPIED_COMMANDS_MAX = 3;
+const QUEUED = simple('QUEUED');
 
-type QueuedPlan = Reply | OperationsPlan | LeaderPlan;
+/** What HELLO and CLIENT SETNAME change, which a discarded transaction must not. */
+type Settings = Pick<Client, 'protocol' | 'name'>;
 
-type StepContext = {
-  readonly client: Client;
-  /** The protocol before the transaction, and that of each queued command. */
-  readonly protocol: Protocol;
-  readonly protocols: readonly Protocol[];
-  readonly watched: readonly string[];
-  /** Applies what HELLO and CLIENT SETNAME have changed. */
-  readonly applySettings: () => void;
-};
+type Part = Reply | CommandRows | CommandStep;
+
+/** `settings` is undefined if the transaction changes none. */
+type Decoded<Each> = { client: Client; parts: (Reply | Each)[]; settings: Settings | undefined };
 
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no
@@ -46,32 +38,32 @@ export class Transaction {
   #queued: { readonly command: Command; readonly request: Request }[] = [];
   #operations = 0;
   #bytes = 0;
+  /** The buffers of input that the queued requests refer to. */
+  #inputBytes = 0;
   #isAborted = false;
 
   /** The memory of the queued commands. */
   get bytes(): number {
-    return this.#isAborted ? 0 : this.#bytes;
+    return this.#isAborted ? 0 : this.#bytes + this.#inputBytes;
   }
 
   /** @throws CommandError if the transaction becomes too large. */
-  queue(command: Command, request: Request): Reply {
-    if (this.#isAborted) return simple('QUEUED');
-    const positions = keyPositions(command, request);
-    const compact: [string, ...string[]] = [...request];
-    // A long key that every command repeats must not exceed the limit.
-    for (const at of positions) compact[at] = compactKey(compact[at] ?? '');
+  queue(command: Command, given: Request): Reply {
+    if (this.#isAborted) return QUEUED;
+    const positions = keyPositions(command, given.length);
+    const request = withCompactKeys(given, positions);
     this.#operations += command.countOperations?.(request) ?? Math.max(1, positions.length);
-    for (const { length } of compact) this.#bytes += length + ARGUMENT_OVERHEAD_BYTES;
+    this.#bytes += request.size + request.length * ARGUMENT_OVERHEAD_BYTES;
     if (this.#operations > OPERATIONS_MAX || this.#bytes > BYTES_MAX) {
       throw new LimitError(
         `ERR a transaction may have at most ${OPERATIONS_MAX} operations and ${BYTES_MAX} bytes; ` +
           'split it, or use a pipeline without MULTI',
       );
     }
-    // An argument is a slice that keeps its whole chunk of input in memory, unless it is copied.
-    const isCopied = this.#queued.length >= UNCOPIED_COMMANDS_MAX;
-    this.#queued.push({ command, request: isCopied ? structuredClone(compact) : compact });
-    return simple('QUEUED');
+    const isShared = request.bytes === this.#queued.at(-1)?.request.bytes;
+    if (!isShared) this.#inputBytes += request.bytes.length + BUFFER_OVERHEAD_BYTES;
+    this.#queued.push({ command, request });
+    return QUEUED;
   }
 
   /** Makes EXEC fail, because a command could not be queued. */
@@ -80,73 +72,70 @@ export class Transaction {
     this.#queued = [];
   }
 
-  /** Returns the plan of EXEC. `watched` has each watched key, followed by its version. */
-  plan(client: Client, watched: readonly string[]): Reply | OperationsPlan | StepPlan {
+  /** Decodes the commands at EXEC. `watched` has each watched key, followed by its version. */
+  decode(client: Client, watched: string[]): Reply | PendingRows | PendingStep {
     if (this.#isAborted)
       return error('EXECABORT Transaction discarded because of previous errors.');
-    const before = settingsOf(client);
-    const protocols: Protocol[] = [];
-    let plans: QueuedPlan[];
+    const { rows, protocol, name } = client;
+    const { count } = rows;
+    let parts: Part[];
+    let settings: Settings | undefined;
     try {
-      plans = this.#queued.map(({ command, request }) => {
-        protocols.push(client.protocol);
-        return planQueued(command, request, client);
-      });
+      parts = this.#queued.map(({ command, request }) => decodeQueued(command, request, client));
+      if (watched.length === 0 && parts.every(isReply)) return array(parts);
     } catch (thrown) {
       if (!(thrown instanceof LimitError)) throw thrown;
-      Object.assign(client, before);
+      rows.truncate(count);
+      Object.assign(client, { protocol, name });
       return discarded(thrown.message);
     }
-    if (watched.length === 0 && plans.every(isReply)) return array(plans);
-    const after = settingsOf(client);
-    const changesClient = after.protocol !== before.protocol || after.name !== before.name;
-    const applySettings = (): void => {
-      if (changesClient) Object.assign(client, after);
-    };
-    const plan =
-      watched.length === 0 && plans.every(needsNoLeader)
-        ? planOperations(plans, applySettings)
-        : this.#planStep(plans, {
-            client,
-            protocol: before.protocol,
-            protocols,
-            watched,
-            applySettings,
-          });
-    Object.assign(client, before);
-    return { ...plan, changesClient };
+    if (client.protocol !== protocol || client.name !== name) {
+      settings = { protocol: client.protocol, name: client.name };
+      Object.assign(client, { protocol, name });
+    }
+    if (watched.length === 0 && parts.every(needsNoLeader)) {
+      rows.linkAfter(count);
+      return rowsOf({ client, parts, settings }, rows.count - count);
+    }
+    rows.truncate(count);
+    const steps = this.#queued.map(({ request }, at) => {
+      const part = parts[at] ?? '';
+      return part instanceof CommandRows ? new CommandStep(request, client, part.protocol) : part;
+    });
+    return stepOf({ client, parts: steps, settings }, watched);
   }
+}
 
-  #planStep(
-    plans: readonly QueuedPlan[],
-    { client, protocol, protocols, watched, applySettings }: StepContext,
-  ): StepPlan {
-    const isSent = (_: unknown, at: number): boolean => typeof plans[at] !== 'string';
-    const requests = this.#queued.filter(isSent).map(({ request }) => request);
-    const digests = plans.flatMap((plan) => (needsNoLeader(plan) ? [] : (plan.digests ?? [])));
-    return {
-      step: {
-        protocols: protocols.filter(isSent),
-        requests,
-        watched,
-        digests: [...new Set(digests)],
-      },
-      reply: ({ status, unsupported, replies }) => {
-        if (unsupported !== '') client.sentUnsupported(unsupported);
-        if (status === 'changed') return nilArray(protocol);
-        if (status !== 'done') return discarded(replies[0] ?? '');
-        applySettings();
-        let at = 0;
-        return array(
-          plans.map((plan) => {
-            const reply = isReply(plan) ? plan : (replies[at++] ?? '');
-            if (!needsNoLeader(plan)) plan.onReply?.(reply);
-            return reply;
-          }),
-        );
-      },
-    };
-  }
+function rowsOf({ client, parts, settings }: Decoded<CommandRows>, rowCount: number): PendingRows {
+  const reply = (results: ResultReader): Reply => {
+    if (results.next(rowCount).isMemoryFull) return discarded(OOM_MESSAGE);
+    Object.assign(client, settings);
+    // The parts advance over the same rows.
+    results.count = 0;
+    return array(parts.map((part) => (isReply(part) ? part : part.reply(results))));
+  };
+  return { type: 'rows', rowCount, changesClient: settings !== undefined, reply };
+}
+
+function stepOf({ client, parts, settings }: Decoded<CommandStep>, watched: string[]): PendingStep {
+  const { protocol } = client;
+  const steps = parts.filter((part) => part instanceof CommandStep);
+  return {
+    type: 'step',
+    requests: steps.map(({ requests }) => requests[0]),
+    protocols: steps.map(({ protocols }) => protocols[0]),
+    digests: [...new Set(steps.flatMap(({ digests }) => digests))],
+    watched,
+    changesClient: settings !== undefined,
+    reply: ({ status, unsupported, replies }) => {
+      if (unsupported !== '') client.sentUnsupported(unsupported);
+      if (status === 'changed') return nilArray(protocol);
+      if (status !== 'done') return discarded(replies[0] ?? '');
+      Object.assign(client, settings);
+      let at = 0;
+      return array(parts.map((part) => (isReply(part) ? part : part.receive(replies[at++] ?? ''))));
+    },
+  };
 }
 
 /** Returns the reply of an EXEC that has executed nothing. */
@@ -154,51 +143,33 @@ export function discarded(cause: string): Reply {
   return error(`EXECABORT Transaction discarded because of: ${cause}`);
 }
 
-/** Returns what planning HELLO or CLIENT SETNAME changes, which a discarded transaction must not. */
-function settingsOf({ protocol, name }: Client): Pick<Client, 'protocol' | 'name'> {
-  return { protocol, name };
+/** A long key that every command repeats must not exceed the limit. */
+function withCompactKeys(request: Request, positions: readonly number[]): Request {
+  if (positions.every((at) => request.sizeOf(at) <= NAME_BYTES_MAX)) return request;
+  const words = request.texts();
+  for (const at of positions) words[at] = compactKey(words[at] ?? '');
+  return requestOf(words);
 }
 
-function isReply(plan: QueuedPlan): plan is Reply {
-  return typeof plan === 'string';
+function isReply(part: Part): part is Reply {
+  return typeof part === 'string';
 }
 
-function needsNoLeader(plan: QueuedPlan): plan is Reply | OperationsPlan {
-  return isReply(plan) || 'operations' in plan;
-}
-
-function planOperations(
-  plans: readonly (Reply | OperationsPlan)[],
-  applySettings: () => void,
-): OperationsPlan {
-  const operations: RowOperation[] = [];
-  for (const plan of plans) if (!isReply(plan)) operations.push(...plan.operations);
-  return {
-    operations: linked(operations),
-    reply: (results) => {
-      if (results.some(isMemoryFull)) return discarded(OOM_MESSAGE);
-      applySettings();
-      let at = 0;
-      return array(
-        plans.map((plan) =>
-          isReply(plan) ? plan : plan.reply(results.slice(at, (at += plan.operations.length))),
-        ),
-      );
-    },
-  };
+function needsNoLeader(part: Part): part is Reply | CommandRows {
+  return isReply(part) || part.type === 'rows';
 }
 
 /** @throws LimitError if only this server would reject the command. */
-function planQueued(command: Command, request: Request, client: Client): QueuedPlan {
+function decodeQueued(command: Command, request: Request, client: Client): Part {
   try {
-    const plan = command.plan(request, client);
-    if (typeof plan === 'string' || !('query' in plan || 'credentials' in plan)) return plan;
-    const name = 'query' in plan ? 'SCAN' : 'AUTH';
+    const part = decodeCommand(command, request, client);
+    if (typeof part === 'string' || part.type === 'rows' || part.type === 'step') return part;
+    const name = part.type === 'scan' ? 'SCAN' : 'AUTH';
     throw new LimitError(`ERR ${name} is not supported inside MULTI; send it on its own`);
   } catch (thrown) {
     if (!(thrown instanceof CommandError)) throw thrown;
     if (!(thrown instanceof LimitError)) return error(thrown.message);
-    client.sentUnsupported(labelOf(request[0].toLowerCase()));
+    client.sentUnsupported(labelOf(request.word(0)));
     throw thrown;
   }
 }

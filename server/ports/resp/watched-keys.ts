@@ -1,9 +1,10 @@
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { compactKey } from './commands/arguments.ts';
-import { LimitError } from './commands/command.ts';
-import type { StepPlan } from './procedures/step.ts';
+import type { PendingStep } from './procedures/pending-step.ts';
+import { LimitError } from './protocol/errors.ts';
 import { OK, error, type Protocol } from './protocol/reply.ts';
-import type { Request } from './protocol/request-parser.ts';
+import { requestOf } from './protocol/request-parser.ts';
+import type { Request } from './protocol/request.ts';
 
 const KEYS_MAX = 1_024;
 /** Equals no version, so EXEC fails after a WATCH that has failed. */
@@ -19,22 +20,25 @@ export class WatchedKeys {
   }
 
   /**
-   * Returns the plan of WATCH. A key that is already watched keeps its first version.
+   * Returns the step of WATCH. A key that is already watched keeps its first version.
    *
    * @throws LimitError if the connection would watch too many keys.
    */
-  plan(request: Request, protocol: Protocol): StepPlan {
-    const keys = [...new Set(request.slice(1).map(compactKey))].filter(
+  add(request: Request, protocol: Protocol): PendingStep {
+    const keys = [...new Set(request.texts(1).map(compactKey))].filter(
       (key) => !this.#versions.has(key),
     );
     if (this.#versions.size + keys.length > KEYS_MAX) {
       this.#versions.set('', UNKNOWN);
       throw new LimitError(`ERR a connection may watch at most ${KEYS_MAX} keys; watch fewer`);
     }
-    // An argument keeps its whole chunk of input in memory, unless it is copied.
-    for (const key of structuredClone(keys)) this.#versions.set(key, UNKNOWN);
+    for (const key of keys) this.#versions.set(key, UNKNOWN);
     return {
-      step: { protocols: [protocol], requests: [['watch', ...keys]], watched: [], digests: [] },
+      type: 'step',
+      protocols: [protocol],
+      requests: [requestOf(['watch', ...keys])],
+      watched: [],
+      digests: [],
       changesClient: true,
       // A write in the same round would count as a later one.
       startsProcedure: true,

@@ -1,4 +1,4 @@
-import type { Request } from '../../../server/ports/resp/protocol/request-parser.ts';
+import type { Request } from '../../support/resp/raw-client.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 
 /** A user at one member. */

@@ -1,7 +1,7 @@
 // The keys and reservations that the cases use, and the Redis commands that create them.
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
-import type { Request } from '../../../server/ports/resp/protocol/request-parser.ts';
+import type { Request } from '../../support/resp/raw-client.ts';
 import type { Setup } from './case.ts';
 
 export const MIB = 1 << 20;

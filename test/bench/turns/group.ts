@@ -8,7 +8,7 @@ import {
   type KeyspaceUsage,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
-import type { Request } from '../../../server/ports/resp/protocol/request-parser.ts';
+import type { Request } from '../../support/resp/raw-client.ts';
 import { GrpcCaller } from '../../support/network/grpc-caller.ts';
 import type { ClusterProcess, ServerProcess } from '../../support/processes/cluster-process.ts';
 import { writeUsersFile, type TestUser } from '../../support/processes/users.ts';

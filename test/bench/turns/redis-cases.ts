@@ -1,6 +1,6 @@
 // Every Redis command with its most expensive arguments. redis-shapes.ts multiplies each row.
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
-import type { Request } from '../../../server/ports/resp/protocol/request-parser.ts';
+import type { Request } from '../../support/resp/raw-client.ts';
 import type { Case } from './case.ts';
 import {
   FEW,

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Request } from '../../../server/ports/resp/protocol/request-parser.ts';
+import type { Request } from '../../support/resp/raw-client.ts';
 import { encodeRequest } from '../../support/resp/raw-client.ts';
 import type { Caller } from './case.ts';
 import { LOAD_MS_MAX, PASSWORD } from './group-settings.ts';

@@ -1,11 +1,9 @@
 // The ways in which the benchmark sends each row of redis-cases.ts.
 import { keyPositions } from '../../../server/ports/resp/commands/command.ts';
 import { COMMANDS, DATA_COMMANDS, fullNameOf } from '../../../server/ports/resp/commands/table.ts';
-import {
-  ARGUMENT_OVERHEAD_BYTES,
-  REQUEST_LIMITS,
-  type Request,
-} from '../../../server/ports/resp/protocol/request-parser.ts';
+import { REQUEST_LIMITS, requestOf } from '../../../server/ports/resp/protocol/request-parser.ts';
+import { ARGUMENT_OVERHEAD_BYTES } from '../../../server/ports/resp/protocol/request.ts';
+import type { Request } from '../../support/resp/raw-client.ts';
 import type { Case, Setup } from './case.ts';
 import { KEY, MIB, times } from './data.ts';
 import { inputOf, sendPipeline, type Pipeline } from './redis-sender.ts';
@@ -52,7 +50,8 @@ const CALLING_SCRIPT = `
 
 const pipelineOf = (requests: readonly Request[]): Pipeline => ({ input: inputOf(requests) });
 
-const nameOf = (request: Request): string => fullNameOf(request[0].toLowerCase(), request);
+const nameOf = (request: Request): string =>
+  fullNameOf(request[0].toLowerCase(), requestOf(request));
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
 
@@ -63,7 +62,9 @@ function bytesOf(requests: readonly Request[]): number {
 function operationsOf(requests: readonly Request[]): number {
   const counts = requests.map((request) => {
     const command = COMMANDS.get(nameOf(request));
-    return command?.countOperations?.(request) ?? keyPositions(command ?? {}, request).length;
+    return (
+      command?.countOperations?.(request) ?? keyPositions(command ?? {}, request.length).length
+    );
   });
   return sum(counts.map((count) => Math.max(1, count)));
 }

@@ -1,8 +1,7 @@
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
-import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import type { Sender } from '../../../proto/session/sender.ts';
 import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { encodeRows, joinRows } from '../../../proto/counters/row-writer.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
 import { Availability, TICK_INTERVAL_MS } from '../../../server/atomic/forwarding/availability.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
@@ -212,7 +211,7 @@ export class CounterFront {
     const barrier =
       bug.barrier?.(sender) ??
       ((call): void => {
-        sender.enqueue({ ...call, path: 'barrier', operations: [] });
+        sender.enqueue({ ...call, path: 'barrier' });
       });
     return (call) => {
       barrier(this.#calls.track(call));
@@ -303,7 +302,7 @@ function withMerging(sender: Sender, clock: Clock): CounterService {
         deadline: call.deadline,
         failed: call.failed,
         path: 'write',
-        operations: isAlone ? decodeRows(rows) : [...decodeRows(rows), SEPARATOR],
+        rows: isAlone ? rows : joinRows([rows, encodeRows([SEPARATOR])]),
         transaction,
         requestId,
         succeeded: (all, position, at) => {

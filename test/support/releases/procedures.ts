@@ -5,9 +5,21 @@ import {
   encodeOutcome,
   encodeStep,
   type Outcome,
-  type Step,
+  type Step as ParsedStep,
 } from '../../../server/ports/resp/procedures/step.ts';
+import { requestOf } from '../../../server/ports/resp/protocol/request-parser.ts';
 import { fixturesOf } from './fixtures.ts';
+
+/** A step whose requests are strings. */
+type Step = Omit<ParsedStep, 'requests'> & { readonly requests: readonly (readonly string[])[] };
+
+export const encodeSample = (step: Step): string =>
+  encodeStep({ ...step, requests: step.requests.map(requestOf) });
+
+export const sampleOf = (step: ParsedStep): Step => ({
+  ...step,
+  requests: step.requests.map((request) => request.texts()),
+});
 
 const DIGESTS = ['a'.repeat(40), 'b'.repeat(40), 'c'.repeat(40)];
 
@@ -63,7 +75,7 @@ export type ProcedureSamples = z.output<typeof fixtureSchema>;
 export function procedureSamples(): ProcedureSamples {
   const encoded = <Value>(values: Record<string, Value>, encode: (value: Value) => string) =>
     Object.entries(values).map(([name, value]) => ({ name, value, bytes: encode(value) }));
-  return { steps: encoded(STEPS, encodeStep), outcomes: encoded(OUTCOMES, encodeOutcome) };
+  return { steps: encoded(STEPS, encodeSample), outcomes: encoded(OUTCOMES, encodeOutcome) };
 }
 
 export function releasedProcedures(version: string): ProcedureSamples {

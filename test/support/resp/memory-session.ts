@@ -1,17 +1,17 @@
+import { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
-import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
-import { CommandBatch } from '../../../server/ports/resp/command-batch.ts';
+import { scanReply } from '../../../server/ports/resp/commands/scan.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
 import { silentLogger, systemClock } from '../../../server/raft/index.ts';
 import { StepEvaluator } from '../../../server/ports/resp/procedures/evaluator.ts';
 import { Procedure } from '../../../server/ports/resp/procedures/procedure.ts';
-import type { StepPlan } from '../../../server/ports/resp/procedures/step.ts';
-import { Interpreter, type RequestPlan } from '../../../server/ports/resp/interpreter.ts';
-import { PlanReader } from '../../../server/ports/resp/plan-reader.ts';
+import type { PendingStep } from '../../../server/ports/resp/procedures/pending-step.ts';
+import type { Pending } from '../../../server/ports/resp/interpreter.ts';
+import { CommandReader } from '../../../server/ports/resp/command-reader.ts';
 import { encodeRequest } from './raw-client.ts';
 import { serverFacts } from './server-facts.ts';
 import { openDefault } from '../counters/default-keyspace.ts';
@@ -35,7 +35,7 @@ export class MemorySession {
   readonly #keyspace = openDefault(this.state);
   readonly counters = this.#keyspace.counters;
   wallTimeMs = Date.UTC(2026, 0);
-  /** The number of plans that had operations. Each is part of a single log entry. */
+  /** The number of commands that had rows. Each is part of a single log entry. */
   executions = 0;
   /** The labels of the unsupported commands, in order. */
   readonly unsupported: string[] = [];
@@ -50,11 +50,12 @@ export class MemorySession {
     clock: systemClock,
     logger: silentLogger,
   });
-  readonly #plans = new PlanReader(
-    new Interpreter(1, () => this.#server, LOGIN, {
-      unsupported: (label) => this.unsupported.push(label),
-    }),
-  );
+  readonly #commands = new CommandReader({
+    id: 1,
+    login: LOGIN,
+    server: () => this.#server,
+    unsupported: (label) => this.unsupported.push(label),
+  });
 
   call(...request: readonly string[]): string {
     return this.send(encodeRequest(request)).join('');
@@ -63,24 +64,24 @@ export class MemorySession {
   /**
    * Returns the replies to the commands that `bytes` completes. SCAN finds nothing.
    *
-   * @throws RowError if a command plans an operation that the members would reject in the log.
+   * @throws RowError if a command writes a row that the members would reject in the log.
    */
   send(bytes: string): string[] {
-    this.#plans.push(bytes, 0);
+    this.#commands.push(Buffer.from(bytes, 'latin1'), 0);
     const replies: string[] = [];
-    for (let plan = this.#plans.peek(); plan !== undefined; plan = this.#plans.peek()) {
-      if (plan !== '') replies.push(this.#execute(plan));
-      this.#plans.advance();
+    for (let next = this.#commands.peek(); next !== undefined; next = this.#commands.peek()) {
+      if (next !== '') replies.push(this.#execute(next));
+      this.#commands.advance();
     }
     return replies;
   }
 
-  #execute(plan: RequestPlan): string {
-    if (typeof plan === 'string') return plan;
-    if ('credentials' in plan) return plan.reply();
-    if ('query' in plan) return plan.reply({ counters: [], nextPosition: undefined });
-    if ('step' in plan) return this.#evaluate(plan);
-    const forwarded = parseRows(encodeRows(plan.operations).bytes, 'member');
+  #execute(next: Pending): string {
+    if (typeof next === 'string') return next;
+    if (next.type === 'login') return next.reply();
+    if (next.type === 'scan') return scanReply(next, { counters: [], nextPosition: undefined });
+    if (next.type === 'step') return this.#evaluate(next);
+    const forwarded = parseRows(this.#commands.interpreter.rows.take().bytes, 'member');
     const { bytes, count } = parseRows(
       withRelativeTimes(forwarded, this.wallTimeMs).bytes,
       'member',
@@ -89,9 +90,7 @@ export class MemorySession {
     this.#startEntry();
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;
-    const batch = new CommandBatch();
-    batch.add(plan);
-    return batch.replies(results.columns(0, count), 0);
+    return next.reply(new ResultReader(forwarded, results.columns(0, count), 0));
   }
 
   #startEntry(): void {
@@ -99,10 +98,10 @@ export class MemorySession {
     this.state.keyspaces.refreshQuota(this.#keyspace);
   }
 
-  #evaluate(plan: StepPlan): string {
+  #evaluate(next: PendingStep): string {
     const { state, counters, wallTimeMs } = this;
     const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
-    procedure.add(plan);
+    procedure.add(next);
     let replies = '';
     while (procedure.steps > 0) {
       const draft = new Draft(state, DEFAULT_KEYSPACE, { timeMs: state.timeMs, wallTimeMs });

@@ -113,3 +113,6 @@ function elementsEnd(input: string, at: number, count: number): number | undefin
   for (let index = 0; index < count && end !== undefined; index++) end = replyEnd(input, end);
   return end;
 }
+
+/** A command's name and arguments, as byte strings. */
+export type Request = readonly [string, ...string[]];

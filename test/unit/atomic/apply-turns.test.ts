@@ -73,7 +73,7 @@ describe('an entry that takes several turns', () => {
       const { quota } = state.keyspaces.view(DEFAULT_KEYSPACE);
       // A draft would replace this with the true value if it shared the batch's quota.
       const marked = (quota.requestBytesMax = -turns);
-      new Draft(state, DEFAULT_KEYSPACE, { timeMs: 1, wallTimeMs: 0 }).execute(adds(1));
+      new Draft(state, DEFAULT_KEYSPACE, { timeMs: 1, wallTimeMs: 0 }).execute(encodeRows(adds(1)));
       expect(quota.requestBytesMax).toBe(marked);
     }
     await applying;

@@ -1,7 +1,9 @@
 // COMMAND, by which clients and exporters find the arity and the key positions of commands.
+import { CommandError } from '../protocol/errors.ts';
 import {
   array,
   bulk,
+  bulks,
   integer,
   map,
   nil,
@@ -9,12 +11,12 @@ import {
   type Protocol,
   type Reply,
 } from '../protocol/reply.ts';
-import { isRequest, type Request } from '../protocol/request-parser.ts';
-import { CommandError, hasArity, keyPositions, type Command, type Commands } from './command.ts';
-import { keyCountOf } from './scripts.ts';
+import { requestOf } from '../protocol/request-parser.ts';
+import { hasArity, keyPositions, type Command, type Commands } from './command.ts';
+import { scriptKeysOf } from './scripts.ts';
 
 /** What COMMAND reports of a command. */
-export type CommandTraits = Omit<Command, 'plan'>;
+export type CommandTraits = Omit<Command, 'decode'>;
 
 /** Returns the COMMAND commands. `described` has all commands, and a subcommand under its parent. */
 export function commandInfoCommands(described: () => ReadonlyMap<string, CommandTraits>): Commands {
@@ -27,17 +29,17 @@ export function commandInfoCommands(described: () => ReadonlyMap<string, Command
     return array(selected.map((name) => all.get(name.toLowerCase()) ?? nil(protocol)));
   };
   return {
-    command: { arity: -1, plan: (_request, { protocol }) => infoOf(parents(), protocol) },
-    'command|count': { arity: 2, plan: () => integer(parents().length) },
-    'command|list': { arity: 2, plan: () => array(names().map(bulk)) },
+    command: { arity: -1, decode: (_request, { protocol }) => infoOf(parents(), protocol) },
+    'command|count': { arity: 2, decode: () => integer(parents().length) },
+    'command|list': { arity: 2, decode: () => bulks(names()) },
     'command|info': {
       arity: -2,
-      plan: (request, { protocol }) =>
-        infoOf(request.length > 2 ? request.slice(2) : parents(), protocol),
+      decode: (request, { protocol }) =>
+        infoOf(request.length > 2 ? request.texts(2) : parents(), protocol),
     },
     // Without documentation, valkey-cli uses its built-in help.
-    'command|docs': { arity: -2, plan: (_request, { protocol }) => map(protocol, {}) },
-    'command|getkeys': { arity: -3, plan: (request) => keysOf(request.slice(2), described()) },
+    'command|docs': { arity: -2, decode: (_request, { protocol }) => map(protocol, {}) },
+    'command|getkeys': { arity: -3, decode: (request) => keysOf(request.texts(2), described()) },
   };
 }
 
@@ -67,11 +69,11 @@ function describe(
   ]);
 }
 
-function keysOf(request: readonly string[], all: ReadonlyMap<string, CommandTraits>): Reply {
-  const [name = '', subcommand] = request.slice(0, 2).map((word) => word.toLowerCase());
+function keysOf(words: readonly string[], all: ReadonlyMap<string, CommandTraits>): Reply {
+  const [name = '', subcommand] = words.slice(0, 2).map((word) => word.toLowerCase());
   const command = all.get(`${name}|${subcommand ?? ''}`) ?? all.get(name);
-  if (command === undefined || !isRequest(request))
-    throw new CommandError('ERR Invalid command specified');
+  const request = requestOf(words);
+  if (command === undefined) throw new CommandError('ERR Invalid command specified');
   const isScript = name.startsWith('eval');
   if (command.keys === undefined && !isScript) {
     throw new CommandError('ERR The command has no key arguments');
@@ -79,13 +81,6 @@ function keysOf(request: readonly string[], all: ReadonlyMap<string, CommandTrai
   if (!hasArity(command, request)) {
     throw new CommandError('ERR Invalid number of arguments specified for command');
   }
-  return array((isScript ? scriptKeys(request) : fixedKeys(command, request)).map(bulk));
-}
-
-function scriptKeys(request: Request): string[] {
-  return request.slice(3, 3 + keyCountOf(request));
-}
-
-function fixedKeys(command: CommandTraits, request: Request): string[] {
-  return keyPositions(command, request).map((at) => request[at] ?? '');
+  if (isScript) return bulks(scriptKeysOf(request));
+  return bulks(keyPositions(command, request.length).map((at) => request.text(at)));
 }

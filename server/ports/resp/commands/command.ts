@@ -1,16 +1,14 @@
-import { MEMORY_FULL, type Result } from '../../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { LINKED } from '../../../../proto/counters/rows.ts';
+import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { MEMORY_FULL_TEXT } from '../../../../proto/counters/failure.ts';
-import type { CounterPage, ListCall } from '../../../../proto/counters/service.ts';
-import { bulk, error, nil, type Protocol, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import type { ScriptCache } from './script-cache.ts';
+import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
+import type { ListQuery } from '../../../../proto/counters/service.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
+import { bulk, nil, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ScriptCache } from './script-cache.ts';
 
 export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
-const OOM = error(OOM_MESSAGE);
 
 /** The measurements that INFO reports. They describe one keyspace at this member, which may lag. */
 export type ServerUsage = {
@@ -37,11 +35,13 @@ export type ServerFacts = {
 
 /** What a command needs if it does not depend on its connection. */
 export type CommandContext = {
+  /** The forming batch, which receives the command's rows. */
+  readonly rows: RowWriter;
   readonly protocol: Protocol;
   readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts'>;
 };
 
-/** Who a connection is. Only a `LoginPlan` changes it. */
+/** Who a connection is. Only a `LoginChange` changes it. */
 export type LoginState = {
   /** Undefined until the connection has authenticated. */
   readonly identity: Identity | undefined;
@@ -54,6 +54,7 @@ export type LoginState = {
 /** The state of one connection that commands read and change. */
 export type Client = {
   readonly id: number;
+  readonly rows: RowWriter;
   readonly server: ServerFacts;
   readonly login: LoginState;
   /** Reports a rejection that Valkey would not have given. The label is a command or `other`. */
@@ -62,21 +63,14 @@ export type Client = {
   name: string | undefined;
 };
 
-/** Operations that are applied consecutively, and the conversion of their results to a reply. */
-export type OperationsPlan = {
-  readonly operations: readonly RowOperation[];
-  readonly reply: (results: readonly Result[]) => Reply;
-  /** `reply` may change the `Client`, so the next command must not be planned before it has run. */
-  readonly changesClient?: boolean;
-};
+/** Makes the reply of a command from the results of its rows. An integer stands for its reply. */
+export type RowsReply = (results: ResultReader, protocol: Protocol) => Reply | Int64;
 
-export type ScanPlan = {
-  readonly query: Pick<ListCall, 'prefix' | 'position' | 'pageSize'>;
-  readonly reply: (page: CounterPage) => Reply;
-};
+export type Scan = Omit<ListQuery, 'signal'> & { readonly type: 'scan'; readonly pattern: string };
 
 /** Changes the identity of a connection, after its earlier commands have completed. */
-export type LoginPlan = {
+export type LoginChange = {
+  readonly type: 'login';
   /** Undefined restores the identity of a new connection. */
   readonly credentials: Credentials | undefined;
   /** Called only if the login succeeds. */
@@ -96,11 +90,13 @@ export type ScriptCall = {
 };
 
 /** What a command can use at the leader. Time stands still, and no other command runs meanwhile. */
-export type Leader = {
-  /** Unix time in milliseconds. */
-  readonly wallTimeMs: number;
-  /** @throws AbortError if the operations exceed the memory budget or another limit. */
-  execute(operations: readonly RowOperation[]): Result[];
+export type Leader = CommandContext & {
+  /**
+   * Executes and removes `rows`. The results are valid until the next call.
+   *
+   * @throws AbortError if the rows exceed the memory budget or another limit.
+   */
+  execute(): ResultReader;
   /** Returns a word that changes when the key is written or expires, or another member leads. */
   versionOf(key: string): string;
   /** @throws CommandError if the script does not compile. */
@@ -110,24 +106,25 @@ export type Leader = {
 };
 
 /**
- * A command that needs the leader's clock, or whose writes depend on what it reads. Its member
- * sends the request to the leader, which plans it again and calls `run`.
+ * The part of a command that needs the leader's clock, or whose writes depend on what it reads. Its
+ * member sends the request to the leader, which decodes it again and calls `run`.
  */
-export type LeaderPlan = {
-  readonly run: (leader: Leader) => Reply;
-  /** The cached scripts that `run` looks up. */
-  readonly digests?: readonly string[];
+export type LeaderPart = {
+  readonly type: 'leader';
+  readonly run: (request: Request, leader: Leader) => Reply | Int64;
+  /** Returns the cached scripts that `run` looks up. */
+  readonly digestsOf?: (request: Request) => string[];
   /** Runs at the connection's member. */
-  readonly onReply?: (reply: Reply) => void;
+  readonly onReply?: (request: Request, context: CommandContext, reply: Reply) => void;
 };
 
-/** How to execute a command. A `Reply` means that the command does not need the counters. */
-export type Plan = Reply | OperationsPlan | ScanPlan | LeaderPlan;
+/** What remains to be done after `decode`. A `Reply` means that the command needs no counters. */
+export type Decoded = Reply | RowsReply | Scan | LeaderPart;
 
 /** The positions of keys in a request, as in COMMAND INFO. A `last` of -1 is the last argument. */
 type KeyRange = { readonly first?: number; readonly last: number; readonly step: number };
 
-export type Command<Context = Client, Planned = Plan | LoginPlan> = {
+export type Command<Context = Client, Result = Decoded | LoginChange> = {
   /** The length of a valid request. As in COMMAND INFO, -N stands for at least N. */
   readonly arity: number;
   /** Undefined if the command does not use keys, or if that depends on a script. */
@@ -137,16 +134,20 @@ export type Command<Context = Client, Planned = Plan | LoginPlan> = {
   /** `first` is 1 by default. */
   readonly keys?: KeyRange;
   /** Counts a request towards the limit of a transaction, if its keys do not. */
-  readonly countOperations?: (request: Request) => number;
+  readonly countOperations?: (request: Pick<Request, 'length'>) => number;
   readonly isDeniedInScripts?: true;
-  /** @throws CommandError if the request is invalid. */
-  readonly plan: (request: Request, context: Context) => Planned;
+  /**
+   * Validates a request, and writes its rows to the context if it returns a `RowsReply`.
+   *
+   * @throws CommandError if the request is invalid. The caller then removes its rows.
+   */
+  readonly decode: (request: Request, context: Context) => Result;
 };
 
 /** Commands by their lowercase names. A subcommand is named `command|subcommand`, as in Redis. */
 export type Commands = Readonly<Record<string, Command>>;
 
-export type DataCommand = Command<CommandContext, Plan>;
+export type DataCommand = Command<CommandContext, Decoded>;
 export type DataCommands = Readonly<Record<string, DataCommand>>;
 
 /** The traits of a command whose first argument is its only key. */
@@ -157,70 +158,21 @@ export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request)
   return arity < 0 ? length >= -arity : length === arity;
 }
 
-/** Returns the positions of the keys in a request that has a valid length. */
-export function keyPositions({ keys }: Pick<Command, 'keys'>, request: Request): number[] {
+/** Returns the positions of the keys in a request of a valid length. */
+export function keyPositions({ keys }: Pick<Command, 'keys'>, length: number): number[] {
   if (keys === undefined) return [];
   const positions: number[] = [];
-  const last = keys.last < 0 ? request.length - 1 : keys.last;
+  const last = keys.last < 0 ? length - 1 : keys.last;
   for (let at = keys.first ?? 1; at <= last; at += keys.step) positions.push(at);
   return positions;
 }
 
-/** A command is rejected. The message is the error reply, including its code. */
-export class CommandError extends Error {
-  override readonly name = 'CommandError';
-
-  /** Records no stack trace, which nothing reads and which costs more than executing a command. */
-  constructor(message: string) {
-    const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = 0;
-    super(message);
-    Error.stackTraceLimit = stackTraceLimit;
-  }
+/** Replies with a result's value as text, or with null if it is absent. */
+export function valueReply(results: ResultReader, protocol: Protocol, index = 0): Reply {
+  return results.exists(index) ? bulk(String(results.value(index))) : nil(protocol);
 }
 
-/** A command is rejected because of a limit that Valkey lacks. It aborts a transaction. */
-export class LimitError extends CommandError {}
-
-/** A command is one that this server lacks. */
-export class UnsupportedError extends CommandError {}
-
-/** A script or a transaction ends at the leader without an effect. No script can catch this. */
-export class AbortError extends CommandError {}
-
-/** Returns the plan of a command that consists of one operation. */
-export function planOne(operation: RowOperation, reply: (result: Result) => Reply): OperationsPlan {
-  return planAll([operation], (results) => reply(resultOf(results, 0)));
-}
-
-/** Returns the plan of a command that changes nothing if one of its keys exceeds the budget. */
-export function planAll(
-  operations: readonly RowOperation[],
-  reply: OperationsPlan['reply'],
-): OperationsPlan {
-  return { operations, reply: (results) => (results.some(isMemoryFull) ? OOM : reply(results)) };
-}
-
-/** Links operations, so that none of them applies if one exceeds the memory budget. */
-export function linked(operations: readonly RowOperation[]): RowOperation[] {
-  return operations.map((operation, at) =>
-    at === operations.length - 1
-      ? operation
-      : { ...operation, modifiers: (operation.modifiers ?? 0) | LINKED },
-  );
-}
-
-export function isMemoryFull({ status }: Result): boolean {
-  return status === MEMORY_FULL;
-}
-
-export function resultOf(results: readonly Result[], index: number): Result {
-  const result = results[index];
-  if (result === undefined) throw new RangeError(`operation ${index} has no result`);
-  return result;
-}
-
-/** Returns a function that replies with a result's value as text, or with null if it is absent. */
-export function valueReply({ protocol }: CommandContext): (result: Result) => Reply {
-  return ({ exists, value }) => (exists ? bulk(String(value)) : nil(protocol));
+/** Replies with 1 if the operation has succeeded on a key that existed. */
+export function changedReply(results: ResultReader): number {
+  return Number(results.isDone() && results.exists());
 }

@@ -1,30 +1,31 @@
-import { DONE, KEY_ABSENT, NO_TTL, type Result } from '../../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
+import { expire } from '../../../../proto/counters/operations/expire.ts';
+import { get } from '../../../../proto/counters/operations/get.ts';
 import { IF_EARLIER, IF_LATER, IF_NO_TTL, IF_TTL } from '../../../../proto/counters/rows.ts';
-import { integer, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { argument, firstKey, syntaxError } from './arguments.ts';
+import { CommandError, syntaxError } from '../protocol/errors.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow } from './arguments.ts';
 import {
-  CommandError,
   READS_KEY,
   WRITES_KEY,
-  planOne,
-  resultOf,
+  changedReply,
   valueReply,
   type CommandContext,
   type DataCommand,
   type DataCommands,
-  type OperationsPlan,
-  type Plan,
+  type LeaderPart,
+  type RowsReply,
 } from './command.ts';
 import {
-  NO_EXPIRY,
   expiryOf,
   isTimeUnit,
   optionExpiryOf,
   type ExpiryTime,
   type TimeUnit,
 } from './expiry-time.ts';
+import { readsKey } from './keys.ts';
+
+const FIELD = expire.layout.field;
 
 const CONDITIONS: ReadonlyMap<string, number> = new Map([
   ['nx', IF_NO_TTL],
@@ -40,39 +41,41 @@ const CONDITIONS: ReadonlyMap<string, number> = new Map([
 const MARGINS_MS: Readonly<Partial<Record<TimeUnit, number>>> = { exat: 500, pxat: 100 };
 
 export const EXPIRE_COMMANDS: DataCommands = {
-  expire: expireCommand('expire', 'ex'),
-  pexpire: expireCommand('pexpire', 'px'),
-  expireat: expireCommand('expireat', 'exat'),
-  pexpireat: expireCommand('pexpireat', 'pxat'),
-  persist: { ...WRITES_KEY, arity: 2, plan: planPersist },
-  getex: { ...WRITES_KEY, arity: -2, plan: planGetAndExpire },
-  ttl: ttlCommand(1000),
-  pttl: ttlCommand(1),
+  expire: expireCommand('ex'),
+  pexpire: expireCommand('px'),
+  expireat: expireCommand('exat'),
+  pexpireat: expireCommand('pxat'),
+  persist: { ...WRITES_KEY, arity: 2, decode: decodePersist },
+  getex: { ...WRITES_KEY, arity: -2, decode: decodeGetAndExpire },
+  ttl: readsKey((results) => expiryIn(results, 0, 1000)),
+  pttl: readsKey((results) => results.ttl()),
   expiretime: expiryTimeCommand(1000),
   pexpiretime: expiryTimeCommand(1),
 };
 
-function expireCommand(name: string, unit: TimeUnit): DataCommand {
+function expireCommand(unit: TimeUnit): DataCommand {
+  const time = { unit, at: 2 };
   return {
     ...WRITES_KEY,
     arity: -3,
-    plan: (request, context) => {
-      const conditions = conditionsOf(request.slice(3));
-      const expiry = expiryOf({ unit, text: argument(request, 2) }, name, context);
-      const key = firstKey(request);
-      const marginMs = (conditions & (IF_LATER | IF_EARLIER)) === 0 ? undefined : MARGINS_MS[unit];
-      const modifiers = expiry.modifiers | conditions;
-      const operation: RowOperation = { type: 'expire', key, ...expiry, modifiers, marginMs };
-      return planOne(operation, ({ status, exists }) => integer(status === DONE && exists ? 1 : 0));
+    decode: (request, context) => {
+      const conditions = conditionsOf(request);
+      const { ttlMs, modifiers } = expiryOf(request, time, context);
+      beginRow(context.rows, expire.layout, request)
+        .set(FIELD.ttlMs, ttlMs)
+        .set(FIELD.marginMs, (conditions & (IF_LATER | IF_EARLIER)) !== 0 && MARGINS_MS[unit])
+        .modify(modifiers | conditions);
+      return changedReply;
     },
   };
 }
 
-function conditionsOf(options: readonly string[]): number {
+function conditionsOf(request: Request): number {
   let conditions = 0;
-  for (const option of options) {
-    const condition = CONDITIONS.get(option.toLowerCase());
-    if (condition === undefined) throw new CommandError(`ERR Unsupported option ${option}`);
+  for (let at = 3; at < request.length; at++) {
+    const condition = CONDITIONS.get(request.word(at));
+    if (condition === undefined)
+      throw new CommandError(`ERR Unsupported option ${request.text(at)}`);
     conditions |= condition;
   }
   if ((conditions & IF_NO_TTL) !== 0 && conditions !== IF_NO_TTL) {
@@ -84,63 +87,47 @@ function conditionsOf(options: readonly string[]): number {
   return conditions;
 }
 
-function planPersist(request: Request): OperationsPlan {
-  const key = firstKey(request);
-  return {
-    operations: [
-      { type: 'get', key },
-      { type: 'expire', key },
-    ],
-    reply: (results) => integer(resultOf(results, 0).ttlMs === undefined ? 0 : 1),
-  };
+const hadTtlReply: RowsReply = (results) => Number(results.ttl() >= 0);
+
+function decodePersist(request: Request, { rows }: CommandContext): RowsReply {
+  beginRow(rows, get.layout, request);
+  beginRow(rows, expire.layout, request);
+  return hadTtlReply;
 }
 
-function planGetAndExpire(request: Request, context: CommandContext): Plan {
-  const expiry = parseGetexOptions(request);
-  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'getex', context) : NO_EXPIRY;
-  const key = firstKey(request);
-  const operation: RowOperation =
-    expiry === undefined ? { type: 'get', key } : { type: 'expire', key, ...time };
-  return planOne(operation, valueReply(context));
+function decodeGetAndExpire(request: Request, context: CommandContext): RowsReply {
+  const option = parseGetexOptions(request);
+  const { ttlMs, modifiers } = optionExpiryOf(request, option, context);
+  if (option === undefined) beginRow(context.rows, get.layout, request);
+  else beginRow(context.rows, expire.layout, request).set(FIELD.ttlMs, ttlMs).modify(modifiers);
+  return valueReply;
 }
 
 function parseGetexOptions(request: Request): 'persist' | ExpiryTime | undefined {
-  const first = request[2]?.toLowerCase();
   let expiry: 'persist' | ExpiryTime | undefined;
   for (let at = 2; at < request.length; at++) {
-    const option = argument(request, at).toLowerCase();
-    if (option !== first) throw syntaxError();
+    const option = request.word(at);
+    if (option !== request.word(2)) throw syntaxError();
     if (option === 'persist') expiry = option;
-    else if (isTimeUnit(option)) expiry = { unit: option, text: argument(request, ++at) };
+    else if (isTimeUnit(option)) expiry = { unit: option, at: ++at };
     else throw syntaxError();
   }
   return expiry;
 }
 
-function ttlCommand(unitMs: number): DataCommand {
-  return {
-    ...READS_KEY,
-    arity: 2,
-    plan: (request) =>
-      planOne({ type: 'get', key: firstKey(request) }, (result) => expiryReply(result, 0, unitMs)),
-  };
-}
-
 /** Only the leader can convert group time to Unix time. */
 function expiryTimeCommand(unitMs: number): DataCommand {
-  return {
-    ...READS_KEY,
-    arity: 2,
-    plan: (request) => ({
-      run: (leader) => {
-        const results = leader.execute([{ type: 'get', key: firstKey(request) }]);
-        return expiryReply(resultOf(results, 0), leader.wallTimeMs, unitMs);
-      },
-    }),
+  const part: LeaderPart = {
+    type: 'leader',
+    run: (request, leader) => {
+      beginRow(leader.rows, get.layout, request);
+      return expiryIn(leader.execute(), leader.server.wallTimeMs(), unitMs);
+    },
   };
+  return { ...READS_KEY, arity: 2, decode: () => part };
 }
 
-function expiryReply({ exists, ttlMs }: Result, nowMs: number, unitMs: number): Reply {
-  if (!exists) return integer(KEY_ABSENT);
-  return integer(ttlMs === undefined ? NO_TTL : Math.round((nowMs + ttlMs) / unitMs));
+function expiryIn(results: ResultReader, nowMs: number, unitMs: number): number {
+  const ttl = results.ttl();
+  return ttl < 0 ? ttl : Math.round((nowMs + ttl) / unitMs);
 }

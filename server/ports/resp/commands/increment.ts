@@ -1,31 +1,35 @@
 import { INT64_MIN } from '../../../../proto/counters/operation.ts';
-import { OVERFLOW, type Result } from '../../../../proto/counters/results.ts';
-import { error, integer, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { argument, firstKey, integerOf } from './arguments.ts';
-import { CommandError, WRITES_KEY, planOne, type DataCommands, type Plan } from './command.ts';
+import { add } from '../../../../proto/counters/operations/add.ts';
+import { OVERFLOW } from '../../../../proto/counters/results.ts';
+import { CommandError } from '../protocol/errors.ts';
+import { error, type Int64 } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow, integerAt } from './arguments.ts';
+import { WRITES_KEY, type DataCommand, type DataCommands, type RowsReply } from './command.ts';
 
 export const INCREMENT_COMMANDS: DataCommands = {
-  incr: { ...WRITES_KEY, arity: 2, plan: (request) => planAdd(request, 1n) },
-  decr: { ...WRITES_KEY, arity: 2, plan: (request) => planAdd(request, -1n) },
-  incrby: {
-    ...WRITES_KEY,
-    arity: 3,
-    plan: (request) => planAdd(request, integerOf(argument(request, 2))),
-  },
-  decrby: { ...WRITES_KEY, arity: 3, plan: planDecrementBy },
+  incr: addCommand(2, () => 1),
+  decr: addCommand(2, () => -1),
+  incrby: addCommand(3, (request) => integerAt(request, 2)),
+  decrby: addCommand(3, (request) => {
+    const amount = integerAt(request, 2);
+    if (amount === INT64_MIN) throw new CommandError('ERR decrement would overflow');
+    return -amount;
+  }),
 };
 
-function planDecrementBy(request: Request): Plan {
-  const amount = integerOf(argument(request, 2));
-  if (amount === INT64_MIN) throw new CommandError('ERR decrement would overflow');
-  return planAdd(request, -amount);
-}
+const sumReply: RowsReply = (results) =>
+  results.status() === OVERFLOW
+    ? error('ERR increment or decrement would overflow')
+    : results.value();
 
-function planAdd(request: Request, delta: bigint): Plan {
-  return planOne({ type: 'add', key: firstKey(request), delta }, sumReply);
-}
-
-function sumReply({ status, value }: Result): Reply {
-  return status === OVERFLOW ? error('ERR increment or decrement would overflow') : integer(value);
+function addCommand(arity: number, deltaOf: (request: Request) => Int64): DataCommand {
+  return {
+    ...WRITES_KEY,
+    arity,
+    decode: (request, { rows }) => {
+      beginRow(rows, add.layout, request).set(add.layout.field.delta, deltaOf(request));
+      return sumReply;
+    },
+  };
 }

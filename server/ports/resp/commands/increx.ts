@@ -1,83 +1,82 @@
 // INCREX, the bounded increment of Redis 8.8.
+import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
+import { add, saturatedSum } from '../../../../proto/counters/operations/add.ts';
 import { OVERFLOW } from '../../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { add } from '../../../../proto/counters/operations/add.ts';
 import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
-import { array, error, integer } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { argument, firstKey, integerOf, syntaxError } from './arguments.ts';
-import {
-  CommandError,
-  LimitError,
-  WRITES_KEY,
-  planOne,
-  type CommandContext,
-  type DataCommands,
-  type Plan,
-} from './command.ts';
-import { NO_EXPIRY, isTimeUnit, optionExpiryOf, type ExpiryTime } from './expiry-time.ts';
+import { CommandError, LimitError, syntaxError } from '../protocol/errors.ts';
+import { array, error, integer, type Int64, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow, integerAt } from './arguments.ts';
+import { WRITES_KEY, type CommandContext, type DataCommands, type RowsReply } from './command.ts';
+import { isTimeUnit, optionExpiryOf, type ExpiryTime } from './expiry-time.ts';
 
 export const INCREX_COMMANDS: DataCommands = {
-  increx: { ...WRITES_KEY, arity: -2, plan: planIncrex },
+  increx: { ...WRITES_KEY, arity: -2, decode: decodeIncrex },
 };
 
 type Options = {
-  delta: bigint;
+  delta: Int64;
   time?: ExpiryTime;
-  /** The other options and their unparsed values, which are empty for a flag. */
-  readonly given: Map<string, string>;
+  /** The options, and the positions of their values. */
+  readonly given: Map<string, number>;
 };
 
+const FIELD = add.layout.field;
+const NO_FLOATS = 'ERR BYFLOAT is not supported; count in a smaller unit with BYINT';
 const FLAGS: ReadonlySet<string> = new Set(['saturate', 'persist', 'enx']);
 
-function planIncrex(request: Request, context: CommandContext): Plan {
-  const options = parseOptions(request);
-  const { delta, time, given } = options;
-  const { min, max } = boundsOf(options);
-  if (given.has('enx') && time === undefined) {
-    throw new CommandError('ERR ENX flag requires an expiration');
-  }
-  const expiry = time === undefined ? NO_EXPIRY : optionExpiryOf(time, 'increx', context);
-  const replacesTtl = given.has('persist') || (time !== undefined && !given.has('enx'));
-  const modifiers = expiry.modifiers | (replacesTtl ? REPLACE_TTL : 0);
-  const key = firstKey(request);
-  const saturate = given.has('saturate');
-  const operation: RowOperation = {
-    type: 'add',
-    key,
-    delta,
-    min,
-    max,
-    saturate,
-    ...expiry,
-    modifiers,
-  };
-  return planOne(operation, (result) => {
-    if (saturate && result.status === OVERFLOW)
-      return error('ERR applied increment would overflow');
-    const { value, applied, added = applied ? delta : 0n } = add.api.result(result, operation);
-    return array([integer(value), integer(added)]);
-  });
-}
-
-function boundsOf({ given }: Options): { min: bigint | undefined; max: bigint | undefined } {
-  const [min, max] = ['lbound', 'ubound'].map((option) => {
-    const text = given.get(option);
-    return text === undefined ? undefined : integerOf(text, option.toUpperCase());
-  });
+function decodeIncrex(request: Request, context: CommandContext): RowsReply {
+  const { delta, time, given } = parseOptions(request);
+  const min = boundOf(request, given.get('lbound'), 'LBOUND');
+  const max = boundOf(request, given.get('ubound'), 'UBOUND');
   if (min !== undefined && max !== undefined && min > max) {
     throw new CommandError("ERR LBOUND can't be greater than UBOUND");
   }
-  return { min, max };
+  if (given.has('enx') && time === undefined) {
+    throw new CommandError('ERR ENX flag requires an expiration');
+  }
+  const { ttlMs, modifiers } = optionExpiryOf(request, time, context);
+  const replacesTtl = given.has('persist') || (time !== undefined && !given.has('enx'));
+  beginRow(context.rows, add.layout, request)
+    .set(FIELD.delta, delta)
+    .set(FIELD.min, min)
+    .set(FIELD.max, max)
+    .set(FIELD.ttlMs, ttlMs)
+    .set(FIELD.saturate, given.has('saturate'))
+    .modify(modifiers | (replacesTtl ? REPLACE_TTL : 0));
+  return increxReply;
+}
+
+/** The value, and the amount by which it has changed. */
+function increxReply(results: ResultReader): Reply {
+  const row = results.row();
+  const saturates = row.hasField(FIELD.saturate);
+  if (saturates && results.status() === OVERFLOW)
+    return error('ERR applied increment would overflow');
+  if (!results.isDone()) return array([integer(results.value()), integer(0)]);
+  const delta = row.int64(FIELD.delta) ?? 0n;
+  if (!saturates) return array([integer(results.value()), integer(delta)]);
+  const before = BigInt(results.value());
+  const sum = saturatedSum(before, { delta, min: row.int64(FIELD.min), max: row.int64(FIELD.max) });
+  return array([integer(sum), integer(sum - before)]);
+}
+
+function boundOf(request: Request, at: number | undefined, name: string): Int64 | undefined {
+  return at === undefined ? undefined : integerAt(request, at, name);
 }
 
 function parseOptions(request: Request): Options {
-  const options: Options = { delta: 1n, given: new Map() };
+  const options: Options = { delta: 1, given: new Map() };
   for (let at = 2; at < request.length; at++) {
-    const option = argument(request, at).toLowerCase();
+    const option = request.word(at);
     if (conflicts(option, options)) throw syntaxError();
-    if (FLAGS.has(option)) options.given.set(option, '');
-    else setOption(options, option, argument(request, ++at));
+    options.given.set(option, at + 1);
+    if (FLAGS.has(option)) continue;
+    if (++at === request.length) throw syntaxError();
+    if (isTimeUnit(option)) options.time = { unit: option, at };
+    else if (option === 'byint') options.delta = integerAt(request, at, 'Increment');
+    else if (option === 'byfloat') throw new LimitError(NO_FLOATS);
+    else if (option !== 'lbound' && option !== 'ubound') throw syntaxError();
   }
   return options;
 }
@@ -87,17 +86,4 @@ function conflicts(option: string, { time, given }: Options): boolean {
   if (option === 'persist') return time !== undefined || given.has('enx');
   if (isTimeUnit(option)) return time !== undefined || given.has('persist');
   return option === 'enx' && given.has('persist');
-}
-
-function setOption(options: Options, option: string, text: string): void {
-  options.given.set(option, text);
-  if (isTimeUnit(option)) {
-    options.time = { unit: option, text };
-  } else if (option === 'byint') {
-    options.delta = integerOf(text, 'Increment');
-  } else if (option === 'byfloat') {
-    throw new LimitError('ERR BYFLOAT is not supported; count in a smaller unit with BYINT');
-  } else if (option !== 'lbound' && option !== 'ubound') {
-    throw syntaxError();
-  }
 }

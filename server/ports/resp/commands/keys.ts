@@ -1,102 +1,92 @@
 // Commands that read or delete keys.
-import { DONE, type Result } from '../../../../proto/counters/results.ts';
+import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
+import { count } from '../../../../proto/counters/operations/count.ts';
+import { deletion } from '../../../../proto/counters/operations/delete.ts';
+import { get } from '../../../../proto/counters/operations/get.ts';
+import type { Layout } from '../../../../proto/counters/operations/layout.ts';
 import { counterBytes } from '../../../atomic/counter-bytes.ts';
-import { array, integer, nil, simple, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { argument, firstKey, integerOf, keyOf, parseInteger, syntaxError } from './arguments.ts';
+import { syntaxError } from '../protocol/errors.ts';
+import { integer, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow, integerAt } from './arguments.ts';
 import {
   READS_KEY,
   WRITES_KEY,
-  planOne,
+  changedReply,
   valueReply,
   type CommandContext,
   type DataCommand,
   type DataCommands,
-  type OperationsPlan,
-  type Plan,
+  type RowsReply,
 } from './command.ts';
 
+const ALL_KEYS = { arity: -2, keys: { last: -1, step: 1 } } as const;
+
 export const KEY_COMMANDS: DataCommands = {
-  get: onOneKey('get', valueReply),
-  getdel: onOneKey('delete', valueReply),
-  type: onOneKey('get', () => typeReply),
-  strlen: onOneKey('get', () => lengthReply),
+  get: readsKey(valueReply),
+  type: readsKey((results) => simple(results.exists() ? 'string' : 'none')),
+  strlen: readsKey((results) => (results.exists() ? String(results.value()).length : 0)),
+  getdel: { ...WRITES_KEY, arity: 2, decode: onEachKey(deletion.layout, valueReply) },
+  mget: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, valuesReply) },
+  exists: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, countExisting) },
+  del: { ...ALL_KEYS, access: 'write', decode: onEachKey(deletion.layout, countExisting) },
+  unlink: { ...ALL_KEYS, access: 'write', decode: onEachKey(deletion.layout, countExisting) },
+  delifeq: { ...WRITES_KEY, arity: 3, decode: decodeDeleteIfEqual },
+  dbsize: { arity: 1, access: 'read', decode: decodeSize },
   'memory|usage': {
     arity: -3,
     access: 'read',
     keys: { first: 2, last: 2, step: 1 },
-    plan: planMemoryUsage,
-  },
-  mget: onEachKey('get', (context) => {
-    const reply = valueReply(context);
-    return (results) => array(results.map(reply));
-  }),
-  exists: onEachKey('get', () => countExisting),
-  del: onEachKey('delete', () => countExisting),
-  unlink: onEachKey('delete', () => countExisting),
-  delifeq: { ...WRITES_KEY, arity: 3, plan: planDeleteIfEqual },
-  dbsize: {
-    arity: 1,
-    access: 'read',
-    plan: () => planOne({ type: 'count', key: 0n }, ({ value }) => integer(value)),
+    decode: decodeMemoryUsage,
   },
 };
 
-function onOneKey(
-  type: 'get' | 'delete',
-  replyFor: (context: CommandContext) => (result: Result) => Reply,
-): DataCommand {
-  return {
-    ...(type === 'get' ? READS_KEY : WRITES_KEY),
-    arity: 2,
-    plan: (request, context) => planOne({ type, key: firstKey(request) }, replyFor(context)),
+/** Returns a command that reads its only argument. */
+export function readsKey(reply: RowsReply): DataCommand {
+  return { ...READS_KEY, arity: 2, decode: onEachKey(get.layout, reply) };
+}
+
+function onEachKey(layout: Layout, reply: RowsReply): DataCommand['decode'] {
+  return (request, { rows }) => {
+    for (let at = 1; at < request.length; at++) beginRow(rows, layout, request, at);
+    return reply;
   };
 }
 
-function onEachKey(
-  type: 'get' | 'delete',
-  replyFor: (context: CommandContext) => OperationsPlan['reply'],
-): DataCommand {
-  return {
-    arity: -2,
-    access: type === 'get' ? 'read' : 'write',
-    keys: { last: -1, step: 1 },
-    plan: (request, context) => ({
-      operations: request.slice(1).map((key) => ({ type, key: keyOf(key) })),
-      reply: replyFor(context),
-    }),
-  };
+function valuesReply(results: ResultReader, protocol: Protocol): Reply {
+  let reply = `*${results.count}\r\n`;
+  for (let at = 0; at < results.count; at++) reply += valueReply(results, protocol, at);
+  return reply;
 }
 
-function typeReply({ exists }: Result): Reply {
-  return simple(exists ? 'string' : 'none');
+export function countExisting(results: ResultReader): number {
+  let existing = 0;
+  for (let at = 0; at < results.count; at++) existing += Number(results.exists(at));
+  return existing;
 }
 
-function lengthReply({ exists, value }: Result): Reply {
-  return integer(exists ? String(value).length : 0);
+function decodeDeleteIfEqual(request: Request, { rows }: CommandContext): Reply | RowsReply {
+  const expected = request.integer(2);
+  if (expected === undefined) return integer(0);
+  beginRow(rows, deletion.layout, request).set(deletion.layout.field.expectedValue, expected);
+  return changedReply;
+}
+
+const sizeReply: RowsReply = (results) => results.value();
+
+function decodeSize(_request: Request, { rows }: CommandContext): RowsReply {
+  rows.begin(count.layout, 0n);
+  return sizeReply;
 }
 
 /** Reports what the key counts towards the memory budget. */
-function planMemoryUsage(request: Request, { protocol }: CommandContext): Plan {
+const memoryUsageReply: RowsReply = (results, protocol) =>
+  results.exists() ? counterBytes(results.row().key()) : nil(protocol);
+
+function decodeMemoryUsage(request: Request, { rows }: CommandContext): RowsReply {
   for (let at = 3; at < request.length; at += 2) {
-    if (argument(request, at).toLowerCase() !== 'samples') throw syntaxError();
-    if (integerOf(argument(request, at + 1)) < 0n) throw syntaxError();
+    if (request.word(at) !== 'samples' || integerAt(request, at + 1) < 0) throw syntaxError();
   }
-  const key = keyOf(argument(request, 2));
-  return planOne({ type: 'get', key }, ({ exists }) =>
-    exists ? integer(counterBytes(key)) : nil(protocol),
-  );
-}
-
-function countExisting(results: readonly Result[]): Reply {
-  return integer(results.filter(({ exists }) => exists).length);
-}
-
-function planDeleteIfEqual(request: Request): Plan {
-  const key = firstKey(request);
-  const expectedValue = parseInteger(argument(request, 2));
-  if (expectedValue === undefined) return integer(0);
-  return planOne({ type: 'delete', key, expectedValue }, ({ status, exists }) =>
-    integer(status === DONE && exists ? 1 : 0),
-  );
+  beginRow(rows, get.layout, request, 2);
+  return memoryUsageReply;
 }

@@ -1,43 +1,41 @@
+import { deletion } from '../../../../proto/counters/operations/delete.ts';
+import { exchange } from '../../../../proto/counters/operations/exchange.ts';
+import { get } from '../../../../proto/counters/operations/get.ts';
 import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
-import { OK, error, integer, type Reply } from '../protocol/reply.ts';
-import { argument, firstKey, keyOf } from './arguments.ts';
-import { resultOf, type DataCommand, type DataCommands, type Leader } from './command.ts';
+import { OK, error, integer } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow, keyOf } from './arguments.ts';
+import type { DataCommand, DataCommands, Leader, LeaderPart } from './command.ts';
 
 export const RENAME_COMMANDS: DataCommands = {
-  rename: renameCommand((leader, from, to) => {
-    move(leader, from, to);
-    return OK;
-  }),
-  renamenx: renameCommand((leader, from, to) => {
-    if (exists(leader, to)) return integer(0);
-    move(leader, from, to);
-    return integer(1);
-  }),
+  rename: renameCommand(false),
+  renamenx: renameCommand(true),
 };
 
-function renameCommand(rename: (leader: Leader, from: string, to: string) => Reply): DataCommand {
-  return {
-    arity: 3,
-    access: 'write',
-    keys: { last: 2, step: 1 },
-    plan: (request) => {
-      const from = firstKey(request);
-      const to = keyOf(argument(request, 2));
-      return {
-        run: (leader) =>
-          exists(leader, from) ? rename(leader, from, to) : error('ERR no such key'),
-      };
+function renameCommand(ifAbsent: boolean): DataCommand {
+  const part: LeaderPart = {
+    type: 'leader',
+    run: (request, leader) => {
+      if (!exists(request, leader, 1)) return error('ERR no such key');
+      if (ifAbsent && exists(request, leader, 2)) return integer(0);
+      if (keyOf(request.text(1)) !== keyOf(request.text(2))) move(request, leader);
+      return ifAbsent ? integer(1) : OK;
     },
   };
+  return { arity: 3, access: 'write', keys: { last: 2, step: 1 }, decode: () => part };
 }
 
-function exists(leader: Leader, key: string): boolean {
-  return resultOf(leader.execute([{ type: 'get', key }]), 0).exists;
+function exists(request: Request, leader: Leader, at: number): boolean {
+  beginRow(leader.rows, get.layout, request, at);
+  return leader.execute().exists();
 }
 
 /** Moves the value and the TTL. */
-function move(leader: Leader, from: string, to: string): void {
-  if (from === to) return;
-  const { value, ttlMs } = resultOf(leader.execute([{ type: 'delete', key: from }]), 0);
-  leader.execute([{ type: 'exchange', key: to, value, ttlMs, modifiers: REPLACE_TTL }]);
+function move(request: Request, leader: Leader): void {
+  const { field } = exchange.layout;
+  beginRow(leader.rows, deletion.layout, request, 1);
+  const { value, ttlMs } = leader.execute().result();
+  const row = beginRow(leader.rows, exchange.layout, request, 2);
+  row.set(field.value, value).set(field.ttlMs, ttlMs).modify(REPLACE_TTL);
+  leader.execute();
 }

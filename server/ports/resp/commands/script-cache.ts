@@ -32,10 +32,9 @@ export class ScriptCache {
     return this.#sources.get(this.#keyspace, digest);
   }
 
-  /** Copies the source, because an argument keeps its whole chunk of input in memory. */
   add(source: string, digest = digestOf(source)): void {
     if (this.get(digest) !== undefined) return;
-    this.#sources.set(this.#keyspace, digest, structuredClone(source));
+    this.#sources.set(this.#keyspace, digest, source);
   }
 
   clear(): void {

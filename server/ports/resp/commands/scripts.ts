@@ -1,18 +1,18 @@
+import { CommandError, LimitError } from '../protocol/errors.ts';
 import { OK, array, bulk, integer, simple, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { argument, integerOf } from './arguments.ts';
-import {
-  CommandError,
-  LimitError,
-  type CommandContext,
-  type DataCommand,
-  type DataCommands,
-  type Leader,
-  type LeaderPlan,
-  type Script,
+import type { Request } from '../protocol/request.ts';
+import { integerAt } from './arguments.ts';
+import type {
+  CommandContext,
+  DataCommand,
+  DataCommands,
+  Leader,
+  LeaderPart,
+  Script,
 } from './command.ts';
 import { COMPILE_ERROR, DIGEST_LENGTH, NO_SCRIPT, digestOf } from './script-cache.ts';
 
+const FIRST_KEY_AT = 3;
 const SOURCE_BYTES_MAX = 256 * 1_024;
 /** Only `no-writes` has a meaning here. */
 const SHEBANG_FLAGS: ReadonlySet<string> = new Set([
@@ -23,103 +23,119 @@ const SHEBANG_FLAGS: ReadonlySet<string> = new Set([
   'allow-cross-slot-keys',
 ]);
 
+const HELP = ['EXISTS <sha1> [<sha1> ...]', 'FLUSH [ASYNC|SYNC]', 'LOAD <script>', 'SHOW <sha1>'];
+
 export const SCRIPT_COMMANDS: DataCommands = {
-  eval: evalCommand(sentScript, false),
-  eval_ro: evalCommand(sentScript, true),
-  evalsha: evalCommand(cachedScript, false),
-  evalsha_ro: evalCommand(cachedScript, true),
-  'script|load': { arity: 3, isDeniedInScripts: true, plan: planLoad },
-  'script|exists': { arity: -3, isDeniedInScripts: true, plan: planExists },
-  'script|show': { arity: 3, isDeniedInScripts: true, plan: planShow },
-  'script|flush': { arity: -2, changesKeyspace: true, isDeniedInScripts: true, plan: planFlush },
+  eval: evalCommand(sentScript(1), false),
+  eval_ro: evalCommand(sentScript(1), true),
+  evalsha: evalCommand(cachedScript(1), false),
+  evalsha_ro: evalCommand(cachedScript(1), true),
+  'script|load': describingCommand(sentScript(2), 'digest'),
+  'script|show': describingCommand(cachedScript(2), 'source'),
+  'script|exists': { arity: -3, isDeniedInScripts: true, decode: () => EXISTS },
+  'script|flush': {
+    arity: -2,
+    changesKeyspace: true,
+    isDeniedInScripts: true,
+    decode: decodeFlush,
+  },
   'script|kill': {
     arity: 2,
     isDeniedInScripts: true,
-    plan: () => {
+    decode: () => {
       throw new CommandError('NOTBUSY No scripts in execution right now.');
     },
   },
-  'script|help': {
-    arity: 2,
-    isDeniedInScripts: true,
-    plan: () =>
-      array(
-        ['EXISTS <sha1> [<sha1> ...]', 'FLUSH [ASYNC|SYNC]', 'LOAD <script>', 'SHOW <sha1>'].map(
-          simple,
-        ),
-      ),
-  },
+  'script|help': { arity: 2, isDeniedInScripts: true, decode: () => array(HELP.map(simple)) },
 };
 
-/** How a command names its script. The leader calls `get`, which returns the compiled script. */
-type ScriptReference = Omit<LeaderPlan, 'run'> & { readonly get: (leader: Leader) => Script };
+/** How an argument names a script. The leader calls `get`, which returns the compiled script. */
+type ScriptReference = Pick<LeaderPart, 'digestsOf' | 'onReply'> & {
+  readonly check: (request: Request) => void;
+  readonly get: (request: Request, leader: Leader) => Script;
+};
 
-function sentScript(source: string, { server: { scripts } }: CommandContext): ScriptReference {
-  if (source.length > SOURCE_BYTES_MAX) {
-    throw new LimitError(`ERR a script may have at most ${SOURCE_BYTES_MAX} bytes; shorten it`);
-  }
-  shebangFlagsOf(source);
+function sentScript(at: number): ScriptReference {
   return {
-    get: (leader) => {
+    check: (request) => {
+      if (request.sizeOf(at) > SOURCE_BYTES_MAX) {
+        throw new LimitError(`ERR a script may have at most ${SOURCE_BYTES_MAX} bytes; shorten it`);
+      }
+      shebangFlagsOf(request.text(at));
+    },
+    get: (request, leader) => {
+      const source = request.text(at);
       const script = { source, digest: digestOf(source) };
       leader.compile(script);
-      scripts.add(source, script.digest);
+      leader.server.scripts.add(source, script.digest);
       return script;
     },
     // This member can then supply the script to the next leader.
-    onReply: (reply) => {
-      if (!reply.startsWith(COMPILE_ERROR, 1)) scripts.add(source);
+    onReply: (request, { server }, reply) => {
+      if (!reply.startsWith(COMPILE_ERROR, 1)) server.scripts.add(request.text(at));
     },
   };
 }
 
-function cachedScript(text: string, { server: { scripts } }: CommandContext): ScriptReference {
-  if (text.length !== DIGEST_LENGTH) throw new CommandError(NO_SCRIPT);
-  const digest = text.toLowerCase();
+function cachedScript(at: number): ScriptReference {
   return {
-    digests: [digest],
-    get: () => {
-      const source = scripts.get(digest);
+    check: (request) => {
+      if (request.sizeOf(at) !== DIGEST_LENGTH) throw new CommandError(NO_SCRIPT);
+    },
+    get: (request, { server }) => {
+      const digest = request.word(at);
+      const source = server.scripts.get(digest);
       if (source === undefined) throw new CommandError(NO_SCRIPT);
       return { source, digest };
     },
+    digestsOf: (request) => [request.word(at)],
   };
 }
 
-function evalCommand(refer: typeof sentScript, isReadOnly: boolean): DataCommand {
-  return {
-    arity: -3,
-    isDeniedInScripts: true,
-    plan: (request, context) => {
-      const { get, ...reference } = refer(argument(request, 1), context);
-      const end = 3 + keyCountOf(request);
-      const { protocol } = context;
-      const run = (leader: Leader): Reply => {
-        const script = get(leader);
-        const flags = shebangFlagsOf(script.source);
-        if (isReadOnly && flags?.includes('no-writes') === false) {
-          throw new CommandError(
-            'ERR Can not execute a script with write flag using *_ro command.',
-          );
-        }
-        return leader.runScript({
-          script,
-          keys: request.slice(3, end),
-          parameters: request.slice(end),
-          protocol,
-          isReadOnly: isReadOnly || flags?.includes('no-writes') === true,
-        });
-      };
-      return { run, ...reference };
-    },
+function evalCommand({ check, get, ...rest }: ScriptReference, isReadOnly: boolean): DataCommand {
+  const run: LeaderPart['run'] = (request, leader) => {
+    const script = get(request, leader);
+    const forbidsWrites = shebangFlagsOf(script.source)?.includes('no-writes');
+    if (isReadOnly && forbidsWrites === false) {
+      throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
+    }
+    const keys = scriptKeysOf(request);
+    return leader.runScript({
+      script,
+      keys,
+      parameters: request.texts(FIRST_KEY_AT + keys.length),
+      protocol: leader.protocol,
+      isReadOnly: isReadOnly || forbidsWrites === true,
+    });
   };
+  const part: LeaderPart = { type: 'leader', run, ...rest };
+  const decode = (request: Request): LeaderPart => {
+    check(request);
+    scriptKeysOf(request);
+    return part;
+  };
+  return { arity: -3, isDeniedInScripts: true, decode };
 }
 
-/** Returns the number of keys of EVAL or a similar command. */
-export function keyCountOf(request: Request): number {
-  const count = Number(integerOf(argument(request, 2)));
+/** Returns a command that replies with a property of its script. */
+function describingCommand(
+  { check, get, ...rest }: ScriptReference,
+  name: keyof Script,
+): DataCommand {
+  const run: LeaderPart['run'] = (request, leader) => bulk(get(request, leader)[name]);
+  const decode = (request: Request): LeaderPart => {
+    check(request);
+    return { type: 'leader', run, ...rest };
+  };
+  return { arity: 3, isDeniedInScripts: true, decode };
+}
+
+/** Returns the keys of EVAL or a similar command. */
+export function scriptKeysOf(request: Request): string[] {
+  const count = Number(integerAt(request, 2));
   if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
-  if (count <= request.length - 3) return count;
+  if (count <= request.length - FIRST_KEY_AT)
+    return request.texts(FIRST_KEY_AT, FIRST_KEY_AT + count);
   throw new CommandError("ERR Number of keys can't be greater than number of args");
 }
 
@@ -146,32 +162,29 @@ function shebangFlagsOf(source: string): string[] | undefined {
   });
 }
 
-function planLoad(request: Request, context: CommandContext): LeaderPlan {
-  const { get, ...reference } = sentScript(argument(request, 2), context);
-  return { run: (leader) => bulk(get(leader).digest), ...reference };
+function askedDigests(request: Request): string[] {
+  return request.texts(2).map((digest) => digest.toLowerCase());
 }
 
-function planShow(request: Request, context: CommandContext): LeaderPlan {
-  const { get, ...reference } = cachedScript(argument(request, 2), context);
-  return { run: (leader) => bulk(get(leader).source), ...reference };
-}
-
-function planExists(request: Request, { server: { scripts } }: CommandContext): LeaderPlan {
-  const digests = request.slice(2).map((digest) => digest.toLowerCase());
-  const run = (): Reply =>
-    array(digests.map((digest) => integer(scripts.get(digest) === undefined ? 0 : 1)));
-  return { run, digests };
-}
+const EXISTS: LeaderPart = {
+  type: 'leader',
+  run: (request, { server: { scripts } }) =>
+    array(
+      askedDigests(request).map((digest) => integer(scripts.get(digest) === undefined ? 0 : 1)),
+    ),
+  digestsOf: askedDigests,
+};
 
 /** Empties the caches of the leader and of the connection's member. */
-function planFlush(request: Request, { server: { scripts } }: CommandContext): LeaderPlan {
-  const mode = request[2]?.toLowerCase() ?? 'sync';
+function decodeFlush(request: Request): LeaderPart {
+  const mode = request.length > 2 ? request.word(2) : 'sync';
   if (request.length > 3 || (mode !== 'sync' && mode !== 'async')) {
     throw new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
   }
-  const flush = (): Reply => {
-    scripts.clear();
-    return OK;
-  };
-  return { run: flush, onReply: flush };
+  return { type: 'leader', run: flush, onReply: flush };
+}
+
+function flush(_request: Request, { server }: CommandContext): Reply {
+  server.scripts.clear();
+  return OK;
 }

@@ -1,30 +1,34 @@
 // Commands that describe the server.
 import { INT64_MAX } from '../../../../proto/counters/operation.ts';
-import { OK, array, bulk, integer, simple, verbatim, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { argument, arityError, integerBetween, integerOf, parseInteger } from './arguments.ts';
+import { CommandError, LimitError, arityError } from '../protocol/errors.ts';
 import {
-  CommandError,
-  LimitError,
-  type Client,
-  type Commands,
-  type DataCommands,
-} from './command.ts';
+  OK,
+  array,
+  bulk,
+  bulks,
+  integer,
+  simple,
+  verbatim,
+  type Reply,
+} from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { integerAt, integerBetween } from './arguments.ts';
+import type { Client, Commands, DataCommands, Leader } from './command.ts';
 
 /** Clients select their features by this version. Valkey reports the same one. */
 export const REDIS_VERSION = '7.2.4';
 
 export const STATELESS_COMMANDS: DataCommands = {
-  ping: { arity: -1, plan: ping },
-  echo: { arity: 2, plan: (request) => bulk(argument(request, 1)) },
-  select: { arity: 2, plan: select },
-  time: { arity: 1, plan: () => ({ run: ({ wallTimeMs }) => timeReply(wallTimeMs) }) },
+  ping: { arity: -1, decode: ping },
+  echo: { arity: 2, decode: (request) => bulk(request.text(1)) },
+  select: { arity: 2, decode: select },
+  time: { arity: 1, decode: () => ({ type: 'leader', run: time }) },
 };
 
 export const SERVER_COMMANDS: Commands = {
-  info: { arity: -1, plan: info },
-  wait: { arity: 3, plan: wait },
-  waitaof: { arity: 4, plan: waitForSync },
+  info: { arity: -1, decode: info },
+  wait: { arity: 3, decode: wait },
+  waitaof: { arity: 4, decode: waitForSync },
 };
 
 /** Valkey has this many databases by default, so a URL may well name one of them. */
@@ -33,11 +37,11 @@ const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything
 
 function ping(request: Request): Reply {
   if (request.length > 2) throw arityError('ping');
-  return request[1] === undefined ? simple('PONG') : bulk(request[1]);
+  return request.length === 1 ? simple('PONG') : bulk(request.text(1));
 }
 
 function select(request: Request): Reply {
-  const index = integerBetween(argument(request, 1), -(2 ** 31), 2 ** 31 - 1);
+  const index = integerBetween(request, 1, -(2 ** 31), 2 ** 31 - 1);
   if (index === 0) return OK;
   const message = 'ERR DB index is out of range';
   if (index < 0 || index >= VALKEY_DATABASES) throw new CommandError(message);
@@ -48,8 +52,9 @@ function select(request: Request): Reply {
 }
 
 /** Seconds and microseconds. */
-function timeReply(timeMs: number): Reply {
-  return array([Math.floor(timeMs / 1_000), (timeMs % 1_000) * 1_000].map(String).map(bulk));
+function time(_request: Request, { server }: Leader): Reply {
+  const timeMs = server.wallTimeMs();
+  return bulks([Math.floor(timeMs / 1_000), (timeMs % 1_000) * 1_000].map(String));
 }
 
 /** Every member accepts writes, so each one reports the role `master`, which clients require. */
@@ -76,7 +81,7 @@ function info(request: Request, { server, protocol }: Client): Reply {
     Keyspace:
       usage.keys === 0 ? [] : [`db0:keys=${usage.keys},expires=${usage.expiringKeys},avg_ttl=0`],
   };
-  const names = request.slice(1).map((name) => name.toLowerCase());
+  const names = request.texts(1).map((name) => name.toLowerCase());
   const selectsAll = names.length === 0 || names.some((name) => ALL_SECTIONS.has(name));
   const texts = Object.entries(sections)
     .filter(([name]) => selectsAll || names.includes(name.toLowerCase()))
@@ -85,22 +90,22 @@ function info(request: Request, { server, protocol }: Client): Reply {
 }
 
 function wait(request: Request, client: Client): Reply {
-  integerOf(argument(request, 1));
-  checkTimeout(argument(request, 2), client);
+  integerAt(request, 1);
+  checkTimeout(request, client);
   return syncedReplicas(client);
 }
 
 function waitForSync(request: Request, client: Client): Reply {
-  integerBetween(argument(request, 1), 0, 1);
-  if ((parseInteger(argument(request, 2)) ?? -1n) < 0n) {
+  integerBetween(request, 1, 0, 1);
+  if ((request.integer(2) ?? -1) < 0) {
     throw new CommandError('ERR value is out of range, must be positive');
   }
-  checkTimeout(argument(request, 3), client);
+  checkTimeout(request, client);
   return array([integer(1), syncedReplicas(client)]);
 }
 
-function checkTimeout(text: string, { server }: Client): void {
-  const timeoutMs = integerOf(text, 'timeout');
+function checkTimeout(request: Request, { server }: Client): void {
+  const timeoutMs = BigInt(integerAt(request, request.length - 1, 'timeout'));
   if (timeoutMs < 0n) throw new CommandError('ERR timeout is negative');
   if (timeoutMs + BigInt(server.wallTimeMs()) > INT64_MAX) {
     throw new CommandError('ERR timeout is out of range');

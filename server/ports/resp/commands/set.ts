@@ -1,120 +1,128 @@
-import { DONE, type Result } from '../../../../proto/counters/results.ts';
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
+import { compareExchange } from '../../../../proto/counters/operations/compare-exchange.ts';
+import { exchange } from '../../../../proto/counters/operations/exchange.ts';
+import { get } from '../../../../proto/counters/operations/get.ts';
+import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import { IF_EXISTS, REPLACE_TTL } from '../../../../proto/counters/rows.ts';
-import { OK, integer, nil, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import {
-  argument,
-  arityError,
-  firstKey,
-  keyOf,
-  parseInteger,
-  syntaxError,
-  valueOf,
-} from './arguments.ts';
+import { arityError, syntaxError } from '../protocol/errors.ts';
+import { OK, nil } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import { beginRow, valueAt } from './arguments.ts';
 import {
   WRITES_KEY,
-  linked,
-  planAll,
-  planOne,
   valueReply,
   type CommandContext,
   type DataCommand,
   type DataCommands,
-  type Plan,
+  type LeaderPart,
+  type RowsReply,
 } from './command.ts';
-import {
-  NO_EXPIRY,
-  isTimeUnit,
-  optionExpiryOf,
-  type ExpiryTime,
-  type TimeUnit,
-} from './expiry-time.ts';
+import { isTimeUnit, optionExpiryOf, type ExpiryTime, type TimeUnit } from './expiry-time.ts';
+import { countExisting } from './keys.ts';
 
-const WRITES_PAIRS = { access: 'write', keys: { last: -1, step: 2 } } as const;
+const FIELD = exchange.layout.field;
+const WRITES_PAIRS = { arity: -3, access: 'write', keys: { last: -1, step: 2 } } as const;
+
+const setReply: RowsReply = (results, protocol) => (results.isDone() ? OK : nil(protocol));
+const notSetReply: RowsReply = (_results, protocol) => nil(protocol);
+const doneReply: RowsReply = (results) => Number(results.isDone());
 
 export const SET_COMMANDS: DataCommands = {
-  set: { ...WRITES_KEY, arity: -3, plan: planSet },
-  setex: setWithTtl('setex', 'ex'),
-  psetex: setWithTtl('psetex', 'px'),
+  set: { ...WRITES_KEY, arity: -3, decode: decodeSet },
+  setex: setWithTtl('ex'),
+  psetex: setWithTtl('px'),
   setnx: {
     ...WRITES_KEY,
     arity: 3,
-    plan: (request) =>
-      planOne({ ...exchangeOf(request), ifAbsent: true }, ({ status }) =>
-        integer(status === DONE ? 1 : 0),
-      ),
+    decode: (request, { rows }) => {
+      beginExchange(rows, request).set(FIELD.ifAbsent, true);
+      return doneReply;
+    },
   },
   getset: {
     ...WRITES_KEY,
     arity: 3,
-    plan: (request, context) => planOverwrite(exchangeOf(request), valueReply(context)),
+    decode: (request, { rows }) => {
+      beginExchange(rows, request).modify(REPLACE_TTL);
+      return valueReply;
+    },
   },
-  mset: { ...WRITES_PAIRS, arity: -3, plan: planSetAll },
-  msetnx: { ...WRITES_PAIRS, arity: -3, plan: planSetAllIfAbsent },
+  mset: {
+    ...WRITES_PAIRS,
+    decode: (request, { rows }) => {
+      const { count } = rows;
+      checkPairs(request);
+      writePairs(rows, request);
+      rows.linkAfter(count);
+      return setReply;
+    },
+  },
+  msetnx: {
+    ...WRITES_PAIRS,
+    decode: (request) => {
+      checkPairs(request);
+      return SET_ALL_IF_ABSENT;
+    },
+  },
 };
 
-type Exchange = { readonly type: 'exchange'; readonly key: string; readonly value: bigint };
-
 type Options = {
-  condition?: 'nx' | 'xx' | { readonly equals: string };
+  /** For IFEQ, the position of the expected value. */
+  condition?: 'nx' | 'xx' | number;
   expiry?: 'keepttl' | ExpiryTime;
   returnsOldValue: boolean;
 };
 
-function exchangeOf(request: Request, valueAt = 2): Exchange {
-  return { type: 'exchange', key: firstKey(request), value: valueOf(argument(request, valueAt)) };
+function beginExchange(rows: RowWriter, request: Request, keyAt = 1, at = keyAt + 1): RowWriter {
+  return beginRow(rows, exchange.layout, request, keyAt).set(FIELD.value, valueAt(request, at));
 }
 
-function setWithTtl(name: string, unit: TimeUnit): DataCommand {
+function setWithTtl(unit: TimeUnit): DataCommand {
   return {
     ...WRITES_KEY,
     arity: 4,
-    plan: (request, context) => {
-      const expiry = optionExpiryOf({ unit, text: argument(request, 2) }, name, context);
-      return planOne({ ...exchangeOf(request, 3), ...expiry }, () => OK);
+    decode: (request, context) => {
+      const { ttlMs } = optionExpiryOf(request, { unit, at: 2 }, context);
+      beginExchange(context.rows, request, 1, 3).set(FIELD.ttlMs, ttlMs);
+      return setReply;
     },
   };
 }
 
-/** Stores a value and clears the TTL. */
-function planOverwrite(exchange: Exchange, reply: (old: Result) => Reply): Plan {
-  return planOne({ ...exchange, modifiers: REPLACE_TTL }, reply);
-}
-
-function planSet(request: Request, context: CommandContext): Plan {
+function decodeSet(request: Request, context: CommandContext): RowsReply {
+  const { rows } = context;
   const { condition, expiry, returnsOldValue } = parseOptions(request);
-  const time = typeof expiry === 'object' ? optionExpiryOf(expiry, 'set', context) : NO_EXPIRY;
-  const exchange = { ...exchangeOf(request), ...time };
-  const notSet = nil(context.protocol);
-  const oldValue = returnsOldValue ? valueReply(context) : undefined;
-  const reply = oldValue ?? (({ status }: Result) => (status === DONE ? OK : notSet));
-  if (condition === undefined) {
-    return expiry === undefined ? planOverwrite(exchange, reply) : planOne(exchange, reply);
+  const { ttlMs, modifiers } = optionExpiryOf(request, expiry, context);
+  if (typeof condition === 'number') {
+    const { field } = compareExchange.layout;
+    const value = valueAt(request, 2);
+    const expected = request.integer(condition);
+    // IFEQ compares text, so no counter equals `07` or `x`.
+    beginRow(rows, expected === undefined ? get.layout : compareExchange.layout, request);
+    if (expected === undefined) return returnsOldValue ? valueReply : notSetReply;
+    rows.set(field.expectedValue, expected).set(field.newValue, value).set(field.ttlMs, ttlMs);
+  } else {
+    beginExchange(rows, request).set(FIELD.ttlMs, ttlMs);
   }
-  if (condition === 'nx') return planOne({ ...exchange, ifAbsent: true }, reply);
-  const modifiers = time.modifiers | IF_EXISTS | (expiry === undefined ? REPLACE_TTL : 0);
-  if (condition === 'xx') return planOne({ ...exchange, modifiers }, reply);
-  const { key, value: newValue, ttlMs } = exchange;
-  const expectedValue = parseInteger(condition.equals);
-  // IFEQ compares text, so no counter equals `07` or `x`.
-  if (expectedValue === undefined) return planOne({ type: 'get', key }, oldValue ?? (() => notSet));
-  const type = 'compareExchange';
-  return planOne({ type, key, expectedValue, newValue, ttlMs, modifiers }, reply);
+  if (condition === 'nx') rows.set(FIELD.ifAbsent, true);
+  else if (condition !== undefined) rows.modify(IF_EXISTS);
+  rows.modify(expiry === undefined ? REPLACE_TTL : modifiers);
+  return returnsOldValue ? valueReply : setReply;
 }
 
 function parseOptions(request: Request): Options {
   const options: Options = { returnsOldValue: false };
-  for (let at = 3; at < request.length; at++) {
-    const option = argument(request, at).toLowerCase();
+  let at = 3;
+  for (; at < request.length; at++) {
+    const option = request.word(at);
     if (conflicts(option, options)) throw syntaxError();
     if (option === 'get') options.returnsOldValue = true;
     else if (option === 'nx' || option === 'xx') options.condition = option;
-    else if (option === 'ifeq') options.condition = { equals: argument(request, ++at) };
+    else if (option === 'ifeq') options.condition = ++at;
     else if (option === 'keepttl') options.expiry = option;
-    else if (isTimeUnit(option)) options.expiry = { unit: option, text: argument(request, ++at) };
+    else if (isTimeUnit(option)) options.expiry = { unit: option, at: ++at };
     else throw syntaxError();
   }
+  if (at > request.length) throw syntaxError();
   return options;
 }
 
@@ -126,32 +134,23 @@ function conflicts(option: string, { condition, expiry }: Options): boolean {
   return previous !== undefined && previous !== option;
 }
 
-function planSetAll(request: Request): Plan {
-  return planAll(linked(exchangesOf(request, 'mset')), () => OK);
+const SET_ALL_IF_ABSENT: LeaderPart = {
+  type: 'leader',
+  run: (request, leader) => {
+    for (let at = 1; at < request.length; at += 2) beginRow(leader.rows, get.layout, request, at);
+    if (countExisting(leader.execute()) > 0) return 0;
+    writePairs(leader.rows, request);
+    leader.execute();
+    return 1;
+  },
+};
+
+function checkPairs(request: Request): void {
+  if (request.length % 2 === 0) throw arityError(request.word(0));
+  for (let at = 2; at < request.length; at += 2) valueAt(request, at);
 }
 
-function planSetAllIfAbsent(request: Request): Plan {
-  const exchanges = exchangesOf(request, 'msetnx');
-  return {
-    run: (leader) => {
-      const found = leader.execute(exchanges.map(({ key }) => ({ type: 'get', key })));
-      if (found.some(({ exists }) => exists)) return integer(0);
-      leader.execute(exchanges);
-      return integer(1);
-    },
-  };
-}
-
-function exchangesOf(request: Request, name: string): RowOperation[] {
-  if (request.length % 2 === 0) throw arityError(name);
-  const operations: RowOperation[] = [];
-  for (let at = 1; at < request.length; at += 2) {
-    operations.push({
-      type: 'exchange',
-      key: keyOf(argument(request, at)),
-      value: valueOf(argument(request, at + 1)),
-      modifiers: REPLACE_TTL,
-    });
-  }
-  return operations;
+function writePairs(rows: RowWriter, request: Request): void {
+  for (let at = 1; at < request.length; at += 2)
+    beginExchange(rows, request, at).modify(REPLACE_TTL);
 }

@@ -1,6 +1,6 @@
 import { permits, type Grant } from '../../access/identity.ts';
-import type { Request } from '../protocol/request-parser.ts';
-import { arityError } from './arguments.ts';
+import { arityError } from '../protocol/errors.ts';
+import type { Request } from '../protocol/request.ts';
 import { commandInfoCommands, type CommandTraits } from './command-info.ts';
 import { hasArity, type Command, type DataCommand } from './command.ts';
 import { EXPIRE_COMMANDS } from './expire.ts';
@@ -59,8 +59,7 @@ const DESCRIBED: ReadonlyMap<string, CommandTraits> = new Map<string, CommandTra
 /** Returns the key of a request in `COMMANDS`, given the lowercase name of its command. */
 export function fullNameOf(name: string, request: Request): string {
   if (name.includes('|')) return '';
-  const subcommand = PARENTS.has(name) ? request[1] : undefined;
-  return subcommand === undefined ? name : `${name}|${subcommand.toLowerCase()}`;
+  return PARENTS.has(name) && request.length > 1 ? `${name}|${request.word(1)}` : name;
 }
 
 /** Returns why a caller may not send a request, in Valkey's words, if it may not. */
@@ -71,7 +70,7 @@ export function checkPermission(
 ): string | undefined {
   const isWrite = command.access === 'write' || command.changesKeyspace === true;
   if (permits(caller, isWrite ? 'write' : 'read')) return undefined;
-  const name = fullNameOf(request[0].toLowerCase(), request);
+  const name = fullNameOf(request.word(0), request);
   return `User ${caller.user} has no permissions to run the '${name}' command`;
 }
 
@@ -96,5 +95,5 @@ export function findCommand(name: string, request: Request): Command {
   if (command !== undefined && hasArity(command, request)) return command;
   if (command !== undefined) throw arityError(fullName);
   if (!PARENTS.has(name)) throw unsupportedError(request);
-  throw request[1] === undefined ? arityError(name) : unknownSubcommandError(name, request[1]);
+  throw request.length === 1 ? arityError(name) : unknownSubcommandError(name, request.text(1));
 }

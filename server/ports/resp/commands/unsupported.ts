@@ -1,5 +1,5 @@
-import type { Request } from '../protocol/request-parser.ts';
-import { UnsupportedError } from './command.ts';
+import { UnsupportedError } from '../protocol/errors.ts';
+import type { Request } from '../protocol/request.ts';
 
 /** Redis commands that this server lacks, with the reason and the alternative. */
 const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
@@ -66,15 +66,14 @@ export function isKnownUnsupported(name: string): boolean {
 }
 
 /** Returns the error for a command that is not in the table. */
-export function unsupportedError([name, ...rest]: Request): UnsupportedError {
-  const message = MESSAGES.get(name.toLowerCase());
+export function unsupportedError(request: Request): UnsupportedError {
+  const message = MESSAGES.get(request.word(0));
   if (message !== undefined) return new UnsupportedError(`ERR ${message}`);
   let quoted = '';
-  for (const text of rest) {
-    if (quoted.length >= QUOTED_BYTES_MAX) break;
-    quoted += `'${text.slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
+  for (let at = 1; at < request.length && quoted.length < QUOTED_BYTES_MAX; at++) {
+    quoted += `'${request.text(at).slice(0, QUOTED_BYTES_MAX - quoted.length)}' `;
   }
-  const shown = name.slice(0, QUOTED_BYTES_MAX);
+  const shown = request.text(0).slice(0, QUOTED_BYTES_MAX);
   return new UnsupportedError(
     `ERR unknown command '${shown}', with args beginning with: ${quoted}`,
   );

@@ -1,6 +1,11 @@
 import { OK } from '../protocol/reply.ts';
 import { keyOf } from './arguments.ts';
-import type { DataCommands, Leader } from './command.ts';
+import type { DataCommands, Leader, LeaderPart } from './command.ts';
+
+const VERSIONS: LeaderPart = {
+  type: 'leader',
+  run: (request, leader) => versionsOf(leader, request.texts(1)).join(' '),
+};
 
 /** The interpreter keeps the watched keys. These are the parts that the table describes. */
 export const WATCH_COMMANDS: DataCommands = {
@@ -8,9 +13,9 @@ export const WATCH_COMMANDS: DataCommands = {
     arity: -2,
     keys: { last: -1, step: 1 },
     isDeniedInScripts: true,
-    plan: (request) => ({ run: (leader) => versionsOf(leader, request.slice(1)).join(' ') }),
+    decode: () => VERSIONS,
   },
-  unwatch: { arity: 1, isDeniedInScripts: true, plan: () => OK },
+  unwatch: { arity: 1, isDeniedInScripts: true, decode: () => OK },
 };
 
 export function versionsOf(leader: Leader, keys: readonly string[]): string[] {

@@ -1,16 +1,10 @@
-import type { RowOperation } from '../../../../proto/counters/operation.ts';
-import { isRead } from '../../../../proto/counters/operations/table.ts';
-import type { Result } from '../../../../proto/counters/results.ts';
+import { ResultReader } from '../../../../proto/counters/result-reader.ts';
+import { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import {
-  AbortError,
-  CommandError,
-  LimitError,
   OOM_MESSAGE,
   hasArity,
-  isMemoryFull,
-  type CommandContext,
   type DataCommand,
   type Leader,
   type Script,
@@ -28,8 +22,9 @@ import { isKnownUnsupported, unsupportedError } from '../commands/unsupported.ts
 import { versionsOf } from '../commands/watch.ts';
 import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
 import type { LuaEngine } from '../lua/engine.ts';
-import { error, type Protocol, type Reply } from '../protocol/reply.ts';
-import type { Request } from '../protocol/request-parser.ts';
+import { AbortError, CommandError, LimitError } from '../protocol/errors.ts';
+import { encoded, error, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
 import type { Outcome, Step } from './step.ts';
 import type { TimeLimit } from './time-limit.ts';
 
@@ -51,10 +46,12 @@ export type StepRunDependencies = {
 
 /** The evaluation of one step on the leader's draft. */
 export class StepRun implements Leader {
-  readonly wallTimeMs: number;
+  readonly rows = new RowWriter();
+  readonly server: Leader['server'];
+  /** That of the current command. */
+  protocol: Protocol = 2;
   readonly #deps: StepRunDependencies;
   readonly #step: Step;
-  readonly #server: CommandContext['server'];
   #operations = 0;
   #unsupported = '';
   /** The number of commands that have failed where Valkey would have executed them. */
@@ -64,8 +61,7 @@ export class StepRun implements Leader {
     const { draft, scripts } = deps;
     this.#deps = deps;
     this.#step = step;
-    this.wallTimeMs = draft.wallTimeMs;
-    this.#server = { scripts, wallTimeMs: () => draft.wallTimeMs };
+    this.server = { scripts, wallTimeMs: () => draft.wallTimeMs };
   }
 
   /** The caller rolls the draft back unless the status is `done`. */
@@ -85,14 +81,15 @@ export class StepRun implements Leader {
     }
   }
 
-  execute(operations: readonly RowOperation[]): Result[] {
-    this.#count(operations.length);
+  execute(): ResultReader {
     // The commands were checked by their traits. This stops one whose traits are wrong.
-    if (!permits(this.#step.caller, 'write') && !operations.every(isRead)) {
+    if (this.rows.hasWrites && !permits(this.#step.caller, 'write')) {
       throw new AbortError('NOPERM this user may not write');
     }
-    const results = this.#deps.draft.execute(operations);
-    if (results.some(isMemoryFull)) throw new AbortError(OOM_MESSAGE);
+    const rows = this.rows.take();
+    this.#count(rows.count);
+    const results = new ResultReader(rows, this.#deps.draft.execute(rows), 0).next(rows.count);
+    if (results.isMemoryFull) throw new AbortError(OOM_MESSAGE);
     return results;
   }
 
@@ -134,20 +131,20 @@ export class StepRun implements Leader {
     let bytes = 0;
     return requests.map((request, at) => {
       this.#deps.timeLimit.check();
-      const name = request[0].toLowerCase();
+      const name = request.word(0);
       const command = DATA_COMMANDS.get(fullNameOf(name, request));
       if (command === undefined) {
         throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
       }
-      const reply = this.#run(command, request, protocols[at] ?? 2);
+      const reply = encoded(this.#run(command, request, protocols[at] ?? 2));
       bytes += reply.length;
       if (bytes > REPLY_BYTES_MAX) throw replyTooLarge();
       return reply;
     });
   }
 
-  #callFromScript(request: Request, protocol: Protocol, isReadOnly: boolean): Reply {
-    const name = request[0].toLowerCase();
+  #callFromScript(request: Request, protocol: Protocol, isReadOnly: boolean): Reply | Int64 {
+    const name = request.word(0);
     const command = DATA_COMMANDS.get(fullNameOf(name, request));
     if (command === undefined && !isSupported(name)) return this.#rejectUnknown(name, request);
     if (command !== undefined && !hasArity(command, request)) {
@@ -171,21 +168,23 @@ export class StepRun implements Leader {
     return error(unsupportedError(request).message);
   }
 
-  #run(command: DataCommand, request: Request, protocol: Protocol): Reply {
+  #run(command: DataCommand, request: Request, protocol: Protocol): Reply | Int64 {
+    this.protocol = protocol;
     try {
-      const plan = command.plan(request, { protocol, server: this.#server });
-      if (typeof plan === 'string') return plan;
-      if ('run' in plan) return plan.run(this);
-      if ('operations' in plan) return plan.reply(this.execute(plan.operations));
+      const decoded = command.decode(request, this);
+      if (typeof decoded === 'function') return decoded(this.execute(), protocol);
+      if (typeof decoded === 'string') return decoded;
+      if (decoded.type === 'leader') return decoded.run(request, this);
       throw new LimitError('ERR SCAN is not supported in scripts; send it on its own');
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
+      this.rows.truncate(0);
       // Valkey never loses a script, so the other commands of a transaction may rely on this one.
       if (thrown.message === NO_SCRIPT && this.#step.requests.length > 1) {
         throw new AbortError(NO_SCRIPT);
       }
       if (thrown instanceof LimitError) {
-        this.#unsupported = labelOf(request[0].toLowerCase());
+        this.#unsupported = labelOf(request.word(0));
         this.#limitsHit++;
       }
       return error(thrown.message);

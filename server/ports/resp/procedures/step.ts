@@ -2,10 +2,10 @@
 // outcomes of the first steps. Both are encoded as RESP arrays of strings.
 import { Buffer } from 'node:buffer';
 import type { Grant } from '../../access/identity.ts';
-import type { Client, LeaderPlan } from '../commands/command.ts';
-import { ProtocolError } from '../protocol/protocol-error.ts';
-import { array, bulk, error, type Protocol, type Reply } from '../protocol/reply.ts';
-import { RequestParser, type Request, type RequestLimits } from '../protocol/request-parser.ts';
+import { ProtocolError } from '../protocol/errors.ts';
+import { bulk, bulks, type Protocol, type Reply } from '../protocol/reply.ts';
+import { RequestParser, encodingOf, type RequestLimits } from '../protocol/request-parser.ts';
+import type { Request } from '../protocol/request.ts';
 
 /** One command or one transaction, which the leader evaluates atomically. */
 export type Step = {
@@ -37,93 +37,77 @@ export type Outcome = {
   readonly replies: readonly Reply[];
 };
 
-/** How to execute a command or a transaction at the leader. */
-export type StepPlan = {
-  readonly step: Omit<Step, 'caller' | 'sources'>;
-  readonly reply: (outcome: Outcome) => Reply;
-  /** See `OperationsPlan`. */
-  readonly changesClient?: boolean;
-  /** The earlier commands of the connection must be applied before the step is sent. */
-  readonly startsProcedure?: boolean;
-};
-
 /** In the header of a step, the watched keys follow the protocols, three counts and the caller. */
 const WATCHED_AT = 6;
 
 /** Above what a connection can cause: 1 MiB of requests, with watched keys and scripts. */
 const LIMITS: RequestLimits = { argumentsMax: 32_768, bytesMax: 4 << 20 };
 
-/** Returns the plan of a single command that the leader evaluates. */
-export function stepPlanOf(
-  request: Request,
-  { digests = [], onReply }: Omit<LeaderPlan, 'run'>,
-  { protocol, sentUnsupported }: Client,
-): StepPlan {
-  return {
-    step: { protocols: [protocol], requests: [request], watched: [], digests },
-    reply: ({ status, unsupported, replies: [reply = ''] }) => {
-      if (unsupported !== '') sentUnsupported(unsupported);
-      if (status !== 'done') return error(reply);
-      onReply?.(reply);
-      return reply;
-    },
-  };
-}
-
 export function encodeStep(step: Step): string {
   const { caller, protocols, requests, watched, digests, sources } = step;
-  const counts = [protocols.join(''), requests.length, watched.length, digests.length].map(String);
-  const header = [...counts, caller.user, caller.access, ...watched, ...digests, ...sources];
-  return encode(header) + requests.map(encode).join('');
+  let encoded = `*${WATCHED_AT + watched.length + digests.length + sources.length}\r\n`;
+  encoded += bulk(protocols.join(''));
+  for (const { length } of [requests, watched, digests]) encoded += bulk(String(length));
+  encoded += bulk(caller.user) + bulk(caller.access);
+  for (const texts of [watched, digests, sources]) for (const text of texts) encoded += bulk(text);
+  for (const request of requests) encoded += encodingOf(request);
+  return encoded;
 }
 
-/** @throws ProtocolError if the procedure is malformed. */
+/** The requests refer to `procedure`. @throws CommandError or ProtocolError if it is malformed. */
 export function decodeSteps(procedure: Uint8Array): Step[] {
   const arrays = decode(procedure);
   const steps: Step[] = [];
   for (let at = 0, header = arrays[0]; header !== undefined; header = arrays[at]) {
-    const [count, watched, digests] = header.slice(1, 4).map(Number);
-    if (count === undefined || watched === undefined || digests === undefined || !(count >= 0)) {
-      throw new ProtocolError('a step has no valid header');
-    }
-    const [user = '', access] = header.slice(4, WATCHED_AT);
-    const digestsAt = WATCHED_AT + watched;
+    const digestsAt = WATCHED_AT + countAt(header, 2);
+    const sourcesAt = digestsAt + countAt(header, 3);
+    const protocols: Protocol[] = [];
+    for (const digit of header.text(0)) protocols.push(digit === '3' ? 3 : 2);
     steps.push({
-      caller: { user, access: access === 'ReadWrite' ? access : 'ReadOnly' },
-      protocols: Array.from(header[0], (digit) => (digit === '3' ? 3 : 2)),
-      requests: arrays.slice(at + 1, (at += 1 + count)),
-      watched: header.slice(WATCHED_AT, digestsAt),
-      digests: header.slice(digestsAt, digestsAt + digests),
-      sources: header.slice(digestsAt + digests),
+      caller: {
+        user: header.text(4),
+        access: header.word(5) === 'readwrite' ? 'ReadWrite' : 'ReadOnly',
+      },
+      protocols,
+      requests: arrays.slice(at + 1, (at += 1 + countAt(header, 1))),
+      watched: header.texts(WATCHED_AT, digestsAt),
+      digests: header.texts(digestsAt, sourcesAt),
+      sources: header.texts(sourcesAt),
     });
   }
+  if (steps.length === 0) throw new ProtocolError('a procedure has no step');
   return steps;
 }
 
 export function encodeOutcome({ status, unsupported, replies }: Outcome): string {
-  return encode([status, unsupported, ...replies]);
+  return bulks([status, unsupported, ...replies]);
 }
 
-/** @throws ProtocolError if the output is malformed. */
+/** @throws CommandError or ProtocolError if the output is malformed. */
 export function decodeOutcomes(output: Uint8Array): Outcome[] {
-  return decode(output).map(([text, unsupported = '', ...replies]) => {
+  return decode(output).map((fields) => {
+    const text = fields.text(0);
     const status = STATUSES.find((known) => known === text);
     if (status === undefined) throw new ProtocolError('an outcome has an unknown status');
-    return { status, unsupported, replies };
+    return { status, unsupported: fields.text(1), replies: fields.texts(2) };
   });
 }
 
-function encode(strings: readonly string[]): string {
-  return array(strings.map(bulk));
+function countAt(header: Request, index: number): number {
+  const count = header.integer(index);
+  if (typeof count === 'number') return count;
+  throw new ProtocolError('a step has no valid header');
 }
 
-function decode({ buffer, byteOffset, length }: Uint8Array): Request[] {
+function decode(bytes: Uint8Array): Request[] {
   const parser = new RequestParser();
-  parser.push(Buffer.from(buffer, byteOffset, length).toString('latin1'));
+  parser.push(
+    Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+  );
   const arrays: Request[] = [];
   while (!parser.isEmpty) {
     const next = parser.next(LIMITS);
-    if (next === undefined || next === 'empty') throw new ProtocolError('an array is incomplete');
+    if (next === undefined || next.length === 0) throw new ProtocolError('an array is incomplete');
     arrays.push(next);
   }
   return arrays;

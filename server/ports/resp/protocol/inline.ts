@@ -1,4 +1,4 @@
-import { ProtocolError } from './protocol-error.ts';
+import { ProtocolError } from './errors.ts';
 
 const BLANKS = /[ \t\r\v\f]*/y;
 /** Unquoted text, or text in double or in single quotes. Adjacent parts form one argument. */

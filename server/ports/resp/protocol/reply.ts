@@ -3,6 +3,9 @@ import { Buffer } from 'node:buffer';
 /** An encoded reply, as a byte string. */
 export type Reply = string;
 
+/** An int64. Most are numbers, which need no allocation. Those beyond 2^53 must be bigints. */
+export type Int64 = number | bigint;
+
 /** The version of RESP that a connection uses. */
 export type Protocol = 2 | 3;
 
@@ -19,8 +22,13 @@ export function error(text: string): Reply {
   return `-${text.slice(0, ERROR_BYTES_MAX).replaceAll(/[\r\n]/g, ' ')}\r\n`;
 }
 
-export function integer(value: bigint | number): Reply {
+export function integer(value: Int64): Reply {
   return `:${value}\r\n`;
+}
+
+/** Returns the reply that a command has given, in which an integer stands for its reply. */
+export function encoded(reply: Reply | Int64): Reply {
+  return typeof reply === 'string' ? reply : integer(reply);
 }
 
 export function bulk(bytes: string): Reply {
@@ -37,6 +45,12 @@ export function nilArray(protocol: Protocol): Reply {
 
 export function array(elements: readonly Reply[]): Reply {
   return `*${elements.length}\r\n${elements.join('')}`;
+}
+
+export function bulks(strings: readonly string[]): Reply {
+  let reply = `*${strings.length}\r\n`;
+  for (const each of strings) reply += bulk(each);
+  return reply;
 }
 
 /** RESP2 has no maps, and sends the keys and values as one array. */

@@ -1,14 +1,11 @@
 // Requests of the Redis serialization protocol: https://redis.io/docs/latest/develop/reference/protocol-spec/
 //
 // The npm parsers are made for replies and lack inline commands and size limits.
+import { Buffer } from 'node:buffer';
+import { ProtocolError } from './errors.ts';
 import { splitInline } from './inline.ts';
-import { ProtocolError } from './protocol-error.ts';
-
-/**
- * A command's name and arguments. Like all text in server/ports/resp, they are byte strings: each
- * character is one byte, as in the `latin1` encoding.
- */
-export type Request = readonly [string, ...string[]];
+import { bulks } from './reply.ts';
+import { ARGUMENT_OVERHEAD_BYTES, Request, naturalAt } from './request.ts';
 
 export type RequestLimits = {
   /** Number of arguments, including the command's name. */
@@ -20,42 +17,49 @@ export type RequestLimits = {
 /** The limits of a command of an authenticated client, or of a script. */
 export const REQUEST_LIMITS: RequestLimits = { argumentsMax: 16_384, bytesMax: 1 << 20 };
 
-/** The memory that a parsed argument takes in addition to its content. */
-export const ARGUMENT_OVERHEAD_BYTES = 32;
-
 const INLINE_BYTES_MAX = 64 * 1024;
 /** A type byte, a sign, 19 digits and CRLF. */
 const HEADER_BYTES_MAX = 23;
-const LENGTH = /^(?:0|-?[1-9]\d*)$/;
-const CRLF = '\r\n';
-const DIGIT_ZERO = 0x30;
+const [ASTERISK, DOLLAR, MINUS, CR, LF] = [0x2a, 0x24, 0x2d, 0x0d, 0x0a];
+const CRLF_BYTES = 2;
+const NO_INPUT = Buffer.alloc(0);
 /** Never modified, because each request gets a new array. */
-const NO_ARGUMENTS: string[] = [];
+const NO_BOUNDS: number[] = [];
 
-/** Splits a byte stream into requests: arrays of bulk strings, or inline commands. */
+/**
+ * Splits a byte stream into requests: arrays of bulk strings, or inline commands. A request refers to
+ * the input, which the parser therefore never overwrites.
+ */
 export class RequestParser {
-  #input = '';
+  #input: Buffer = NO_INPUT;
+  /** Offsets of the current request, of the next byte to read and of the end of the input. */
+  #start = 0;
   #at = 0;
+  #end = 0;
   // The array that is being read.
-  #arguments: string[] = [];
+  #bounds = NO_BOUNDS;
   #missing = 0;
   #bytes = 0;
-  /** The length of the bulk string whose header has been read. */
-  #bulkLength: number | undefined;
 
   /** Whether all input has been returned as requests. */
   get isEmpty(): boolean {
-    return this.#at === this.#input.length && this.#missing === 0;
+    return this.#start === this.#end;
   }
 
-  /** The number of arguments that have been read of an incomplete request. */
-  get pendingArguments(): number {
-    return this.#missing === 0 ? 0 : this.#arguments.length;
+  /** An estimate of the memory of the input that has not been returned. */
+  get heldBytes(): number {
+    const pendingArguments = this.#missing === 0 ? 0 : this.#bounds.length / 2;
+    return this.#input.length + pendingArguments * ARGUMENT_OVERHEAD_BYTES;
   }
 
-  push(bytes: string): void {
-    this.#input = (this.#at === 0 ? this.#input : this.#input.slice(this.#at)) + bytes;
-    this.#at = 0;
+  push(chunk: Buffer): void {
+    if (this.isEmpty) {
+      this.#input = chunk;
+    } else {
+      if (this.#end + chunk.length > this.#input.length) this.#grow(chunk.length);
+      this.#input.set(chunk, this.#end);
+    }
+    this.#end += chunk.length;
   }
 
   /**
@@ -64,94 +68,114 @@ export class RequestParser {
    *
    * @throws ProtocolError if the input is malformed or exceeds a limit. The parser is then unusable.
    */
-  next(limits: RequestLimits): Request | 'empty' | undefined {
-    if (!this.isEmpty) {
-      const isArray = this.#missing > 0 || this.#input[this.#at] === '*';
-      const words = isArray ? this.#readArray(limits) : this.#readInline(limits);
-      return words === undefined || isRequest(words) ? words : 'empty';
-    }
+  next(limits: RequestLimits): Request | undefined {
+    if (this.isEmpty) return undefined;
+    const isArray = this.#input[this.#start] === ASTERISK;
+    const request = isArray ? this.#readArray(limits) : this.#readInline(limits);
+    if (request !== undefined) this.#start = this.#at;
+    if (this.#start < this.#end) return request;
     // An idle connection must not keep its last request in memory.
-    this.#input = '';
-    this.#at = 0;
-    this.#arguments = NO_ARGUMENTS;
-    return undefined;
+    this.#input = NO_INPUT;
+    this.#start = this.#at = this.#end = 0;
+    this.#bounds = NO_BOUNDS;
+    return request;
   }
 
-  #readArray(limits: RequestLimits): string[] | undefined {
+  /** Leaves room for more, so that a request that arrives in many chunks is not copied for each. */
+  #grow(addedBytes: number): void {
+    const start = this.#start;
+    const larger = Buffer.alloc(Math.ceil(1.5 * (this.#end - start)) + addedBytes);
+    this.#input.copy(larger, 0, start, this.#end);
+    this.#input = larger;
+    this.#bounds = this.#bounds.map((at) => at - start);
+    this.#start = 0;
+    this.#at -= start;
+    this.#end -= start;
+  }
+
+  #readArray(limits: RequestLimits): Request | undefined {
     if (this.#missing === 0) {
       const count = this.#readHeader('invalid multibulk length');
       if (count === undefined) return undefined;
       if (count > limits.argumentsMax) throw tooManyArguments(limits);
       this.#missing = Math.max(0, count);
-      this.#arguments = [];
+      this.#bounds = [];
       this.#bytes = 0;
     }
-    for (; this.#missing > 0; this.#missing--) {
-      const argument = this.#readBulk(limits);
-      if (argument === undefined) return undefined;
-      this.#arguments.push(argument);
-    }
-    return this.#arguments;
+    for (; this.#missing > 0; this.#missing--) if (!this.#readBulk(limits)) return undefined;
+    return new Request(this.#input, this.#bounds);
   }
 
-  #readBulk(limits: RequestLimits): string | undefined {
-    this.#bulkLength ??= this.#readBulkHeader(limits);
-    if (this.#bulkLength === undefined) return undefined;
-    const start = this.#at;
-    const end = start + this.#bulkLength;
-    if (end + CRLF.length > this.#input.length) return undefined;
-    if (!this.#input.startsWith(CRLF, end)) throw new ProtocolError('invalid CRLF in request');
-    this.#at = end + CRLF.length;
-    this.#bulkLength = undefined;
-    return this.#input.slice(start, end);
-  }
-
-  #readBulkHeader({ bytesMax }: RequestLimits): number | undefined {
-    const type = this.#input[this.#at];
-    if (type === undefined) return undefined;
-    if (type !== '$') throw new ProtocolError(`expected '$', got '${type}'`);
+  #readBulk({ bytesMax }: RequestLimits): boolean {
+    const headerAt = this.#at;
+    if (headerAt === this.#end) return false;
+    const type = this.#input[headerAt] ?? 0;
+    if (type !== DOLLAR)
+      throw new ProtocolError(`expected '$', got '${String.fromCharCode(type)}'`);
     const length = this.#readHeader('invalid bulk length');
-    if (length === undefined) return undefined;
+    if (length === undefined) return false;
     if (length < 0) throw new ProtocolError('invalid bulk length');
-    this.#bytes += length;
-    if (this.#bytes <= bytesMax) return length;
-    throw new ProtocolError(`invalid bulk length; a command may have at most ${bytesMax} bytes`);
-  }
-
-  /** Reads a line with a type byte and an integer. */
-  #readHeader(problem: string): number | undefined {
-    // Most counts and lengths have one digit, which needs no substring.
-    const digit = this.#input.charCodeAt(this.#at + 1) - DIGIT_ZERO;
-    if (digit >= 0 && digit <= 9 && this.#input.startsWith(CRLF, this.#at + 2)) {
-      this.#at += 2 + CRLF.length;
-      return digit;
+    if (this.#bytes + length > bytesMax) {
+      throw new ProtocolError(`invalid bulk length; a command may have at most ${bytesMax} bytes`);
     }
-    const end = this.#input.indexOf(CRLF, this.#at);
-    const length = (end === -1 ? this.#input.length : end) - this.#at;
-    if (length >= HEADER_BYTES_MAX) throw new ProtocolError(problem);
-    if (end === -1) return undefined;
-    const digits = this.#input.slice(this.#at + 1, end);
-    if (!LENGTH.test(digits)) throw new ProtocolError(problem);
-    this.#at = end + CRLF.length;
-    return Number(digits);
+    const end = this.#at + length;
+    if (end + CRLF_BYTES > this.#end) {
+      this.#at = headerAt;
+      return false;
+    }
+    if (!this.#isLineEnd(end)) throw new ProtocolError('invalid CRLF in request');
+    this.#bounds.push(this.#at, end);
+    this.#bytes += length;
+    this.#at = end + CRLF_BYTES;
+    return true;
   }
 
-  #readInline(limits: RequestLimits): string[] | undefined {
-    const end = this.#input.indexOf('\n', this.#at);
-    const length = (end === -1 ? this.#input.length : end) - this.#at;
+  /** Reads a line with a type byte and an integer. It returns -1 for every negative one. */
+  #readHeader(problem: string): number | undefined {
+    const from = this.#at + 1;
+    let end = from;
+    for (; ; end++) {
+      if (end - this.#at >= HEADER_BYTES_MAX) throw new ProtocolError(problem);
+      if (end + CRLF_BYTES > this.#end) return undefined;
+      if (this.#isLineEnd(end)) break;
+    }
+    const isNegative = this.#input[from] === MINUS;
+    const value = naturalAt(this.#input, isNegative ? from + 1 : from, end);
+    if (value === undefined || (isNegative && value === 0)) throw new ProtocolError(problem);
+    this.#at = end + CRLF_BYTES;
+    return isNegative ? -1 : value;
+  }
+
+  #isLineEnd(at: number): boolean {
+    return this.#input[at] === CR && this.#input[at + 1] === LF;
+  }
+
+  #readInline(limits: RequestLimits): Request | undefined {
+    const end = this.#input.indexOf(LF, this.#at);
+    const length = (end === -1 ? this.#end : end) - this.#at;
     if (length > Math.min(INLINE_BYTES_MAX, limits.bytesMax)) {
       throw new ProtocolError('too big inline request');
     }
     if (end === -1) return undefined;
-    const words = splitInline(this.#input.slice(this.#at, end));
+    const words = splitInline(this.#input.toString('latin1', this.#at, end));
     if (words.length > limits.argumentsMax) throw tooManyArguments(limits);
     this.#at = end + 1;
-    return words;
+    return requestOf(words);
   }
 }
 
-export function isRequest(words: readonly string[]): words is Request {
-  return words.length > 0;
+/** Returns the request that consists of byte strings. */
+export function requestOf(words: readonly string[]): Request {
+  const parser = new RequestParser();
+  parser.push(Buffer.from(bulks(words), 'latin1'));
+  return parser.next({ argumentsMax: Infinity, bytesMax: Infinity }) ?? new Request(NO_INPUT, []);
+}
+
+/** Returns a request of a parser as an array of bulk strings, in which form its bytes already are. */
+export function encodingOf(request: Request): string {
+  const end = request.endOf(request.length - 1) + CRLF_BYTES;
+  const rest = request.bytes.toString('latin1', request.startOf(0), end);
+  return `*${request.length}\r\n$${request.sizeOf(0)}\r\n${rest}`;
 }
 
 function tooManyArguments({ argumentsMax }: RequestLimits): ProtocolError {

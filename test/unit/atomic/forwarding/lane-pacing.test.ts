@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { leaderRouter } from '../../../support/counters/leader-sender.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
@@ -17,7 +18,7 @@ async function start() {
   const add = async (keyspace: string, calls: number): Promise<void> => {
     for (let left = calls; left > 0; left--) {
       void rig.call((call) =>
-        router.senderOf(keyspace).enqueue({ ...call, path: 'write', operations: [ADD] }),
+        router.senderOf(keyspace).enqueue({ ...call, path: 'write', rows: encodeRows([ADD]) }),
       );
     }
     await settled();

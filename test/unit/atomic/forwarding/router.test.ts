@@ -301,7 +301,7 @@ describe('a barrier', () => {
     await member.clock.advance(RETRY_MS);
     expect(abandoned.result).toMatchObject({ outcome: 'unknown' });
     member.call((call) => {
-      member.router.senderOf('shop').enqueue({ ...call, path: 'barrier', operations: [] });
+      member.router.senderOf('shop').enqueue({ ...call, path: 'barrier' });
     });
     await member.clock.advance(RETRY_MS);
     expect(member.received).toEqual([]);
@@ -316,7 +316,9 @@ describe('merged calls', () => {
   function add(member: Member, key: string, timeoutMs?: number): Outcome {
     const operations = [{ type: 'add', key, delta: 1n }] as const;
     return member.call((call) => {
-      member.router.senderOf('shop').enqueue({ ...call, path: 'write', operations });
+      member.router
+        .senderOf('shop')
+        .enqueue({ ...call, path: 'write', rows: encodeRows(operations) });
     }, timeoutMs);
   }
   const keysOf = ({ batch }: Received) => batch && decodeRows(batch.rows).map(({ key }) => key);
@@ -346,9 +348,7 @@ describe('merged calls', () => {
     const first = member.next('write');
     await member.clock.advance(1_000);
     expect(short.result).toMatchObject({ outcome: 'unknown' });
-    member.call((call) =>
-      member.router.senderOf('shop').enqueue({ ...call, path: 'barrier', operations: [] }),
-    );
+    member.call((call) => member.router.senderOf('shop').enqueue({ ...call, path: 'barrier' }));
     first.failed(STEPPED_DOWN);
     await member.clock.advance(RETRY_MS);
     const second = member.next('write');
@@ -650,7 +650,9 @@ describe('several keyspaces', () => {
     const operations = Array(100).fill({ type: 'get', key: 'k' });
     const enqueue = (keyspace: string): Outcome =>
       member.call((call) => {
-        member.router.senderOf(keyspace).enqueue({ ...call, path: 'linearizable', operations });
+        member.router
+          .senderOf(keyspace)
+          .enqueue({ ...call, path: 'linearizable', rows: encodeRows(operations) });
       });
     const flood = Array.from({ length: 10 }, () => enqueue('flood'));
     expect(flood.at(-1)?.result).toMatchObject({ reason: 'EBUSY' });

@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import type { Failure } from '../../../../proto/counters/failure.ts';
 import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
 import { reserveOperations } from '../../../../proto/counters/reservations.ts';
+import { resultAt } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { EvaluateCall } from '../../../../proto/counters/service.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
@@ -24,8 +25,11 @@ import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 const countUpTo: Evaluator = (procedures, draft) =>
   procedures.map((procedure) => {
     const max = BigInt(Buffer.from(procedure).toString());
-    const [result] = draft.execute([{ type: 'add', key: 'k', delta: 1n, max }]);
-    return { output: Buffer.from(String(result?.value)), mark: draft.mark };
+    const result = resultAt(
+      draft.execute(encodeRows([{ type: 'add', key: 'k', delta: 1n, max }])),
+      0,
+    );
+    return { output: Buffer.from(String(result.value)), mark: draft.mark };
   });
 
 type Attempt = { readonly sequence: number; readonly keyspace?: string } & Partial<
@@ -304,7 +308,9 @@ describe('expired reservations', () => {
 
   it('that block a step get a stamp only after the entry of its round', async () => {
     const rig = await Rig.create((procedures, draft, ...rest) => {
-      expect(() => draft.execute([{ type: 'get', key: 'held' }])).toThrow(ReleasePending);
+      expect(() => draft.execute(encodeRows([{ type: 'get', key: 'held' }]))).toThrow(
+        ReleasePending,
+      );
       return countUpTo(procedures, draft, ...rest);
     });
     await withExpired(rig, ENTRY_HOLDS_MAX + 1);

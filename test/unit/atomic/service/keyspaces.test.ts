@@ -1,4 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
+import { resultAt } from '../../../../proto/counters/results.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { Failure } from '../../../../proto/counters/failure.ts';
 import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
 import type { Evaluator } from '../../../../server/atomic/service/evaluations.ts';
@@ -8,10 +10,11 @@ import { increment } from '../../../support/counters/state-log.ts';
 /** Each procedure adds its one byte to `k`, or only reads it for 0, and outputs the value. */
 const evaluator: Evaluator = (procedures, draft) =>
   procedures.map(([delta = 0]) => {
-    const [result] = draft.execute([
+    const rows = encodeRows([
       delta === 0 ? { type: 'get', key: 'k' } : { type: 'add', key: 'k', delta: BigInt(delta) },
     ]);
-    return { output: Uint8Array.of(Number(result?.value)), mark: draft.mark };
+    const result = resultAt(draft.execute(rows), 0);
+    return { output: Uint8Array.of(Number(result.value)), mark: draft.mark };
   });
 
 async function settled<Value>(rig: ServiceRig, pending: Promise<Value>): Promise<Value> {

@@ -8,6 +8,7 @@ import {
   RELEASE_PENDING,
   REQUEST_TABLE_FULL,
   SESSION_UNKNOWN,
+  resultAt,
 } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { KEYSPACES_MAX } from '../../../../proto/model/keyspace.ts';
@@ -232,7 +233,7 @@ describe('the limit of a keyspace', () => {
     group.fill('shop');
     const statuses = ['shop', 'other', 'absent'].map((keyspace) => {
       const draft = new Draft(group.state, keyspace, { timeMs: 1, wallTimeMs: 0 });
-      return draft.execute([increment('new')])[0]?.status;
+      return draft.execute(encodeRows([increment('new')])).statuses[0];
     });
     expect(statuses).toEqual([MEMORY_FULL, DONE, DONE]);
     expect(group.value('absent', 'new')).toBeUndefined();
@@ -318,8 +319,9 @@ describe('a backlog of expired reservations', () => {
     group.status('calm', reserve('due', 'k'));
     group.nowMs = 100;
     const draftOf = (name: string) => new Draft(group.state, name, { timeMs: 100, wallTimeMs: 0 });
-    expect(() => draftOf('backlog').execute([increment('k')])).toThrow(ReleasePending);
-    expect(draftOf('calm').execute([increment('k')])[0]?.value).toBe(1n);
+    const rows = encodeRows([increment('k')]);
+    expect(() => draftOf('backlog').execute(rows)).toThrow(ReleasePending);
+    expect(resultAt(draftOf('calm').execute(rows), 0).value).toBe(1n);
     expect(group.status('calm', reserve('next', 'k'))).toBe(DONE);
     expect(group.value('calm', 'k')).toBe(1n);
     expect(group.status('backlog', reserve('next', 'k'))).toBe(RELEASE_PENDING);

@@ -192,7 +192,7 @@ it.each<[string, RowOperation[], boolean]>([
   group.reserve('due', [on('k')]);
   group.reserve('live', [on('j')], { ttlMs: 900 });
   const draft = new Draft(group.state, DEFAULT_KEYSPACE, { timeMs: 100, wallTimeMs: 0 });
-  draft.execute(rows);
+  draft.execute(encodeRows(rows));
   expect([draft.mark, draft.needsStamp]).toEqual([0, needsStamp]);
 });
 

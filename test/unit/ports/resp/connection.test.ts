@@ -8,6 +8,7 @@ import type { Call, CounterService } from '../../../../proto/counters/service.ts
 import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 import { Connection, type ConnectionContext } from '../../../../server/ports/resp/connection.ts';
+import { newRespStats } from '../../../../server/ports/resp/stats.ts';
 import { leaderSender } from '../../../support/counters/leader-sender.ts';
 import { CallerMemory } from '../../../../server/ports/resources/caller-memory.ts';
 import { Users } from '../../../../server/ports/access/users.ts';
@@ -49,7 +50,19 @@ class Server {
     const facts = serverFacts();
     const turns = new TurnQueues(clock);
     const limits = { memory: new CallerMemory(), users: new Users(clock) };
-    this.context = { senderOf: () => sender, clock, serverOf: () => facts, turns, ...limits };
+    this.context = {
+      senderOf: () => sender,
+      clock,
+      serverOf: () => facts,
+      turns,
+      ...limits,
+      stats: newRespStats(),
+      onRejected: (reason, _address, detail) => {
+        if (reason === 'bug') throw new Error(detail);
+      },
+      onWrongPassword: () => undefined,
+      onUnsupported: () => undefined,
+    };
   }
 
   /** Describes the calls in flight, such as `write add get`. */
@@ -298,21 +311,6 @@ describe('merging', () => {
     expect(server.inFlight().toSorted()).toEqual(['read get', 'write add add add add']);
     await server.commitAll();
     expect(writers.map((writer) => writer.lines().join())).toEqual([':1,:2', ':3,:4']);
-  });
-
-  it('fails a call that cannot be encoded, and continues', async () => {
-    const { server, client } = connected();
-    server.context.senderOf('default').enqueue({
-      path: 'write',
-      operations: [{ type: 'expire', key: 'k', ttlMs: NaN }],
-      deadline: 2_800,
-      succeeded: () => undefined,
-      failed: () => undefined,
-    });
-    await client.send('INCR k');
-    await client.send('INCR k');
-    await server.commit();
-    expect(client.lines()).toEqual([NOT_APPLIED, ':1']);
   });
 });
 

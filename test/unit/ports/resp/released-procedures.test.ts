@@ -4,10 +4,13 @@ import {
   decodeOutcomes,
   decodeSteps,
   encodeOutcome,
-  encodeStep,
 } from '../../../../server/ports/resp/procedures/step.ts';
 import { releasedVersions } from '../../../support/releases/fixtures.ts';
-import { releasedProcedures } from '../../../support/releases/procedures.ts';
+import {
+  encodeSample,
+  releasedProcedures,
+  sampleOf,
+} from '../../../support/releases/procedures.ts';
 
 const joined = (samples: readonly { bytes: string }[]): Buffer =>
   Buffer.from(samples.map(({ bytes }) => bytes).join(''), 'latin1');
@@ -16,8 +19,8 @@ describe.each(releasedVersions())('with version %s, a member', (version) => {
   const { steps, outcomes } = releasedProcedures(version);
 
   it.each(steps)('exchanges a step with $name', (sample) => {
-    expect(decodeSteps(joined([sample]))).toEqual([sample.value]);
-    expect(encodeStep(sample.value)).toBe(sample.bytes);
+    expect(decodeSteps(joined([sample])).map(sampleOf)).toEqual([sample.value]);
+    expect(encodeSample(sample.value)).toBe(sample.bytes);
   });
 
   it.each(outcomes)('exchanges an outcome with the status $name', (sample) => {
@@ -26,7 +29,7 @@ describe.each(releasedVersions())('with version %s, a member', (version) => {
   });
 
   it('reads several steps and several outcomes from one message', () => {
-    expect(decodeSteps(joined(steps))).toEqual(steps.map(({ value }) => value));
+    expect(decodeSteps(joined(steps)).map(sampleOf)).toEqual(steps.map(({ value }) => value));
     expect(decodeOutcomes(joined(outcomes))).toEqual(outcomes.map(({ value }) => value));
   });
 });

@@ -22,6 +22,9 @@ import { FILE_DESCRIPTORS } from '../../../../proto/gen/descriptors.ts';
 import { DIALECT, responseOf } from '../../../../server/ports/grpc/counters/messages.ts';
 import type { Client } from '../../../../server/ports/resp/commands/command.ts';
 import { findCommand } from '../../../../server/ports/resp/commands/table.ts';
+import { requestOf } from '../../../../server/ports/resp/protocol/request-parser.ts';
+import { RowWriter } from '../../../../proto/counters/row-writer.ts';
+import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 
 /** A Redis command that uses each operation. */
 const REDIS_COMMANDS: Readonly<Record<OperationType, string>> = {
@@ -129,13 +132,14 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
   });
 
   it('has a Redis command', () => {
-    const [name = '', ...words] = REDIS_COMMANDS[type].split(' ');
-    const client = { protocol: 2, server: { wallTimeMs: () => 0 } } as Client;
-    const plan = findCommand(name, [name, ...words]).plan([name, ...words], client);
-    expect(plan).toHaveProperty(
-      'operations',
-      expect.arrayContaining([expect.objectContaining({ type })]),
-    );
+    const request = requestOf(REDIS_COMMANDS[type].split(' '));
+    const client = {
+      rows: new RowWriter(),
+      protocol: 2,
+      server: { wallTimeMs: () => 0 },
+    } as Client;
+    findCommand(request.word(0), request).decode(request, client);
+    expect(decodeRows(client.rows.take())).toContainEqual(expect.objectContaining({ type }));
   });
 });
 

@@ -1,0 +1,83 @@
+import {
+  DONE,
+  KEY_ABSENT,
+  MEMORY_FULL,
+  resultAt,
+  type Result,
+  type ResultColumns,
+} from './results.ts';
+import { RowReader } from './row-reader.ts';
+import { FIELD_BYTES, type Rows } from './rows.ts';
+import { readInt64, readSigned } from './words.ts';
+
+/**
+ * A cursor over the result columns of a batch, which advances by the rows of one command at a time.
+ * Indexes count from the current command's first row.
+ */
+export class ResultReader {
+  /** The number of rows of the current command. */
+  count = 0;
+  readonly #rows: Rows;
+  readonly #columns: ResultColumns;
+  /** The position of the current command's first result. */
+  #at: number;
+  #reader: RowReader | undefined;
+  /** The position of the result of the reader's next row. */
+  #readerAt: number;
+
+  /** @param at - the position of the first row's result in `columns`. */
+  constructor(rows: Rows, columns: ResultColumns, at: number) {
+    this.#rows = rows;
+    this.#columns = columns;
+    this.#at = this.#readerAt = at;
+  }
+
+  get isMemoryFull(): boolean {
+    for (let index = 0; index < this.count; index++) {
+      if (this.status(index) === MEMORY_FULL) return true;
+    }
+    return false;
+  }
+
+  /** Advances to a command that has `count` rows. */
+  next(count: number): this {
+    this.#at += this.count;
+    this.count = count;
+    return this;
+  }
+
+  status(index = 0): number {
+    return this.#columns.statuses[this.#at + index] ?? 0;
+  }
+
+  isDone(): boolean {
+    return this.status() === DONE;
+  }
+
+  /** Returns a number if that is exact, because a number needs no allocation. */
+  value(index = 0): number | bigint {
+    const at = (this.#at + index) * FIELD_BYTES;
+    const value = readSigned(this.#columns.values, at);
+    return Number.isSafeInteger(value) ? value : readInt64(this.#columns.values, at);
+  }
+
+  /** Returns the remaining milliseconds, `NO_TTL` or `KEY_ABSENT`. */
+  ttl(index = 0): number {
+    return readSigned(this.#columns.ttls, (this.#at + index) * FIELD_BYTES);
+  }
+
+  exists(index = 0): boolean {
+    return this.ttl(index) !== KEY_ABSENT;
+  }
+
+  result(index = 0): Result {
+    return resultAt(this.#columns, this.#at + index);
+  }
+
+  /** Returns the command's first row, for a reply that depends on its arguments. */
+  row(): RowReader {
+    this.#reader ??= new RowReader(this.#rows.bytes);
+    for (; this.#readerAt <= this.#at; this.#readerAt++) this.#reader.next();
+    return this.#reader;
+  }
+}

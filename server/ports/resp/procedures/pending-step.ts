@@ -1,0 +1,46 @@
+import type { Client, LeaderPart } from '../commands/command.ts';
+import { error, type Protocol, type Reply } from '../protocol/reply.ts';
+import type { Request } from '../protocol/request.ts';
+import type { Outcome, Step } from './step.ts';
+
+const NONE: readonly never[] = [];
+
+/** A command or a transaction that waits for the leader to evaluate it. */
+export type PendingStep = Omit<Step, 'caller' | 'sources'> & {
+  readonly type: 'step';
+  /** See `PendingRows`. */
+  readonly changesClient?: boolean;
+  /** The earlier commands of the connection must be applied before the step is sent. */
+  readonly startsProcedure?: boolean;
+  reply(outcome: Outcome): Reply;
+};
+
+/** The step of a single command. `part` is undefined if the command only joins those that need the leader. */
+export class CommandStep implements PendingStep {
+  readonly type = 'step';
+  readonly requests: readonly [Request];
+  readonly protocols: readonly [Protocol];
+  readonly watched = NONE;
+  readonly digests: readonly string[];
+  readonly #client: Client;
+  readonly #part: LeaderPart | undefined;
+
+  constructor(request: Request, client: Client, protocol: Protocol, part?: LeaderPart) {
+    this.requests = [request];
+    this.protocols = [protocol];
+    this.digests = part?.digestsOf?.(request) ?? NONE;
+    this.#client = client;
+    this.#part = part;
+  }
+
+  reply({ status, unsupported, replies: [reply = ''] }: Outcome): Reply {
+    if (unsupported !== '') this.#client.sentUnsupported(unsupported);
+    return status === 'done' ? this.receive(reply) : error(reply);
+  }
+
+  /** Returns the leader's reply to the command, after it has had its effect at this member. */
+  receive(reply: Reply): Reply {
+    this.#part?.onReply?.(this.requests[0], this.#client, reply);
+    return reply;
+  }
+}

@@ -1,0 +1,106 @@
+import type { Buffer } from 'node:buffer';
+import { canonicalKey } from '../../../../proto/counters/operation.ts';
+import { syntaxError } from './errors.ts';
+import type { Int64 } from './reply.ts';
+
+/** The memory that a parsed argument and a buffer take in addition to their content. */
+export const ARGUMENT_OVERHEAD_BYTES = 32;
+export const BUFFER_OVERHEAD_BYTES = 384;
+
+const DIGIT_ZERO = 0x30;
+/** A number holds every integer with this many digits. */
+const SAFE_DIGITS_MAX = 15;
+const WORD_BYTES_MAX = 16;
+const HASH_MASK = 511;
+/** Recent results of `word`, by their hash. */
+const WORDS = Array.from({ length: HASH_MASK + 1 }, () => '');
+
+/**
+ * A command's name and arguments, as offsets into the bytes that hold them. A method that is asked for
+ * a missing argument throws a syntax error. Like all text in server/ports/resp, the strings that it
+ * returns are byte strings: each character is one byte, as in the `latin1` encoding.
+ */
+export class Request {
+  readonly bytes: Buffer;
+  /** The number of arguments, including the name. */
+  readonly length: number;
+  readonly #bounds: readonly number[];
+
+  /** @param bounds - the start and the end of each argument. */
+  constructor(bytes: Buffer, bounds: readonly number[]) {
+    this.bytes = bytes;
+    this.length = bounds.length / 2;
+    this.#bounds = bounds;
+  }
+
+  /** The total size of the arguments. */
+  get size(): number {
+    let size = 0;
+    for (let index = 0; index < this.length; index++) size += this.sizeOf(index);
+    return size;
+  }
+
+  startOf(index: number): number {
+    if (index >= this.length) throw syntaxError();
+    return this.#bounds[2 * index] ?? 0;
+  }
+
+  endOf(index: number): number {
+    return this.#bounds[2 * index + 1] ?? 0;
+  }
+
+  sizeOf(index: number): number {
+    return this.endOf(index) - this.startOf(index);
+  }
+
+  text(index: number): string {
+    return this.bytes.toString('latin1', this.startOf(index), this.endOf(index));
+  }
+
+  texts(from = 0, to = this.length): string[] {
+    const texts: string[] = [];
+    for (let index = from; index < to; index++) texts.push(this.text(index));
+    return texts;
+  }
+
+  /** Returns a name or an option in lowercase. One that was used recently needs no new string. */
+  word(index: number): string {
+    const start = this.startOf(index);
+    const size = this.endOf(index) - start;
+    if (size > WORD_BYTES_MAX) return this.text(index).toLowerCase();
+    let hash = 0;
+    for (let n = 0; n < size; n++) hash = (hash * 31 + this.#lowercase(start + n)) & HASH_MASK;
+    const known = WORDS[hash] ?? '';
+    let equal = 0;
+    while (equal < size && known.charCodeAt(equal) === this.#lowercase(start + equal)) equal++;
+    if (equal === size && known.length === size) return known;
+    return (WORDS[hash] = this.text(index).toLowerCase());
+  }
+
+  /** Returns the int64 whose canonical decimal form is the argument, if there is one. */
+  integer(index: number): Int64 | undefined {
+    const start = this.startOf(index);
+    const size = this.endOf(index) - start;
+    const natural = size > SAFE_DIGITS_MAX ? undefined : naturalAt(this.bytes, start, start + size);
+    if (natural !== undefined) return natural;
+    const parsed = canonicalKey(this.text(index));
+    return typeof parsed === 'bigint' ? parsed : undefined;
+  }
+
+  #lowercase(at: number): number {
+    const byte = this.bytes[at] ?? 0;
+    return byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte;
+  }
+}
+
+/** Parses decimal digits without a leading zero, or returns undefined. */
+export function naturalAt(bytes: Uint8Array, from: number, to: number): number | undefined {
+  if (to <= from || (bytes[from] === DIGIT_ZERO && to > from + 1)) return undefined;
+  let value = 0;
+  for (let at = from; at < to; at++) {
+    const digit = (bytes[at] ?? 0) - DIGIT_ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    value = value * 10 + digit;
+  }
+  return value;
+}
