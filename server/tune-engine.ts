@@ -39,6 +39,9 @@ const BUFFER_CHECK_INTERVAL_MS = 25;
 /** Tunes V8 for long-running servers. Call it first at startup. */
 export function tuneEngine(): void {
   for (const flag of FLAGS) setFlagsFromString(flag);
+  // The first time that a typed array gets another prototype, V8 discards the optimized code that uses
+  // any typed array. Node.js would do that under load, for the response to the first keepalive ping.
+  Object.setPrototypeOf(new Uint8Array(), Buffer.prototype as object);
   limitYoungGeneration();
   limitOldGeneration();
   limitBufferGarbage();

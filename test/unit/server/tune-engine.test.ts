@@ -31,4 +31,16 @@ describe('tuneEngine', () => {
   it('leaves the size to V8 if the user has set one', () => {
     expect(youngGenerationMiB('--max-semi-space-size=64')).toBeGreaterThan(16);
   });
+
+  it('keeps the optimized code when Node.js first creates a Buffer in C++', () => {
+    const program = `
+      import { createHash } from 'node:crypto';
+      import { tuneEngine } from '${MODULE}';
+      tuneEngine();
+      process.stdout.write('tuned');
+      createHash('sha256').digest();
+    `;
+    const args = ['--trace-protector-invalidation', '--input-type=module', '--eval', program];
+    expect(execFileSync(process.execPath, args, { encoding: 'utf8' })).toMatch(/tuned$/);
+  });
 });
