@@ -97,11 +97,10 @@ export class ServedGroups {
     };
     const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
     const closesSession = 'sessionId' in call.request;
-    const [sent = ''] = call.metadata.get(POSITION_METADATA);
-    const seen = parsePosition(String(sent));
+    const sent = String(call.metadata.get(POSITION_METADATA)[0] ?? '');
+    const seen = sent === '' ? undefined : parsePosition(sent);
     const rejection =
-      origin.checkCaller(call.metadata, isNumbered || closesSession) ??
-      checkPosition(String(sent), seen);
+      origin.checkCaller(call.metadata, isNumbered || closesSession) ?? checkPosition(sent, seen);
     if (rejection === undefined) handler(group, { seen, succeededWith, failed }, identityOf(call));
     else failed(rejection);
   }

@@ -48,8 +48,9 @@ export function requestedOperation(type: OperationType, request: OperationReques
 /** Returns the response message of an operation. */
 export function responseOf(operation: Operation, result: Result): object {
   const { api } = CLIENT_OPERATIONS[operation.type];
-  const response: Record<string, unknown> = { ...(api.response ?? api.result)(result, operation) };
-  for (const [name, value] of Object.entries(response)) {
+  const response = (api.response ?? api.result)(result, operation) as Record<string, unknown>;
+  for (const name in response) {
+    const value = response[name];
     if (typeof value === 'number' && name.endsWith('Ms'))
       response[withoutUnit(name)] = durationOf(value);
   }
@@ -87,7 +88,7 @@ function valueOf({ name, kind }: Field, request: Readonly<Record<string, unknown
 }
 
 function withoutUnit(name: string): string {
-  return name.replace(/Ms$/, '');
+  return name.endsWith('Ms') ? name.slice(0, -2) : name;
 }
 
 /** Rounds a duration up to whole milliseconds. @throws ArgumentError */

@@ -13,17 +13,17 @@ import {
   type AuthorizerDependencies,
   type Decision,
   type Denial,
+  type Verdict,
 } from './authorizer.ts';
 import { CallBursts } from './call-bursts.ts';
 import type { CallStatus } from './call-status.ts';
-import { NO_KEYSPACE } from '../../resources/caller-memory.ts';
+import { NO_KEYSPACE, type Account } from '../../resources/caller-memory.ts';
 import { Http2Connection, type CallerMemories, type CallerConnection } from './http2-connection.ts';
 import { GrpcJsServer } from './grpc-js-server.ts';
 import { HeldInput } from './held-input.ts';
 import type { MethodRule, MethodRules } from './method-rules.ts';
 import type { GrpcPortLimits } from './port-limits.ts';
-import { ServedCall, type ServedCallDependencies } from './served-call.ts';
-import { timeoutMsOf } from './timeout-header.ts';
+import { ServedCall, type Http2Request, type ServedCallDependencies } from './served-call.ts';
 import { UnaryCall, type UnaryHandler } from './unary-call.ts';
 import { LogLimiter } from '../../../../proto/model/log-limiter.ts';
 
@@ -41,6 +41,8 @@ type CallServerDependencies = AuthorizerDependencies & {
   readonly limits: GrpcPortLimits;
   readonly memories: CallerMemories;
 };
+
+type StreamEvent = [ServerHttp2Stream, IncomingHttpHeaders, flags: number, rawHeaders: string[]];
 
 type ServedMethod = {
   readonly rule: MethodRule;
@@ -78,13 +80,13 @@ export class CallServer {
       },
     };
     this.#grpc = new GrpcJsServer(limits);
-    this.#grpc.http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+    this.#grpc.http2.on('stream', (...[stream, headers, , rawHeaders]: StreamEvent) => {
       // An unhandled error event would crash the process.
       stream.on('error', () => undefined);
       const connection = this.#connections.get(stream.session);
       if (connection === undefined) return;
       this.#bursts.record(connection.session);
-      if (!stream.closed) this.#start(stream, headers, connection);
+      if (!stream.closed) this.#start({ stream, headers, rawHeaders }, connection);
     });
   }
 
@@ -160,23 +162,15 @@ export class CallServer {
     return this.#grpc.drained();
   }
 
-  #start(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    connection: Http2Connection,
-  ): void {
-    const path = headers[':path'] ?? '';
-    const method = this.#find(path, headers);
+  #start(request: Http2Request, connection: Http2Connection): void {
+    const { stream, headers } = request;
+    const method = this.#find(headers);
     const verdict = method && this.#authorizer.authorize(connection, method.rule, headers);
     const rule = verdict?.type === 'admit' ? method?.rule : undefined;
-    const account = connection.account(
-      rule === undefined || rule.role === 'client' ? 'callers' : 'peers',
-      NO_KEYSPACE,
-    );
-    const call = new ServedCall(stream, headers, account, this.#callDeps);
+    const call = new ServedCall(request, accountOf(connection, rule, verdict), this.#callDeps);
     connection.calls.add(call);
     connection.activeAt = this.#deps.clock.now();
-    stream.once('close', () => {
+    stream.on('close', () => {
       connection.calls.delete(call);
       call.closed();
     });
@@ -187,7 +181,7 @@ export class CallServer {
       if (httpStatus !== undefined) {
         stream.respond({ ':status': httpStatus }, { endStream: true });
       } else if (method === undefined || verdict === undefined) {
-        call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${path}` });
+        call.end({ code: status.UNIMPLEMENTED, details: `the server has no method ${call.path}` });
       } else if (verdict.type === 'logIn') {
         this.#logIn(call, connection, method, verdict.credentials);
       } else {
@@ -196,8 +190,8 @@ export class CallServer {
     });
   }
 
-  #find(path: string, headers: IncomingHttpHeaders): ServedMethod | undefined {
-    const method = this.#methods.get(path);
+  #find(headers: IncomingHttpHeaders): ServedMethod | undefined {
+    const method = this.#methods.get(headers[':path'] ?? '');
     return headers[MEMBER_METADATA] === undefined ? method : (method?.forMembers ?? method);
   }
 
@@ -213,6 +207,7 @@ export class CallServer {
         input.release(() => {
           if (!call.isOpen) return false;
           const verdict = this.#authorizer.afterLogin(connection, call.headers, identity);
+          call.moveTo(accountOf(connection, method.rule, verdict));
           return this.#dispatch(call, connection, method, verdict);
         });
       });
@@ -228,10 +223,7 @@ export class CallServer {
     verdict: Decision,
   ): boolean {
     const { role } = method.rule;
-    if (verdict.type === 'admit' && verdict.identity !== undefined) {
-      call.identity = verdict.identity;
-      if (role === 'client') call.moveTo(connection.account('callers', verdict.identity.keyspace));
-    }
+    if (verdict.type === 'admit') call.identity = verdict.identity;
     const denial = verdict.type === 'admit' ? this.#checkLimits(call, connection, role) : verdict;
     if (denial !== undefined) {
       call.end(denial.status);
@@ -249,12 +241,19 @@ export class CallServer {
     connection: Http2Connection,
     role: MethodRule['role'],
   ): Denial | undefined {
-    const invalid = checkTimeout(call.headers);
+    const invalid = checkTimeout(call);
     if (invalid !== undefined) return { type: 'deny', status: invalid };
     const overLimit = connection.caller.checkLimit(call.path, role);
     if (overLimit !== undefined) return { type: 'deny', status: overLimit, closesConnection: true };
     return call.admit() ? undefined : { type: 'deny', status: this.#deps.limitStatus(BUSY) };
   }
+}
+
+/** Returns the account for the memory of a call. `rule` is undefined unless the call is admitted. */
+function accountOf(connection: Http2Connection, rule?: MethodRule, verdict?: Verdict): Account {
+  if (rule !== undefined && rule.role !== 'client') return connection.account('peers', NO_KEYSPACE);
+  const identity = verdict?.type === 'admit' ? verdict.identity : undefined;
+  return connection.account('callers', identity?.keyspace ?? NO_KEYSPACE);
 }
 
 /** Returns the HTTP status for a request that is not a gRPC call. */
@@ -264,8 +263,8 @@ function checkProtocol(headers: IncomingHttpHeaders): number | undefined {
   return headers[':method'] === 'POST' ? undefined : METHOD_NOT_ALLOWED;
 }
 
-function checkTimeout(headers: IncomingHttpHeaders): CallStatus | undefined {
-  if (headers['grpc-timeout'] === undefined || timeoutMsOf(headers) !== undefined) return undefined;
+function checkTimeout({ timeoutMs, headers }: ServedCall): CallStatus | undefined {
+  if (timeoutMs !== undefined || headers['grpc-timeout'] === undefined) return undefined;
   const details = 'the grpc-timeout header is not valid; send up to 8 digits and a unit';
   return { code: status.INTERNAL, details };
 }

@@ -44,7 +44,7 @@ export class Http2Connection {
   activeAt: number;
   /** By kind of memory and keyspace. Behind a proxy, one connection carries the calls of several users. */
   readonly #accounts = { callers: new Map<string, Account>(), peers: new Map<string, Account>() };
-  readonly #newAccount: (kind: keyof CallerMemories, keyspace: string) => Account;
+  readonly #addAccount: (kind: keyof CallerMemories, keyspace: string) => Account;
   /** The identities towards whose limits the connection counts, and the functions that end that. */
   readonly #identities = new Map<Identity, () => void>();
   #isRevoked = false;
@@ -68,13 +68,15 @@ export class Http2Connection {
     this.host = socket.remoteAddress ?? 'unknown';
     this.address = joinHostPort(this.host, socket.remotePort ?? 0);
     this.logins = new ConnectionLogins(deps.users, this.host);
-    this.#newAccount = (kind, keyspace) => {
+    this.#addAccount = (kind, keyspace) => {
       const isAuthenticated =
         caller.isAuthenticated || kind === 'peers' || keyspace !== NO_KEYSPACE;
-      return new Account(deps.memories[kind], { isAuthenticated, keyspace }, (reason) => {
+      const account = new Account(deps.memories[kind], { isAuthenticated, keyspace }, (reason) => {
         deps.onEvicted(this.host, reason);
         this.destroy();
       });
+      this.#accounts[kind].set(keyspace, account);
+      return account;
     };
     session.once('close', () => {
       for (const account of this.#allAccounts()) account.close();
@@ -102,9 +104,7 @@ export class Http2Connection {
   }
 
   account(kind: keyof CallerMemories, keyspace: string): Account {
-    const account = this.#accounts[kind].get(keyspace) ?? this.#newAccount(kind, keyspace);
-    this.#accounts[kind].set(keyspace, account);
-    return account;
+    return this.#accounts[kind].get(keyspace) ?? this.#addAccount(kind, keyspace);
   }
 
   /** Finds the calls that wait for this caller, and cancels those that have waited too long. */

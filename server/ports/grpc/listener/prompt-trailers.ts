@@ -22,7 +22,7 @@ export function endWithTrailers(
   body: Buffer,
   trailers: OutgoingHttpHeaders,
 ): void {
-  stream.once('wantTrailers', () => {
+  stream.on('wantTrailers', () => {
     sendTrailersNow(stream, trailers);
   });
   // With `end(body)`, Node.js would mark the end of the body only after writing it. It would also

@@ -1,7 +1,8 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
-import { status } from '@grpc/grpc-js';
+import { status, type MethodDefinition } from '@grpc/grpc-js';
 import type { TurnQueues } from '../../../../proto/model/turn-queue.ts';
 import { trailersOf, type CallStatus } from './call-status.ts';
+import { timeoutMsOf } from './timeout-header.ts';
 import { STALLED_AFTER_MS, type Account } from '../../resources/caller-memory.ts';
 import type { Identity } from '../../access/identity.ts';
 
@@ -25,6 +26,14 @@ export type ServedCallDependencies = {
   readonly onException: (path: string, error: unknown) => void;
 };
 
+/** What an HTTP/2 server passes to its `stream` listener. */
+export type Http2Request = {
+  readonly stream: ServerHttp2Stream;
+  readonly headers: IncomingHttpHeaders;
+  /** The names and values of `headers` in one list, which is much faster to iterate. */
+  readonly rawHeaders: readonly string[];
+};
+
 /**
  * One call on an HTTP/2 stream. It counts the call's memory, and ends the call if its caller stalls
  * or its handler throws.
@@ -32,6 +41,9 @@ export type ServedCallDependencies = {
 export class ServedCall {
   readonly stream: ServerHttp2Stream;
   readonly headers: IncomingHttpHeaders;
+  readonly path: string;
+  /** Undefined if the grpc-timeout header is absent or malformed. */
+  readonly timeoutMs: number | undefined;
   /** The decoded request of a call that grpc-js serves and that has exactly one. */
   request: unknown;
   /** Set once the call is admitted, if its method uses a keyspace. */
@@ -56,16 +68,18 @@ export class ServedCall {
   #waitingSince: number | undefined;
 
   constructor(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
+    { stream, headers, rawHeaders }: Http2Request,
     account: Account,
     deps: ServedCallDependencies,
   ) {
     this.stream = stream;
     this.headers = headers;
+    this.path = headers[':path'] ?? '';
+    this.timeoutMs = timeoutMsOf(headers);
     this.#account = account;
     this.#deps = deps;
-    this.hold(REJECTED_CALL_BYTES + bytesOf(headers));
+    // Header compression makes large headers cheap to send, so their decoded size counts.
+    this.hold(rawHeaders.reduce((bytes, text) => bytes + text.length, REJECTED_CALL_BYTES));
   }
 
   /** Counts the call's memory in another account of its connection. This can close the connection. */
@@ -103,10 +117,6 @@ export class ServedCall {
   /** The keyspace against whose share the call counts, or `NO_KEYSPACE`. */
   get keyspace(): string {
     return this.#account.keyspace;
-  }
-
-  get path(): string {
-    return this.headers[':path'] ?? '';
   }
 
   get isOpen(): boolean {
@@ -191,6 +201,17 @@ export class ServedCall {
     }
   }
 
+  /** Returns the request in `bytes`, or ends the call if they do not match the method's type. */
+  decode(method: MethodDefinition<unknown, unknown>, bytes: Buffer): unknown {
+    try {
+      return method.requestDeserialize(bytes);
+    } catch {
+      const details = `cannot decode the request; generate the client from the .proto file of ${this.path}, keep uint64 fields below 2^53, and send no field thousands of times`;
+      this.end({ code: status.INTERNAL, details });
+      return undefined;
+    }
+  }
+
   /**
    * As `guard`, in a turn that has time left for work on a message of `bytes`. The call's memory
    * counts until then, even if its caller cancels it.
@@ -228,13 +249,4 @@ export class ServedCall {
     this.stream.close(constants.NGHTTP2_CANCEL);
     this.stream.destroy();
   }
-}
-
-/** Header compression makes large headers cheap to send, so their decoded size counts. */
-function bytesOf(headers: IncomingHttpHeaders): number {
-  let bytes = 0;
-  for (const name in headers) {
-    bytes += name.length + String(headers[name]).length;
-  }
-  return bytes;
 }

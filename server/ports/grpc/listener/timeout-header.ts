@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http2';
 
-const TIMEOUT = /^(\d{1,8})([HMSmun])$/;
+const TIMEOUT = /^\d{1,8}[HMSmun]$/;
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -19,9 +19,9 @@ const TIMEOUT_MS_MAX = TIMEOUT_SECONDS_MAX * 1_000;
  * grpc-timeout header is absent or malformed.
  */
 export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
-  const [, amount, unit = ''] = TIMEOUT.exec(String(headers['grpc-timeout'])) ?? [];
-  if (amount === undefined) return undefined;
-  return Math.min(Number(amount) * (UNIT_MS[unit] ?? 0), TIMEOUT_MS_MAX);
+  const text = headers['grpc-timeout'];
+  if (typeof text !== 'string' || !TIMEOUT.test(text)) return undefined;
+  return Math.min(parseInt(text, 10) * (UNIT_MS[text.slice(-1)] ?? 0), TIMEOUT_MS_MAX);
 }
 
 /**

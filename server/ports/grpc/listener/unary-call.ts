@@ -1,11 +1,10 @@
 import { sensitiveHeaders, type OutgoingHttpHeaders } from 'node:http2';
-import { status, type Metadata, type MethodDefinition, type StatusObject } from '@grpc/grpc-js';
+import type { Metadata, MethodDefinition, StatusObject } from '@grpc/grpc-js';
 import { POSITION_METADATA } from '../../../../proto/model/commit-position.ts';
-import { RESPONSE_HEADERS, type CallStatus } from './call-status.ts';
+import { RESPONSE_HEADERS } from './call-status.ts';
 import { endWithTrailers } from './prompt-trailers.ts';
 import { PREFIX_BYTES, RequestReader, framed, type RequestLimits } from './request-reader.ts';
 import type { ServedCall } from './served-call.ts';
-import { timeoutMsOf } from './timeout-header.ts';
 import type { Identity } from '../../access/identity.ts';
 
 /** The view of a unary call that handlers receive. */
@@ -32,12 +31,6 @@ export type UnaryMethod = MethodDefinition<unknown, unknown> &
 /** gRPC does not use the date header. */
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false } as const;
 const OK_TRAILERS = { 'grpc-status': '0' } as const;
-
-/** Returns the status of a call whose request does not match the method's message type. */
-export function undecodable(path: string): CallStatus {
-  const details = `cannot decode the request; generate the client from the .proto file of ${path}, keep uint64 fields below 2^53, and send no field thousands of times`;
-  return { code: status.INTERNAL, details };
-}
 
 /**
  * The unary fast path: serves one call directly from its HTTP/2 stream, which takes a third less CPU
@@ -74,7 +67,7 @@ export class UnaryCall implements HandledCall<never> {
   }
 
   get timeoutMs(): number | undefined {
-    return timeoutMsOf(this.#call.headers);
+    return this.#call.timeoutMs;
   }
 
   sendMetadata(metadata: Metadata): void {
@@ -94,7 +87,11 @@ export class UnaryCall implements HandledCall<never> {
   }
 
   #serve(frame: Buffer): void {
-    if (!this.#call.isOpen || !this.#decode(frame)) return;
+    if (!this.#call.isOpen) return;
+    const request = this.#call.decode(this.#method, frame.subarray(PREFIX_BYTES));
+    if (request === undefined) return;
+    // The method's deserializer returns the request type of its handler.
+    this.request = request as never;
     const { length } = frame;
     this.#call.executing();
     this.#method.handler(this, (error, response) => {
@@ -106,18 +103,6 @@ export class UnaryCall implements HandledCall<never> {
         else if (this.#call.canRespond) this.#succeed(response);
       });
     });
-  }
-
-  /** Sets `request`, or ends the call and returns false. */
-  #decode(frame: Buffer): boolean {
-    try {
-      // The method's deserializer returns the request type of its handler.
-      this.request = this.#method.requestDeserialize(frame.subarray(PREFIX_BYTES)) as never;
-      return true;
-    } catch {
-      this.#call.end(undecodable(this.#method.path));
-      return false;
-    }
   }
 
   #succeed(response: unknown): void {

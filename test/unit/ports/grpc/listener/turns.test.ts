@@ -140,7 +140,8 @@ it('counts the memory of a cancelled call for as long as it waits for a turn', a
   const account = new Account(memory, { isAuthenticated: true, keyspace: 'shop' }, () => undefined);
   const turns = new TurnQueues({ ...systemClock, now: () => now });
   const deps = { turns, stallMaxMs: Infinity, onException: () => undefined };
-  const call = new ServedCall(new PassThrough() as unknown as ServerHttp2Stream, {}, account, deps);
+  const stream = new PassThrough() as unknown as ServerHttp2Stream;
+  const call = new ServedCall({ stream, headers: {}, rawHeaders: [] }, account, deps);
   call.hold(1_000_000);
   call.inTurn(0, () => work(''));
   const waited = new Promise<void>((resolve) => {
