@@ -34,7 +34,13 @@ type Attempt = {
   readonly requests?: number;
 };
 
-export type WriteCall = Call<ResultColumns> & Attempt & { readonly batch: WriteBatch };
+export type WriteCall = Omit<Call<ResultColumns>, 'succeeded'> &
+  Attempt & {
+    readonly batch: WriteBatch;
+    /** Lets a sender merge the call with others. Its results then start at `at`. */
+    readonly mayMerge?: boolean;
+    readonly succeeded: (value: ResultColumns, position?: CommitPosition, at?: number) => void;
+  };
 
 /** A member's procedures (procedures.ts). The result has one output for each. */
 export type EvaluateCall = Call<readonly Uint8Array[]> &

@@ -64,6 +64,8 @@ export type ProcedureCall = Omit<Call<Uint8Array>, 'seen'> & { readonly procedur
 /** The memory of a call in the port, the sender and the service, without its operations. */
 export const CALL_BYTES = 2_048;
 
+/** The time that a write must have left to be merged, as a multiple of `LaneRules.marginMs`. */
+const MERGE_MARGINS = 4;
 const TICK_MS = 10;
 const REGISTRATION_TIMEOUT_MS = 5_000;
 /** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
@@ -125,7 +127,7 @@ export class Sender implements CounterService {
     return this.#batches.isEmpty;
   }
 
-  /** The memory of the incomplete calls, apart from merged operations. */
+  /** The memory of the incomplete calls, apart from those of `enqueue`. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -166,19 +168,26 @@ export class Sender implements CounterService {
     const bytes = packedBytes([procedure]);
     if (!this.#admit(call, 1, bytes)) return;
     const batch = this.#laneOf('evaluate').batchFor(EVALUATE, { operations: 1, bytes }, false);
-    batch.bytes += bytes;
-    this.#bytes += bytes;
     const succeeded = (outputs: readonly Uint8Array[], _position: unknown, at: number): void => {
       const output = outputs[at] ?? DEFERRED;
       if (isOmitted(output)) failed(OUTPUT_OMITTED);
       else call.succeeded(output);
     };
-    this.#join(batch, { procedure, deadline, isPinned, succeeded, failed }, 1);
+    this.#join(batch, { procedure, deadline, isPinned, succeeded, failed }, 1, bytes);
   }
 
   write(call: WriteCall): void {
     const { rows, transaction, writeId, requestId } = call.batch;
-    this.#submit(call, { type: 'write', transaction, writeId, requestId }, rows);
+    if (!this.#mayMerge(call)) {
+      this.#submit(call, { type: 'write', transaction, writeId, requestId }, rows);
+      return;
+    }
+    const { deadline, succeeded, failed } = call;
+    const size = { operations: rows.count, bytes: rows.bytes.length };
+    const bytes = CALL_BYTES + size.bytes;
+    if (!this.#admit(call, rows.count, bytes)) return;
+    const batch = this.#laneOf('write').batchFor(REQUESTS.write, size, false);
+    this.#join(batch, { rows, deadline, succeeded, failed }, rows.count, bytes);
   }
 
   read(call: ReadCall): void {
@@ -245,15 +254,22 @@ export class Sender implements CounterService {
     return rejection === undefined;
   }
 
+  /** A call stays out of the lane if it could wait there until the lane's margin rejects it. */
+  #mayMerge({ mayMerge, batch, seen, deadline }: WriteCall): boolean {
+    const { clock, lanes } = this.#options;
+    const { transaction, writeId, requestId } = batch;
+    if (mayMerge !== true || transaction === true) return false;
+    if ((writeId ?? requestId ?? seen) !== undefined) return false;
+    return this.#operations.held === 0 && deadline - clock.now() >= MERGE_MARGINS * lanes.marginMs;
+  }
+
   /** Sends a call at once, as a batch of its own. */
   #submit(caller: Caller, request: Request, rows?: Rows): PendingCall | undefined {
     const size = Math.max(1, rows?.count ?? 0);
     const bytes = CALL_BYTES + (rows?.bytes.length ?? 0);
     if (!this.#admit(caller, size, bytes)) return undefined;
     const batch = new Batch(request, rows);
-    batch.bytes = bytes;
-    this.#bytes += bytes;
-    const call = this.#join(batch, caller, size);
+    const call = this.#join(batch, caller, size, bytes);
     this.#start(batch);
     return call;
   }
@@ -271,7 +287,9 @@ export class Sender implements CounterService {
     return lane;
   }
 
-  #join(batch: Batch, caller: Caller, size: number): PendingCall {
+  #join(batch: Batch, caller: Caller, size: number, bytes = 0): PendingCall {
+    batch.bytes += bytes;
+    this.#bytes += bytes;
     batch.entry ??= this.#batches.add(batch);
     this.#operations[batch.state] += size;
     this.#earliestDeadline = Math.min(this.#earliestDeadline, caller.deadline);

@@ -32,8 +32,8 @@ export type ServedGroup = {
 export type Reply<Response> = Pick<Call<Response>, 'seen' | 'failed'> & {
   /** Returns the `succeeded` callback of a service call. `convert` can still fail the call. */
   readonly succeededWith: <Result>(
-    convert: (result: Result) => Response | Failure,
-  ) => Call<Result>['succeeded'];
+    convert: (result: Result, at: number) => Response | Failure,
+  ) => (result: Result, position?: CommitPosition, at?: number) => void;
 };
 
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
@@ -78,9 +78,9 @@ export class ServedGroups {
     }
     const { origin } = group;
     // The service completes many calls in one loop, which an exception must not interrupt.
-    const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position) => {
+    const succeededWith: Reply<Response>['succeededWith'] = (convert) => (result, position, at) => {
       call.guard(() => {
-        const response = convert(result);
+        const response = convert(result, at ?? 0);
         if (isFailure(response)) {
           failed(response);
           return;

@@ -113,8 +113,8 @@ function single(type: OperationType): Method<OperationRequest, object> {
     const { deadline, seen, failed } = call;
     const operation = requestedOperation(type, request);
     const rows = encodeRows([operation]);
-    const succeeded = call.succeededWith((columns: ResultColumns) => {
-      const result = resultAt(columns, 0);
+    const succeeded = call.succeededWith((columns: ResultColumns, at) => {
+      const result = resultAt(columns, at);
       return failureOfResult(result) ?? responseOf(operation, result);
     });
     if (isRead(operation)) {
@@ -124,7 +124,8 @@ function single(type: OperationType): Method<OperationRequest, object> {
     }
     const requestId = requestIdOf(request.requestId);
     const writeId = writeIdOf(request.writeId, rows.count);
-    service.write({ batch: { rows, requestId, writeId }, deadline, seen, succeeded, failed });
+    const batch = { rows, requestId, writeId };
+    service.write({ batch, mayMerge: true, deadline, seen, succeeded, failed });
   };
 }
 

@@ -1,5 +1,8 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
+import { resultAt } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import type { WriteCall } from '../../../../proto/counters/service.ts';
+import { CALL_BYTES } from '../../../../proto/session/sender.ts';
 import { decodeCommand } from '../../../../server/atomic/state/command.ts';
 import { leaderRouter } from '../../../support/counters/leader-sender.ts';
 import { ServiceRig } from '../../../support/counters/service-rig.ts';
@@ -34,7 +37,7 @@ async function start() {
       const command = decodeCommand(data);
       return command.type === 'writes' ? [command.batches.map(({ rows }) => rows.count)] : [];
     });
-  return { rig, add, entries };
+  return { rig, router, add, entries };
 }
 
 it("waits only once for a slow entry in the leader's lanes", async () => {
@@ -60,4 +63,61 @@ it('proposes one entry when the callers of all lanes and the direct ones have re
     [1, 5, 4],
     [1, 5, 4],
   ]);
+});
+
+describe('writes that may be merged', () => {
+  const batch = { rows: encodeRows([ADD]) };
+  const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
+  const ignore = (): void => undefined;
+
+  /** Sends two such writes and one with `fields`. Returns the sizes of their batches, sorted. */
+  async function sizesWith(fields: (now: number) => Partial<WriteCall>): Promise<number[]> {
+    const { rig, router, entries } = await start();
+    const now = rig.clock.now();
+    const call = {
+      batch,
+      mayMerge: true,
+      deadline: now + 1_000,
+      succeeded: ignore,
+      failed: ignore,
+    };
+    for (const own of [{}, fields(now), {}]) router.senderOf('a').write({ ...call, ...own });
+    await rig.clock.advance(10, 1);
+    return entries().flat().sort();
+  }
+
+  it('share a batch', async () => {
+    expect(await sizesWith(() => ({}))).toEqual([3]);
+  });
+
+  it.each<[string, (now: number) => Partial<WriteCall>]>([
+    ['does not permit it', () => ({ mayMerge: false })],
+    ['has a request ID', () => ({ batch: { ...batch, requestId: 'id' } })],
+    ['has a write ID', () => ({ batch: { ...batch, writeId } })],
+    ['is a transaction', () => ({ batch: { ...batch, transaction: true } })],
+    ['has seen a position', () => ({ seen: { lineage: '', term: 0, index: 0 } })],
+    ['has little time left', (now) => ({ deadline: now + 100 })],
+  ])('leave out one that %s', async (_, fields) => {
+    expect(await sizesWith(fields)).toEqual([1, 2]);
+  });
+
+  it('count as memory until each has received its own result', async () => {
+    const { rig, router } = await start();
+    const sender = router.senderOf('a');
+    const values: bigint[] = [];
+    const call: WriteCall = {
+      batch,
+      mayMerge: true,
+      deadline: Infinity,
+      succeeded: (columns, _position, at = 0) => values.push(resultAt(columns, at).value),
+      failed: ignore,
+    };
+    sender.write(call);
+    sender.write(call);
+    expect(sender.bytes).toBeGreaterThan(2 * CALL_BYTES);
+    await rig.clock.advance(10, 1);
+    rig.node.release();
+    await settled();
+    expect({ values, bytes: sender.bytes }).toEqual({ values: [2n, 3n], bytes: 0 });
+  });
 });
