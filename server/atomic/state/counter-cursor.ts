@@ -43,6 +43,11 @@ export type Tables<Table extends RecordTable = RecordTable> = {
 export const PAST = -1;
 
 const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
+/**
+ * All cursors share it, because each draft has one, and an array of this size is slow to allocate.
+ * An operation first writes its key, and ends before another one starts.
+ */
+const RECORD = new Int32Array(KEY_AT + NAME_BYTES_MAX / WORD_BYTES + HELD_VALUE_WORDS);
 
 /** Reads and writes one counter at a time, without allocating. An expired counter is absent. */
 export class CounterCursor {
@@ -60,7 +65,7 @@ export class CounterCursor {
   generation = 0;
   isCreatedByReserve = false;
   /** A record with the current key. */
-  readonly record = new Int32Array(KEY_AT + NAME_BYTES_MAX / WORD_BYTES + HELD_VALUE_WORDS);
+  readonly record = RECORD;
   readonly #tables: Tables;
   readonly #table: RecordTable;
   readonly #environment: Environment;

@@ -62,6 +62,8 @@ const RECORD_WORDS_MAX =
   KEY_AT + NAME_WORDS_MAX + HOLDS_AT + HOLDS_MAX * (HOLD_KEY_AT + NAME_WORDS_MAX);
 /** The name of the record that holds the last generation. It is not UTF-8, so no ID equals it. */
 const LAST_GENERATION_NAME = 0xff;
+/** All instances share it, as the cursors share theirs. */
+const RECORD = new Int32Array(RECORD_WORDS_MAX);
 
 /** Copies of the expired reservations that the next entry ends, in an order that all members share. */
 export type DueReservations = {
@@ -106,7 +108,7 @@ export class Reservations {
   readonly #environment: Environment;
   readonly #undo: UndoLog;
   /** A record with the ID of the current operation. */
-  readonly #record = new Int32Array(RECORD_WORDS_MAX);
+  readonly #record = RECORD;
   readonly #lastGeneration = new Int32Array(KEY_AT + 1 + INT64_WORDS);
   /** See `lastExtendsOf`, for each reader of rows that has had an `extend`. */
   readonly #lastExtends = new WeakMap<RowReader, ReadonlyMap<string, number>>();
