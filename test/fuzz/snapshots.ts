@@ -34,7 +34,8 @@ export async function snapshotDecoders(): Promise<readonly Decoder[]> {
 
 async function decodersOf(name: string, state: AtomicState): Promise<readonly Decoder[]> {
   const blocks: Uint8Array[] = [];
-  for await (const block of snapshotBlocks(freezeState(state), budget())) blocks.push(block);
+  for await (const block of snapshotBlocks(freezeState(state), budget()))
+    blocks.push(block.slice());
   const [header = new Uint8Array(0), ...rest] = blocks;
   return [
     {

@@ -96,7 +96,7 @@ export class StateLog {
     const frozen = freezeState(this.state);
     const budget = new TurnBudget(systemClock);
     const blocks: Uint8Array[] = [];
-    for await (const block of snapshotBlocks(frozen, budget)) blocks.push(block);
+    for await (const block of snapshotBlocks(frozen, budget)) blocks.push(block.slice());
     frozen.release();
     return Buffer.concat(blocks);
   }
