@@ -3,7 +3,6 @@ import { ratioOf } from '../report/results.ts';
 import type { Goal } from '../report/verdict.ts';
 import { failuresOf } from '../systems/slot.ts';
 import {
-  SYNCED,
   WORKLOAD_NAMES,
   WORKLOADS,
   type CountingSlot,
@@ -15,10 +14,8 @@ import {
   type Workload,
 } from './workloads.ts';
 
-/** The commit whose figures the goals refer to. */
-export const BASELINE_COMMIT = '297c2de8';
-/** How far a throughput that must only be kept may fall below the baseline's. */
-export const SPEED_TOLERANCE = 0.1;
+/** Release 0.2.0, whose figures the goals refer to. */
+export const BASELINE_COMMIT = 'cc0cb2e2';
 /** How far a pause may exceed the baseline's. It is wide because election timeouts are random. */
 export const PAUSE_TOLERANCE = { share: 0.2, seconds: 0.05 };
 
@@ -34,100 +31,23 @@ export type RowResult = Row & {
 /** One of our workloads, and the alternative rows that it is compared with. */
 export type Pairing = {
   readonly workload: Workload;
-  /** `self` is the system that is being checked. */
-  readonly others: readonly (Setup | 'self')[];
+  readonly others: readonly Setup[];
   /** The workload of the others. Default: the same. */
   readonly on?: Workload;
 };
 
-type SpeedGoal = Pairing & {
-  readonly what: string;
-  readonly atLeast: number;
-  readonly aim?: number;
-  /** The bound is the figure of `BASELINE_COMMIT`, so it is enough to be near the baseline. */
-  readonly isKept?: true;
-};
-
-const SPEED_GOALS: readonly SpeedGoal[] = [
-  {
-    what: 'MULTI, INCR, PEXPIRE NX, EXEC on 100,000 keys / synced Valkey',
-    workload: 'transaction',
-    others: SYNCED,
-    atLeast: 1.1,
-    aim: 1.5,
-  },
-  {
-    what: 'INCR / synced Valkey',
-    workload: 'incr',
-    others: SYNCED,
-    atLeast: 1.2,
-    aim: 1.5,
-    isKept: true,
-  },
-  {
-    what: 'Pipelines of 16 / synced Valkey',
-    workload: 'pipeline',
-    others: SYNCED,
-    atLeast: 1,
-    aim: 1.4,
-    isKept: true,
-  },
-  {
-    what: 'Rejected INCREX / our own INCR',
-    workload: 'rejected',
-    others: ['self'],
-    on: 'incr',
-    atLeast: 1.6,
-    aim: 2.5,
-  },
-  {
-    what: 'Linearizable GET / Valkey',
-    workload: 'get',
-    others: ['valkey'],
-    atLeast: 0.5,
-    aim: 0.7,
-  },
-  {
-    what: 'Our client, 64 callers / etcd',
-    workload: 'client',
-    others: ['etcd'],
-    atLeast: 7.5,
-    aim: 12,
-    isKept: true,
-  },
-  {
-    what: 'Stock Go gRPC client / etcd',
-    workload: 'stock',
-    others: ['etcd'],
-    atLeast: 1.4,
-    isKept: true,
-  },
-  {
-    what: 'Fixed-window script on 100,000 keys / synced Valkey',
-    workload: 'script',
-    others: SYNCED,
-    atLeast: 0.9,
-    aim: 1.3,
-  },
-  {
-    what: 'The script on one key, over all members / synced Valkey on 100,000 keys',
-    workload: 'hot-script',
-    others: SYNCED,
-    on: 'script',
-    atLeast: 0.45,
-    aim: 0.65,
-  },
-  {
-    what: 'CL.THROTTLE on 100,000 keys / the script on synced Valkey',
-    workload: 'throttle',
-    others: SYNCED,
-    on: 'script',
-    atLeast: 1.25,
-    aim: 2,
-  },
+/** The throughput as a multiple of the baseline's. */
+const SPEED_GOALS: readonly { workload: Workload; atLeast: number; aim: number }[] = [
+  { workload: 'incr', atLeast: 1.2, aim: 1.5 },
+  { workload: 'transaction', atLeast: 1.35, aim: 1.8 },
+  { workload: 'pipeline', atLeast: 1.4, aim: 1.9 },
+  { workload: 'script', atLeast: 1.6, aim: 2.2 },
+  { workload: 'get', atLeast: 1.25, aim: 1.7 },
+  { workload: 'client', atLeast: 0.95, aim: 1.3 },
+  { workload: 'stock', atLeast: 1.1, aim: 1.3 },
 ];
 
-/** The bounds are the pauses of `BASELINE_COMMIT`, in seconds. */
+/** The bounds are in seconds. */
 const PAUSE_GOALS = [
   { workload: 'killed', atMost: 0.4 },
   { workload: 'stopped', atMost: 0.1 },
@@ -182,7 +102,7 @@ export function compare(
   const ours = of({ workload, setup: system });
   if (ours.length === 0) return undefined;
   return others
-    .map((setup): Row => ({ workload: on, setup: setup === 'self' ? system : setup }))
+    .map((setup): Row => ({ workload: on, setup }))
     .filter((other) => of(other).length > 0)
     .map((other) => ({ other, ratio: ratioOf(ours, of(other), rateOf) }))
     .toSorted((a, b) => a.ratio - b.ratio)[0];
@@ -192,10 +112,13 @@ export function compare(
 export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
   const inexact = slots.filter(({ discrepancy }) => discrepancy !== 0);
   return [
-    ...SPEED_GOALS.flatMap((goal) => [
-      ...speedGoal(goal, slots),
-      ...(goal.workload === 'rejected' ? loggedGoal(slots) : []),
-    ]),
+    ...SPEED_GOALS.flatMap(({ workload, ...bounds }) => {
+      const measured = compare({ workload, others: ['baseline'] }, slots)?.ratio;
+      const what = `${WORKLOADS[workload].title} / baseline`;
+      return measured === undefined ? [] : [{ what, ...bounds, measured }];
+    }),
+    ...loggedGoal(slots),
+    ...latencyGoal(slots),
     ...memoryGoal(memory),
     ...PAUSE_GOALS.flatMap((goal) => pauseGoal(goal, slots)),
     { what: 'Failed calls', atMost: 0, measured: failuresOf(slots) },
@@ -203,15 +126,14 @@ export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
   ];
 }
 
-function speedGoal(goal: SpeedGoal, slots: readonly CountingSlot[]): readonly Goal[] {
-  const { what, atLeast, aim, isKept } = goal;
-  const measured = compare(goal, slots)?.ratio;
-  if (measured === undefined) return [];
-  const own = { what, atLeast, measured, ...(aim !== undefined && { aim }) };
-  const baseline = compare(goal, slots, 'baseline')?.ratio;
-  if (baseline === undefined) return [own];
-  if (isKept !== true) return [{ ...own, baseline }];
-  return [{ ...own, baseline, baselineBound: baseline * (1 - SPEED_TOLERANCE) }];
+function latencyGoal(slots: readonly CountingSlot[]): readonly Goal[] {
+  const [own, baseline] = ownAndBaseline('paced', slots, (some) =>
+    median(some.map(({ p99Us }) => p99Us)),
+  );
+  if (own === undefined || baseline === undefined) return [];
+  return [
+    { what: 'p99 at 200 requests a second / baseline', atMost: 1.2, measured: own / baseline },
+  ];
 }
 
 function loggedGoal(slots: readonly CountingSlot[]): readonly Goal[] {
@@ -225,13 +147,10 @@ function loggedGoal(slots: readonly CountingSlot[]): readonly Goal[] {
 
 function memoryGoal(memory: readonly PeakMemory[]): readonly Goal[] {
   const peaksOf = (system: SystemId): readonly number[] =>
-    memory
-      .filter((peak) => peak.system === system && peak.part !== 'scripts')
-      .map(({ resident }) => resident);
+    memory.filter((peak) => peak.system === system).map(({ resident }) => resident);
   if (peaksOf('baseline').length === 0) return [];
   const measured = Math.max(...peaksOf('own')) / Math.max(...peaksOf('baseline'));
-  const what = 'Peak resident memory without scripts / baseline';
-  return [{ what, atMost: 0.85, aim: 0.7, measured, baseline: 1 }];
+  return [{ what: 'Peak resident memory / baseline', atMost: 1.1, measured }];
 }
 
 function pauseGoal(

@@ -11,7 +11,6 @@ import {
   rateOf,
   resultsOf,
   rowsOf,
-  SPEED_TOLERANCE,
   type Pairing,
   type RowResult,
 } from './figures.ts';
@@ -29,7 +28,7 @@ import {
   type Workload,
 } from './workloads.ts';
 
-/** Every comparison with another system. Those that we lose get a table of their own. */
+/** Every comparison with another system. */
 const PAIRINGS: readonly Pairing[] = [
   { workload: 'transaction', others: SYNCED },
   { workload: 'incr', others: SYNCED },
@@ -72,11 +71,9 @@ const COLOURS: Readonly<Record<Setup, string>> = {
   etcd: '#009e73',
 };
 
-const TOLERANCES = [
-  'A goal "holds by the baseline" if its must is only an earlier figure that is to be kept, and this',
-  `run is near the baseline: at most ${SPEED_TOLERANCE * 100} % below its throughput ratio, or at most`,
-  `${PAUSE_TOLERANCE.share * 100} % plus ${PAUSE_TOLERANCE.seconds} s above its pause.`,
-].join('\n');
+const TOLERANCES =
+  `A pause "holds by the baseline" if it is at most ${PAUSE_TOLERANCE.share * 100} % plus ` +
+  `${PAUSE_TOLERANCE.seconds} s above the baseline's.`;
 
 /** Returns the line that is printed after a slot. */
 export function progressOf(slot: CountingSlot): string {
@@ -95,9 +92,19 @@ export function markdownOf(measurements: Measurements): string {
     verdictTable(goals),
     ...(goals.some(({ baselineBound }) => baselineBound !== undefined) ? [TOLERANCES] : []),
     ...section(
+      'Where we win',
+      'Each comparison with a higher throughput and a lower latency, as ours / theirs:',
+      comparisonRows(slots, 'won'),
+    ),
+    ...section(
       'Where we lose',
       'Each comparison with a lower throughput or a higher latency, as ours / theirs:',
-      lossRows(slots),
+      comparisonRows(slots, 'lost'),
+    ),
+    ...section(
+      'Processor time',
+      'Microseconds for each operation, in user and kernel mode:',
+      processorRows(slots),
     ),
     ...section(
       'Memory',
@@ -130,7 +137,7 @@ function section(title: string, introduction: string, rows: Rows): readonly stri
   return rows.length > 1 ? [`### ${title}`, introduction, table(rows)] : [];
 }
 
-function lossRows(slots: readonly CountingSlot[]): Rows {
+function comparisonRows(slots: readonly CountingSlot[], outcome: 'won' | 'lost'): Rows {
   const results = resultsOf(slots);
   const rows = PAIRINGS.flatMap((pairing) => {
     const compared = compare(pairing, slots);
@@ -139,13 +146,32 @@ function lossRows(slots: readonly CountingSlot[]): Rows {
     const theirs = results.find((row) => isRow(row, compared.other));
     if (ours === undefined || theirs === undefined) return [];
     const isSlower = ours.p50Us > theirs.p50Us || ours.p99Us > theirs.p99Us;
-    if (compared.ratio >= 1 && !isSlower) return [];
+    if (outcome !== (compared.ratio >= 1 && !isSlower ? 'won' : 'lost')) return [];
     const p50 = `${milliseconds(ours.p50Us)} / ${milliseconds(theirs.p50Us)}`;
     const p99 = `${milliseconds(ours.p99Us)} / ${milliseconds(theirs.p99Us)}`;
     const other = nameBeside(ours.workload, theirs);
     return [[WORKLOADS[ours.workload].title, other, compared.ratio.toFixed(2), p50, p99]];
   });
   return [['workload', 'compared with', 'throughput', 'p50 ms', 'p99 ms'], ...rows];
+}
+
+function processorRows(all: readonly CountingSlot[]): Rows {
+  const measured = all.filter(
+    ({ workload, serverCpuUs }) => workload !== 'paced' && serverCpuUs?.length,
+  );
+  const rows = rowsOf(measured).map(({ workload, setup, slots }, at, others) => {
+    const perOperation = (usOf: (servers: readonly number[]) => number): string =>
+      median(
+        slots.map(({ serverCpuUs = [], operations }) => usOf(serverCpuUs) / operations),
+      ).toFixed(1);
+    return [
+      others[at - 1]?.workload === workload ? '' : WORKLOADS[workload].title,
+      SETUP_NAMES[setup],
+      perOperation(([leader = NaN]) => leader),
+      perOperation((servers) => servers.reduce((sum, us) => sum + us, 0)),
+    ];
+  });
+  return [['workload', 'system', 'leader or primary', 'all servers'], ...rows];
 }
 
 /** Names a row's system, and also its workload if that is not `workload`. */

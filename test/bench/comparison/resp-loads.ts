@@ -42,7 +42,7 @@ const RESP_WORKLOADS: readonly RespWorkload[] = [
   { workload: 'rejected', plan: { request: 'rejected' } },
   { workload: 'pipeline', plan: { pipeline: 16 }, valkey: SYNCED },
   { workload: 'get', plan: { request: 'get' }, valkey: ['valkey'] },
-  { workload: 'spread', isSpread: true, skipsBaseline: true },
+  { workload: 'spread', isSpread: true },
   { workload: 'many', plan: { inFlight: 1_000 }, valkey: SYNCED },
   // With one connection, a pipelined WAITAOF takes up to a second per call on Valkey 9.1.0.
   {
@@ -66,7 +66,7 @@ export async function groupOverResp(context: Context, baseline?: CommitBuild): P
     const run = async (durationMs: number, isWarmUp = false): Promise<SlotOutcome> => {
       const members = isSpread === true ? cluster.servers : [await cluster.leader()];
       const addresses = members.map(({ respPort }) => `127.0.0.1:${respPort}`).join(',');
-      return send(client, addresses, { ...plan, durationMs, isWarmUp, wait: 'none' });
+      return send(client, addresses, { ...plan, durationMs, isWarmUp, wait: 'none' }, servers);
     };
     return {
       workload,
@@ -90,7 +90,7 @@ export async function valkey(context: Context): Promise<Contender> {
       const { wait, policy } = VALKEY_SETUPS[setup];
       const run = (durationMs: number, isWarmUp = false): Promise<SlotOutcome> =>
         servers.withFsync(policy, () =>
-          send(client, servers.primaryAddress, { ...plan, durationMs, isWarmUp, wait }),
+          send(client, servers.primaryAddress, { ...plan, durationMs, isWarmUp, wait }, servers),
         );
       return { workload, setup, run, warmUp: (durationMs) => run(durationMs, true) };
     }),
@@ -99,9 +99,21 @@ export async function valkey(context: Context): Promise<Contender> {
 }
 
 /** Each INCR of a pipeline counts as an operation. The latency is that of the whole pipeline. */
-async function send(client: GoClient, addresses: string, plan: Plan): Promise<SlotOutcome> {
+async function send(
+  client: GoClient,
+  addresses: string,
+  plan: Plan,
+  servers: Contender['servers'],
+): Promise<SlotOutcome> {
+  const { leader, followers } = await servers.pids();
+  const pids = [leader, ...followers];
   const durationMs = plan.durationMs * (plan.perSecond === undefined ? 1 : OPEN_LOOP_SLOTS);
-  const outcome = await client.increment(addresses, { inFlight: CALLERS, ...plan, durationMs });
+  const outcome = await client.increment(addresses, {
+    inFlight: CALLERS,
+    ...plan,
+    durationMs,
+    pids,
+  });
   return { ...outcome, operations: outcome.operations * (plan.pipeline ?? 1) };
 }
 

@@ -33,9 +33,9 @@ const COLD_WARM_UPS_PER_LOAD_MAX = 32;
 type Start = (context: Context, baseline?: CommitBuild) => Promise<Contender>;
 
 /** How a part starts our group and the other system. */
-const STARTS: Readonly<Record<Part, { group: Start; other?: Start; skipsBaseline?: true }>> = {
+const STARTS: Readonly<Record<Part, { group: Start; other?: Start }>> = {
   resp: { group: groupOverResp, other: valkey },
-  scripts: { group: groupOverResp, other: valkey, skipsBaseline: true },
+  scripts: { group: groupOverResp, other: valkey },
   grpc: { group: groupOverGrpc, other: etcd },
   failover: { group: groupLosingLeader },
 };
@@ -110,10 +110,9 @@ async function startPart(
   context: PartOptions & Context,
 ): Promise<readonly Contender[]> {
   const { baseline, workloads } = context;
-  const { group, other, skipsBaseline } = STARTS[part];
+  const { group, other } = STARTS[part];
   const contenders = [await group(context)];
-  if (baseline !== undefined && skipsBaseline !== true)
-    contenders.push(await group(context, baseline));
+  if (baseline !== undefined) contenders.push(await group(context, baseline));
   if (other !== undefined) contenders.push(await other(context));
   return contenders.map((contender) => ({
     ...contender,

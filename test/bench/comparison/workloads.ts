@@ -79,6 +79,8 @@ export type Row = { readonly workload: Workload; readonly setup: Setup };
 export type SlotOutcome = CountingOutcome & {
   /** The longest time without a reply. Only the failover workloads use it. */
   readonly longestGapMs?: number;
+  /** The CPU time of each server, the leader's first. Only loads over the Redis protocol have it. */
+  readonly serverCpuUs?: readonly number[];
   /** The operations that went through the log meanwhile. Only `rejected` has it. */
   readonly logged?: number;
 };

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -30,6 +33,8 @@ type plan struct {
 	TryMs int64 `json:"tryMs"`
 	// If positive, the loop is open: the callers take turns to start this many calls a second.
 	PerSecond int `json:"perSecond"`
+	// The server processes whose CPU time the report includes.
+	Pids []int `json:"pids"`
 	// The slot begins when the first call returns.
 	fromFirstReply bool
 }
@@ -52,6 +57,8 @@ type report struct {
 	ProcessCPUUs int64   `json:"processCpuUs"`
 	// The longest time that a caller waited for a successful response.
 	LongestGapMs int64 `json:"longestGapMs"`
+	// The CPU time of each of the plan's Pids during the slot.
+	ServerCPUUs []int64 `json:"serverCpuUs"`
 }
 
 // An attempt makes one call for a caller, given the result of that caller's previous call.
@@ -83,7 +90,7 @@ func measure(p plan, try attempt) report {
 		defer noteReply()
 		return try(caller, held)
 	}
-	cpu, start := cpuUs(), time.Now()
+	serverCPU, cpu, start := serverCPUUs(p.Pids), cpuUs(), time.Now()
 	var running sync.WaitGroup
 	for key := range callers {
 		one := &callers[key]
@@ -96,11 +103,14 @@ func measure(p plan, try attempt) report {
 	}
 	if p.fromFirstReply {
 		<-replied
-		cpu, start = cpuUs(), time.Now()
+		serverCPU, cpu, start = serverCPUUs(p.Pids), cpuUs(), time.Now()
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
 	ended.Store(true)
 	seconds, used := time.Since(start).Seconds(), cpuUs()-cpu
+	for i, total := range serverCPUUs(p.Pids) {
+		serverCPU[i] = total - serverCPU[i]
+	}
 	running.Wait()
 	var failures int64
 	var longest time.Duration
@@ -117,6 +127,7 @@ func measure(p plan, try attempt) report {
 		Failures:     failures,
 		ProcessCPUUs: used,
 		LongestGapMs: longest.Milliseconds(),
+		ServerCPUUs:  serverCPU,
 	}
 }
 
@@ -237,4 +248,22 @@ func cpuUs() int64 {
 		panic(err)
 	}
 	return usage.Utime.Nano()/1_000 + usage.Stime.Nano()/1_000
+}
+
+// serverCPUUs is as cpuUs for other processes. Linux counts it in hundredths of a second.
+func serverCPUUs(pids []int) []int64 {
+	used := make([]int64, len(pids))
+	for i, pid := range pids {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		if err != nil {
+			panic(err)
+		}
+		// The command name in parentheses may contain spaces. utime and stime follow 11 other fields.
+		fields := strings.Fields(string(stat[strings.LastIndex(string(stat), ")")+1:]))
+		for _, field := range fields[11:13] {
+			ticks, _ := strconv.ParseInt(field, 10, 64)
+			used[i] += ticks * 10_000
+		}
+	}
+	return used
 }

@@ -20,13 +20,16 @@ export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
   readonly pipeline?: number;
   /** Opens the loop: the callers take turns to start this many calls a second. */
   readonly perSecond?: number;
+  /** The processes whose CPU time the outcome reports. */
+  readonly pids?: readonly number[];
   /** Skips the check of the total, which takes long with many keys. */
   readonly isWarmUp?: boolean;
   /** The connections send AUTH with these in turn. Each user must have a keyspace of its own. */
   readonly logins?: readonly (readonly [user: string, password: string])[];
 };
 
-type RespOutcome = CountingOutcome & Pick<LoadOutcome, 'longestGapMs'>;
+type RespOutcome = CountingOutcome &
+  Pick<LoadOutcome, 'longestGapMs'> & { readonly serverCpuUs: readonly number[] };
 
 /** A closed loop of callers that each increment their own counter with unary calls. */
 type CountPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { goalsOf } from '../../bench/comparison/figures.ts';
+import { compare, goalsOf } from '../../bench/comparison/figures.ts';
 import { chartOf, markdownOf } from '../../bench/comparison/report.ts';
 import {
   workloadsOf,
@@ -35,12 +35,8 @@ const slots = [
 ];
 
 it('compares with the faster form of synced Valkey, by the median ratio of the rounds', () => {
-  expect(goalsOf({ slots, memory: [] })).toMatchObject([
-    { what: 'INCR / synced Valkey', measured: 2 },
-    { what: 'Linearizable GET / Valkey', measured: 2 },
-    { what: 'Failed calls', measured: 0 },
-    { measured: 0 },
-  ]);
+  const compared = compare({ workload: 'incr', others: ['pipelined', 'apart'] }, slots);
+  expect(compared).toEqual({ other: { workload: 'incr', setup: 'apart' }, ratio: 2 });
 });
 
 it.each([{ failures: 1 }, { discrepancy: 1 }, { discrepancy: -1 }])(
@@ -52,17 +48,30 @@ it.each([{ failures: 1 }, { discrepancy: 1 }, { discrepancy: -1 }])(
 );
 
 it.each([
-  ['incr', 91, true],
-  ['incr', 89, false],
-  ['transaction', 100, false],
+  ['incr', 121, true],
+  ['incr', 119, false],
+  ['transaction', 121, false],
 ] as const)('checks %s at %i percent of the baseline: %s', (workload, rate, expected) => {
-  const some = [
-    ...slotsOf('own', workload, [rate]),
-    ...slotsOf('baseline', workload, [100]),
-    ...slotsOf('apart', workload, [200]),
-  ];
-  expect(goalsOf({ slots: some, memory: [] })[0]).toMatchObject({ baseline: 0.5 });
+  const some = [...slotsOf('own', workload, [rate]), ...slotsOf('baseline', workload, [100])];
   expect(allHold(some)).toBe(expected);
+});
+
+it.each([
+  [2_390, true],
+  [2_410, false],
+])('checks a p99 of %i µs under a light load beside 2,000: %s', (p99Us, expected) => {
+  const some = [
+    ...slotsOf('own', 'paced', [200], { p99Us }),
+    ...slotsOf('baseline', 'paced', [200]),
+  ];
+  expect(allHold(some)).toBe(expected);
+});
+
+it('reports the processor time of the leader and of all servers for each operation', () => {
+  const some = slotsOf('own', 'incr', [1_000], { serverCpuUs: [20_000, 5_000, 6_000] });
+  expect(markdownOf({ slots: some, memory: [] })).toMatch(
+    /INCR +\| Atomicraft +\| 20\.0 +\| 31\.0 /,
+  );
 });
 
 it.each([
@@ -85,15 +94,15 @@ it.each([
   expect(allHold([...ours, ...earlier])).toBe(expected);
 });
 
-it("divides our peak memory without scripts by the baseline's", () => {
+it("divides our peak memory by the baseline's", () => {
   const memory: PeakMemory[] = [
     { part: 'resp', system: 'own', resident: 120, anonymous: 1 },
     { part: 'resp', system: 'baseline', resident: 150, anonymous: 1 },
-    { part: 'scripts', system: 'own', resident: 500, anonymous: 1 },
+    { part: 'scripts', system: 'own', resident: 140, anonymous: 1 },
     { part: 'grpc', system: 'own', resident: 110, anonymous: 1 },
     { part: 'grpc', system: 'baseline', resident: 160, anonymous: 1 },
   ];
-  expect(goalsOf({ slots: [], memory })[0]).toMatchObject({ measured: 0.75, atMost: 0.85 });
+  expect(goalsOf({ slots: [], memory })[0]).toMatchObject({ measured: 0.875, atMost: 1.1 });
 });
 
 it('selects workloads by their names and by their parts', () => {
