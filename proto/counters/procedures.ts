@@ -20,11 +20,12 @@ export function isOmitted(output: Uint8Array): boolean {
   return output.length === OMITTED.length && output[0] === OMITTED[0];
 }
 
-const LENGTH_BYTES = 4;
+/** The length before each packed part. */
+export const PART_OVERHEAD_BYTES = 4;
 
 /** Returns the size of `packParts(parts)`. */
 export function packedBytes(parts: readonly Uint8Array[]): number {
-  return parts.reduce((bytes, { length }) => bytes + LENGTH_BYTES + length, 0);
+  return parts.reduce((bytes, { length }) => bytes + PART_OVERHEAD_BYTES + length, 0);
 }
 
 /** Joins procedures or outputs, each after its length (4 bytes, little-endian). */
@@ -33,8 +34,8 @@ export function packParts(parts: readonly Uint8Array[]): Uint8Array {
   let at = 0;
   for (const part of parts) {
     writeWord(packed, at, part.length);
-    packed.set(part, at + LENGTH_BYTES);
-    at += LENGTH_BYTES + part.length;
+    packed.set(part, at + PART_OVERHEAD_BYTES);
+    at += PART_OVERHEAD_BYTES + part.length;
   }
   return packed;
 }
@@ -43,7 +44,7 @@ export function packParts(parts: readonly Uint8Array[]): Uint8Array {
 export function unpackParts(packed: Uint8Array): Uint8Array[] | undefined {
   const parts: Uint8Array[] = [];
   for (let at = 0; at < packed.length;) {
-    const start = at + LENGTH_BYTES;
+    const start = at + PART_OVERHEAD_BYTES;
     at = start + (readWord(packed, at) >>> 0);
     if (at > packed.length || parts.length === BATCH_PROCEDURES_MAX) return undefined;
     parts.push(packed.subarray(start, at));

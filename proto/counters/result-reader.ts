@@ -17,7 +17,7 @@ import { readInt64, readSigned } from './words.ts';
 export class ResultReader {
   /** The number of rows of the current command. */
   count = 0;
-  readonly #rows: Rows;
+  readonly #rows: Uint8Array;
   readonly #columns: ResultColumns;
   /** The position of the current command's first result. */
   #at: number;
@@ -26,8 +26,8 @@ export class ResultReader {
   #readerAt: number;
 
   /** @param at - the position of the first row's result in `columns`. */
-  constructor(rows: Rows, columns: ResultColumns, at: number) {
-    this.#rows = rows;
+  constructor(rows: Pick<Rows, 'bytes'>, columns: ResultColumns, at: number) {
+    this.#rows = rows.bytes;
     this.#columns = columns;
     this.#at = this.#readerAt = at;
   }
@@ -76,7 +76,7 @@ export class ResultReader {
 
   /** Returns the command's first row, for a reply that depends on its arguments. */
   row(): RowReader {
-    this.#reader ??= new RowReader(this.#rows.bytes);
+    this.#reader ??= new RowReader(this.#rows);
     for (; this.#readerAt <= this.#at; this.#readerAt++) this.#reader.next();
     return this.#reader;
   }

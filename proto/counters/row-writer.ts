@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { SHORT_BYTES_MAX, copyBytes, copyLatin1 } from './copy.ts';
 import { ASCII_MAX, canonicalKey, type Key, type RowOperation } from './operation.ts';
 import type { Field, Layout } from './operations/layout.ts';
 import { layoutOf } from './operations/table.ts';
@@ -18,27 +19,28 @@ import { readUint16, writeSigned, writeUint16 } from './words.ts';
 
 /** The size of a row without its key. */
 const FIXED_BYTES_MAX = ROW_HEADER_BYTES + NAME_LENGTH_BYTES + FIELDS_MAX * FIELD_BYTES;
-/** Up to this length, a loop copies a name faster than a call into Node. */
-const SHORT_NAME_BYTES = 48;
+const INITIAL_BYTES = 256;
+/** A writer keeps a buffer of up to this size for its next rows. */
+const KEPT_BYTES_MAX = 4_096;
 const NO_BYTES = Buffer.alloc(0);
+
+/** Rows in a buffer that may continue after them, and whose owner reuses it afterwards. */
+export type BorrowedRows = Rows & { readonly end?: number };
 
 /**
  * Encodes rows. A row is begun with its key, and then receives its fields in the order of their
  * definition. The caller must have validated all of them; see `operationOf`.
  */
-export class RowWriter {
-  #bytes = NO_BYTES;
-  #end = 0;
+export class RowWriter implements BorrowedRows {
+  bytes = NO_BYTES;
+  end = 0;
+  count = 0;
+  hasAbsoluteTimes = false;
   /** The offset of each row, and that of the current one. */
   #starts: number[] = [];
   #start = 0;
   /** The number of rows before the first write. */
   #leadingReads = 0;
-  #hasAbsoluteTimes = false;
-
-  get count(): number {
-    return this.#starts.length;
-  }
 
   get hasWrites(): boolean {
     return this.#leadingReads < this.count;
@@ -51,10 +53,10 @@ export class RowWriter {
       this.#writeValue(key);
     } else if (isShortAscii(key)) {
       const at = this.#beginNamed(layout, key.length);
-      for (let n = 0; n < key.length; n++) this.#bytes[at + n] = key.charCodeAt(n);
+      copyLatin1(this.bytes, at, key);
     } else {
       const at = this.#beginNamed(layout, Buffer.byteLength(key));
-      this.#bytes.write(key, at);
+      this.bytes.write(key, at);
     }
     return this;
   }
@@ -62,18 +64,16 @@ export class RowWriter {
   /** As `begin`, for a name in `source` that is valid UTF-8 and not the decimal form of an ID. */
   beginWithName(layout: Layout, source: Buffer, from: number, to: number): this {
     const at = this.#beginNamed(layout, to - from);
-    const bytes = this.#bytes;
-    if (to - from > SHORT_NAME_BYTES) source.copy(bytes, at, from, to);
-    else for (let n = 0; n < to - from; n++) bytes[at + n] = source[from + n] ?? 0;
+    copyBytes(this.bytes, at, source, from, to);
     return this;
   }
 
   /** Gives the current row a field, unless the value is undefined or false. */
   set({ bit, name }: Field, value: bigint | number | boolean | undefined): this {
     if (value === undefined || value === false) return this;
-    const bits = this.#bytes[this.#start + FIELD_BITS_AT] ?? 0;
+    const bits = this.bytes[this.#start + FIELD_BITS_AT] ?? 0;
     if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
-    this.#bytes[this.#start + FIELD_BITS_AT] = bits | bit;
+    this.bytes[this.#start + FIELD_BITS_AT] = bits | bit;
     if (value !== true) this.#writeValue(value);
     return this;
   }
@@ -81,7 +81,7 @@ export class RowWriter {
   /** Adds modifiers (rows.ts) to the current row. */
   modify(modifiers: number): this {
     this.#addFlags(this.#start, modifiers);
-    this.#hasAbsoluteTimes ||= (modifiers & ABSOLUTE) !== 0;
+    this.hasAbsoluteTimes ||= (modifiers & ABSOLUTE) !== 0;
     return this;
   }
 
@@ -103,80 +103,82 @@ export class RowWriter {
   /** Removes all rows but the first `count`. */
   truncate(count: number): void {
     if (count >= this.count) return;
-    this.#end = this.#starts[count] ?? 0;
-    this.#starts.length = count;
+    this.end = this.#starts[count] ?? 0;
+    this.count = count;
     this.#leadingReads = Math.min(this.#leadingReads, count);
-  }
-
-  /** Returns the rows without copying them, and starts again with none. */
-  take(): Rows {
-    const { count } = this;
-    const bytes = this.#bytes.subarray(0, this.#end);
-    const hasAbsoluteTimes = this.#hasAbsoluteTimes;
-    this.#bytes = NO_BYTES;
+    if (count > 0) return;
+    this.hasAbsoluteTimes = false;
+    if (this.bytes.length <= KEPT_BYTES_MAX) return;
+    this.bytes = NO_BYTES;
     this.#starts = [];
-    this.#end = this.#leadingReads = 0;
-    this.#hasAbsoluteTimes = false;
-    return { bytes, count, hasAbsoluteTimes };
   }
 
   /** Returns the offset at which the caller must write the name. */
   #beginNamed(layout: Layout, nameBytes: number): number {
     this.#writeHeader(layout, NAME, nameBytes);
-    writeUint16(this.#bytes, this.#end, nameBytes);
-    this.#end += NAME_LENGTH_BYTES + nameBytes;
-    return this.#end - nameBytes;
+    writeUint16(this.bytes, this.end, nameBytes);
+    this.end += NAME_LENGTH_BYTES + nameBytes;
+    return this.end - nameBytes;
   }
 
   /** Also makes room for the whole row. */
   #writeHeader({ code, isRead }: Layout, flags: number, keyBytes: number): void {
-    const start = (this.#start = this.#end);
-    if (start + FIXED_BYTES_MAX + keyBytes > this.#bytes.length) {
-      const larger = Buffer.allocUnsafe(2 * start + FIXED_BYTES_MAX + keyBytes);
-      if (start > 0) larger.set(this.#bytes);
-      this.#bytes = larger;
+    const start = (this.#start = this.end);
+    if (start + FIXED_BYTES_MAX + keyBytes > this.bytes.length) {
+      const larger = Buffer.allocUnsafeSlow(2 * start + INITIAL_BYTES + keyBytes);
+      if (start > 0) larger.set(this.bytes);
+      this.bytes = larger;
     }
     if (isRead && !this.hasWrites) this.#leadingReads++;
-    this.#starts.push(start);
-    this.#bytes[start] = code;
-    writeUint16(this.#bytes, start + FLAGS_AT, flags);
-    this.#bytes[start + FIELD_BITS_AT] = 0;
-    this.#end += ROW_HEADER_BYTES;
+    this.#starts[this.count++] = start;
+    this.bytes[start] = code;
+    writeUint16(this.bytes, start + FLAGS_AT, flags);
+    this.bytes[start + FIELD_BITS_AT] = 0;
+    this.end += ROW_HEADER_BYTES;
   }
 
   #addFlags(start: number, flags: number): void {
-    writeUint16(this.#bytes, start + FLAGS_AT, readUint16(this.#bytes, start + FLAGS_AT) | flags);
+    writeUint16(this.bytes, start + FLAGS_AT, readUint16(this.bytes, start + FLAGS_AT) | flags);
   }
 
   #writeValue(value: bigint | number): void {
     const number = Number(value);
-    if (Number.isSafeInteger(number)) writeSigned(this.#bytes, this.#end, number);
-    else if (typeof value === 'bigint') this.#bytes.writeBigInt64LE(value, this.#end);
+    if (Number.isSafeInteger(number)) writeSigned(this.bytes, this.end, number);
+    else if (typeof value === 'bigint') this.bytes.writeBigInt64LE(value, this.end);
     else throw new RangeError(`${value} is not a safe integer`);
-    this.#end += FIELD_BYTES;
+    this.end += FIELD_BYTES;
   }
 }
 
+const writer = new RowWriter();
+
 /** Encodes operations whose keys and arguments are valid; see `operationOf`. */
 export function encodeRows(operations: readonly RowOperation[]): Rows {
-  const writer = new RowWriter();
+  writer.truncate(0);
   for (const operation of operations) writer.write(operation);
-  return writer.take();
+  return joinRows([writer]);
 }
 
-/** Returns the rows of all parts, in order. */
-export function joinRows(parts: readonly Rows[]): Rows {
-  const [first] = parts;
-  if (first !== undefined && parts.length === 1) return first;
-  return {
-    bytes: Buffer.concat(parts.map(({ bytes }) => bytes)),
-    count: parts.reduce((sum, { count }) => sum + count, 0),
-    hasAbsoluteTimes: parts.some(({ hasAbsoluteTimes }) => hasAbsoluteTimes !== false),
-  };
+/** Returns a copy of the rows of all parts, in order. */
+export function joinRows(parts: readonly BorrowedRows[]): Rows {
+  let size = 0;
+  for (const part of parts) size += sizeOf(part);
+  const joined = { bytes: Buffer.allocUnsafe(size), count: 0, hasAbsoluteTimes: false };
+  let at = 0;
+  for (const part of parts) {
+    at = copyBytes(joined.bytes, at, part.bytes, 0, sizeOf(part));
+    joined.count += part.count;
+    joined.hasAbsoluteTimes ||= part.hasAbsoluteTimes !== false;
+  }
+  return joined;
+}
+
+export function sizeOf({ bytes, end = bytes.length }: BorrowedRows): number {
+  return end;
 }
 
 function isShortAscii(name: string): boolean {
-  if (name.length > SHORT_NAME_BYTES) return false;
+  if (name.length > SHORT_BYTES_MAX) return false;
   for (let at = 0; at < name.length; at++) if (name.charCodeAt(at) > ASCII_MAX) return false;
   return true;
 }

@@ -1,6 +1,7 @@
 import type { Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
-import { DEFERRED, isOmitted, packedBytes } from '../counters/procedures.ts';
+import { DEFERRED, PART_OVERHEAD_BYTES, isOmitted } from '../counters/procedures.ts';
+import { sizeOf, type BorrowedRows } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
   Call,
@@ -45,8 +46,8 @@ export type Path = ReadConsistency | 'write' | 'barrier';
 /** A call that the sender may merge with others. Its rows must be valid. */
 export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
   readonly path: Path;
-  /** Only a barrier has none. */
-  readonly rows?: Rows;
+  /** They must not change until the call completes. Only a barrier has none. */
+  readonly rows?: BorrowedRows;
   /** These two apply to a whole batch, so a write with either is not merged. */
   readonly transaction?: boolean | undefined;
   readonly requestId?: string | undefined;
@@ -154,7 +155,7 @@ export class Sender implements CounterService {
     if (!this.#admit(call, size, 0)) return undefined;
     const isAlone = path === 'write' && (transaction === true || requestId !== undefined);
     const request: Request = isAlone ? { type: 'write', transaction, requestId } : REQUESTS[path];
-    const bytes = rows?.bytes.length ?? 0;
+    const bytes = rows === undefined ? 0 : sizeOf(rows);
     return this.#join(
       this.#laneOf(path).batchFor(request, { operations, bytes }, isAlone),
       call,
@@ -164,16 +165,10 @@ export class Sender implements CounterService {
 
   /** Queues a procedure for the next batch of procedures. The sender must have a window. */
   evaluate(call: ProcedureCall): void {
-    const { procedure, deadline, isPinned = false, failed } = call;
-    const bytes = packedBytes([procedure]);
+    const bytes = PART_OVERHEAD_BYTES + call.procedure.length;
     if (!this.#admit(call, 1, bytes)) return;
     const batch = this.#laneOf('evaluate').batchFor(EVALUATE, { operations: 1, bytes }, false);
-    const succeeded = (outputs: readonly Uint8Array[], _position: unknown, at: number): void => {
-      const output = outputs[at] ?? DEFERRED;
-      if (isOmitted(output)) failed(OUTPUT_OMITTED);
-      else call.succeeded(output);
-    };
-    this.#join(batch, { procedure, deadline, isPinned, succeeded, failed }, 1, bytes);
+    this.#join(batch, call, 1, bytes);
   }
 
   write(call: WriteCall): void {
@@ -211,8 +206,7 @@ export class Sender implements CounterService {
   cancel(call: PendingCall, cause: Failure): void {
     if (call.isSettled) return;
     const failure = call.batch.failureFor(cause);
-    this.#settle(call);
-    call.caller.failed(failure);
+    this.#settle(call).failed(failure);
   }
 
   /** Like `cancel`, for the calls of all matching batches. */
@@ -303,19 +297,20 @@ export class Sender implements CounterService {
     batch.state = state;
   }
 
-  /** Ends a call without notifying its caller, and with the last call, its batch. */
-  #settle(call: PendingCall): void {
+  /** Ends a call, and with the last call, its batch. Returns the caller, which it has not notified. */
+  #settle(call: PendingCall): Caller {
     const { batch, size } = call;
     call.isSettled = true;
     batch.awaited -= size;
     this.#operations[batch.state] -= size;
-    if (batch.awaited > 0) return;
+    if (batch.awaited > 0) return call.caller;
     batch.state = 'done';
     batch.releaseNumbers();
     if (batch.entry !== undefined) this.#batches.remove(batch.entry);
     this.#bytes -= batch.bytes;
     batch.onDone?.();
     this.wake();
+    return call.caller;
   }
 
   #fail(batch: Batch, cause: Failure): void {
@@ -419,21 +414,30 @@ export class Sender implements CounterService {
 
   #succeed(batch: Batch, value: unknown, position: CommitPosition | undefined): void {
     this.#backoffs = 0;
-    const complete = (call: PendingCall, at: number): void => {
-      if (call.isSettled) return;
-      this.#settle(call);
-      call.caller.succeeded(value, position, at);
-    };
-    // A caller sends its next procedure at once, so those that have had no turn are notified first.
     if (batch.request.type === 'evaluate') {
-      const outputs = value as readonly Uint8Array[];
-      for (const [at, call] of batch.calls.entries())
-        if (outputs[at]?.length === 0) complete(call, at);
+      this.#distributeOutputs(batch, value as readonly Uint8Array[], position);
+      return;
     }
     let at = 0;
     for (const call of batch.calls) {
-      complete(call, at);
+      if (!call.isSettled) this.#settle(call).succeeded(value, position, at);
       at += call.size;
+    }
+  }
+
+  /** A caller sends its next procedure at once, so those that have had no turn are notified first. */
+  #distributeOutputs(
+    { calls }: Batch,
+    outputs: readonly Uint8Array[],
+    position: CommitPosition | undefined,
+  ): void {
+    for (const hadTurn of [false, true]) {
+      calls.forEach((call, at) => {
+        const output = outputs[at] ?? DEFERRED;
+        if (call.isSettled || output.length > 0 !== hadTurn) return;
+        if (isOmitted(output)) this.#settle(call).failed(OUTPUT_OMITTED);
+        else this.#settle(call).succeeded(output, position, 0);
+      });
     }
   }
 

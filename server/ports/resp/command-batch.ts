@@ -1,4 +1,6 @@
-import type { ResultReader } from '../../../proto/counters/result-reader.ts';
+import { ResultReader } from '../../../proto/counters/result-reader.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import type { RowWriter } from '../../../proto/counters/row-writer.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 import {
   OOM_MESSAGE,
@@ -18,7 +20,6 @@ export const READY_BYTES_MAX = 64 * 1_024;
 /** A command or a transaction whose rows are in its connection's forming batch. */
 export type PendingRows = {
   readonly type: 'rows';
-  readonly rowCount: number;
   /** `reply` may change the `Client`, so the next command must not be decoded before it has run. */
   readonly changesClient: boolean;
   /** Advances `results` to its rows. */
@@ -66,34 +67,39 @@ export function decodeCommand(
 
 /** Consecutive commands of one connection whose rows are executed together, in order. */
 export class CommandBatch {
+  /** The connection's writer, which the batch empties once it has its replies. */
+  readonly rows: RowWriter;
   readonly #size: number;
   readonly #commands: (Reply | PendingRows)[] = [];
-  #rowCount = 0;
   #readyBytes = 0;
   #changesClient = false;
 
+  get operations(): number {
+    return this.rows.count;
+  }
+
   /** @param size - the batch ends once it has this many commands or rows. */
-  constructor(size: number) {
+  constructor(rows: RowWriter, size: number) {
+    this.rows = rows;
     this.#size = size;
   }
 
   /** Also false after large replies, or after a command whose result decides how the next is decoded. */
   get isOpen(): boolean {
     if (this.#changesClient || this.#readyBytes >= READY_BYTES_MAX) return false;
-    return Math.max(this.#commands.length, this.#rowCount) < this.#size;
+    return Math.max(this.#commands.length, this.rows.count) < this.#size;
   }
 
   add(command: Reply | PendingRows): void {
     this.#commands.push(command);
-    if (typeof command === 'string') {
-      this.#readyBytes += command.length;
-      return;
-    }
-    this.#changesClient = command.changesClient;
-    this.#rowCount += command.rowCount;
+    if (typeof command === 'string') this.#readyBytes += command.length;
+    else this.#changesClient = command.changesClient;
   }
 
-  replies(results: ResultReader): Reply {
+  /** @param at - the position of the first result. */
+  takeReplies(columns: ResultColumns, at: number): Reply {
+    const results = new ResultReader(this.rows, columns, at);
+    this.rows.truncate(0);
     let replies = '';
     for (const each of this.#commands)
       replies += typeof each === 'string' ? each : each.reply(results);
@@ -102,6 +108,7 @@ export class CommandBatch {
 
   /** Returns the replies of all commands after their rows have failed. */
   failureReplies(failure: Reply): Reply {
+    this.rows.truncate(0);
     return this.#commands.map((each) => (typeof each === 'string' ? each : failure)).join('');
   }
 }

@@ -32,6 +32,13 @@ export class CommandReader {
     return this.queuedBytes + this.#parser.heldBytes + this.interpreter.heldBytes;
   }
 
+  /** Whether there is nothing to do before more input arrives. */
+  get isEmpty(): boolean {
+    return (
+      this.queuedBytes === 0 && this.#parser.isEmpty && this.#next === undefined && !this.hasEnded
+    );
+  }
+
   /** Whether QUIT or malformed input has ended the commands. */
   get hasEnded(): boolean {
     return this.#hasFailed || this.interpreter.hasQuit;

@@ -114,7 +114,7 @@ function rowsOf({ client, parts, settings }: Decoded<CommandRows>, rowCount: num
     results.count = 0;
     return array(parts.map((part) => (isReply(part) ? part : part.reply(results))));
   };
-  return { type: 'rows', rowCount, changesClient: settings !== undefined, reply };
+  return { type: 'rows', changesClient: settings !== undefined, reply };
 }
 
 function stepOf({ client, parts, settings }: Decoded<CommandStep>, watched: string[]): PendingStep {
@@ -123,7 +123,7 @@ function stepOf({ client, parts, settings }: Decoded<CommandStep>, watched: stri
   return {
     type: 'step',
     requests: steps.map(({ requests }) => requests[0]),
-    protocols: steps.map(({ protocols }) => protocols[0]),
+    protocols: steps.map(({ protocols }) => protocols).join(''),
     digests: [...new Set(steps.flatMap(({ digests }) => digests))],
     watched,
     changesClient: settings !== undefined,

@@ -35,7 +35,7 @@ export class WatchedKeys {
     for (const key of keys) this.#versions.set(key, UNKNOWN);
     return {
       type: 'step',
-      protocols: [protocol],
+      protocols: String(protocol),
       requests: [requestOf(['watch', ...keys])],
       watched: [],
       digests: [],

@@ -2,22 +2,31 @@
 import { readFileSync } from 'node:fs';
 import * as z from 'zod';
 import {
-  encodeOutcome,
-  encodeStep,
+  StepWriter,
   type Outcome,
   type Step as ParsedStep,
 } from '../../../server/ports/resp/procedures/step.ts';
 import { requestOf } from '../../../server/ports/resp/protocol/request-parser.ts';
 import { fixturesOf } from './fixtures.ts';
 
-/** A step whose requests are strings. */
-type Step = Omit<ParsedStep, 'requests'> & { readonly requests: readonly (readonly string[])[] };
+/** A step in the form of the fixtures. */
+type Step = Omit<ParsedStep, 'requests' | 'protocols'> & {
+  readonly requests: readonly (readonly string[])[];
+  readonly protocols: readonly number[];
+};
 
 export const encodeSample = (step: Step): string =>
-  encodeStep({ ...step, requests: step.requests.map(requestOf) });
+  new StepWriter()
+    .step({ ...step, protocols: step.protocols.join(''), requests: step.requests.map(requestOf) })
+    .finish()
+    .toString('latin1');
+
+export const encodeOutcome = (outcome: Outcome): string =>
+  new StepWriter().outcome(outcome).finish().toString('latin1');
 
 export const sampleOf = (step: ParsedStep): Step => ({
   ...step,
+  protocols: Array.from(step.protocols, Number),
   requests: step.requests.map((request) => request.texts()),
 });
 

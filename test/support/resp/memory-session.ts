@@ -1,5 +1,6 @@
 import { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
+import { joinRows } from '../../../proto/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
@@ -81,11 +82,13 @@ export class MemorySession {
     if (next.type === 'login') return next.reply();
     if (next.type === 'scan') return scanReply(next, { counters: [], nextPosition: undefined });
     if (next.type === 'step') return this.#evaluate(next);
-    const forwarded = parseRows(this.#commands.interpreter.rows.take().bytes, 'member');
+    const { rows } = this.#commands.interpreter;
+    const forwarded = parseRows(joinRows([rows]).bytes, 'member');
     const { bytes, count } = parseRows(
       withRelativeTimes(forwarded, this.wallTimeMs).bytes,
       'member',
     );
+    rows.truncate(0);
     const results = new Results(count);
     this.#startEntry();
     this.counters.execute(new RowReader(bytes), count, results, 0);
@@ -103,7 +106,7 @@ export class MemorySession {
     const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
     procedure.add(next);
     let replies = '';
-    while (procedure.steps > 0) {
+    while (procedure.operations > 0) {
       const draft = new Draft(state, DEFAULT_KEYSPACE, { timeMs: state.timeMs, wallTimeMs });
       const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft, DEFAULT_KEYSPACE, {
         endsAt: Infinity,

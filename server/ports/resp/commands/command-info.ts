@@ -13,7 +13,7 @@ import {
 } from '../protocol/reply.ts';
 import { requestOf } from '../protocol/request-parser.ts';
 import { hasArity, keyPositions, type Command, type Commands } from './command.ts';
-import { scriptKeysOf } from './scripts.ts';
+import { FIRST_KEY_AT, keysEndOf } from './scripts.ts';
 
 /** What COMMAND reports of a command. */
 export type CommandTraits = Omit<Command, 'decode'>;
@@ -81,6 +81,6 @@ function keysOf(words: readonly string[], all: ReadonlyMap<string, CommandTraits
   if (!hasArity(command, request)) {
     throw new CommandError('ERR Invalid number of arguments specified for command');
   }
-  if (isScript) return bulks(scriptKeysOf(request));
+  if (isScript) return bulks(request.texts(FIRST_KEY_AT, keysEndOf(request)));
   return bulks(keyPositions(command, request.length).map((at) => request.text(at)));
 }

@@ -161,9 +161,10 @@ export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request)
 /** Returns the positions of the keys in a request of a valid length. */
 export function keyPositions({ keys }: Pick<Command, 'keys'>, length: number): number[] {
   if (keys === undefined) return [];
+  const { first = 1, last, step } = keys;
+  if (first === last) return [first];
   const positions: number[] = [];
-  const last = keys.last < 0 ? length - 1 : keys.last;
-  for (let at = keys.first ?? 1; at <= last; at += keys.step) positions.push(at);
+  for (let at = first; at <= (last < 0 ? length - 1 : last); at += step) positions.push(at);
   return positions;
 }
 

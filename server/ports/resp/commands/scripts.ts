@@ -12,7 +12,7 @@ import type {
 } from './command.ts';
 import { COMPILE_ERROR, DIGEST_LENGTH, NO_SCRIPT, digestOf } from './script-cache.ts';
 
-const FIRST_KEY_AT = 3;
+export const FIRST_KEY_AT = 3;
 const SOURCE_BYTES_MAX = 256 * 1_024;
 /** Only `no-writes` has a meaning here. */
 const SHEBANG_FLAGS: ReadonlySet<string> = new Set([
@@ -99,11 +99,11 @@ function evalCommand({ check, get, ...rest }: ScriptReference, isReadOnly: boole
     if (isReadOnly && forbidsWrites === false) {
       throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
     }
-    const keys = scriptKeysOf(request);
+    const keysEnd = keysEndOf(request);
     return leader.runScript({
       script,
-      keys,
-      parameters: request.texts(FIRST_KEY_AT + keys.length),
+      keys: request.texts(FIRST_KEY_AT, keysEnd),
+      parameters: request.texts(keysEnd),
       protocol: leader.protocol,
       isReadOnly: isReadOnly || forbidsWrites === true,
     });
@@ -111,7 +111,7 @@ function evalCommand({ check, get, ...rest }: ScriptReference, isReadOnly: boole
   const part: LeaderPart = { type: 'leader', run, ...rest };
   const decode = (request: Request): LeaderPart => {
     check(request);
-    scriptKeysOf(request);
+    keysEndOf(request);
     return part;
   };
   return { arity: -3, isDeniedInScripts: true, decode };
@@ -130,12 +130,11 @@ function describingCommand(
   return { arity: 3, isDeniedInScripts: true, decode };
 }
 
-/** Returns the keys of EVAL or a similar command. */
-export function scriptKeysOf(request: Request): string[] {
+/** Returns the position after the keys of EVAL or a similar command. */
+export function keysEndOf(request: Request): number {
   const count = Number(integerAt(request, 2));
   if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
-  if (count <= request.length - FIRST_KEY_AT)
-    return request.texts(FIRST_KEY_AT, FIRST_KEY_AT + count);
+  if (count <= request.length - FIRST_KEY_AT) return FIRST_KEY_AT + count;
   throw new CommandError("ERR Number of keys can't be greater than number of args");
 }
 
@@ -163,7 +162,7 @@ function shebangFlagsOf(source: string): string[] | undefined {
 }
 
 function askedDigests(request: Request): string[] {
-  return request.texts(2).map((digest) => digest.toLowerCase());
+  return request.texts(2, request.length, 'word');
 }
 
 const EXISTS: LeaderPart = {

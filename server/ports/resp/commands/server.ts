@@ -81,7 +81,7 @@ function info(request: Request, { server, protocol }: Client): Reply {
     Keyspace:
       usage.keys === 0 ? [] : [`db0:keys=${usage.keys},expires=${usage.expiringKeys},avg_ttl=0`],
   };
-  const names = request.texts(1).map((name) => name.toLowerCase());
+  const names = request.texts(1, request.length, 'word');
   const selectsAll = names.length === 0 || names.some((name) => ALL_SECTIONS.has(name));
   const texts = Object.entries(sections)
     .filter(([name]) => selectsAll || names.includes(name.toLowerCase()))

@@ -19,7 +19,7 @@ export type PendingStep = Omit<Step, 'caller' | 'sources'> & {
 export class CommandStep implements PendingStep {
   readonly type = 'step';
   readonly requests: readonly [Request];
-  readonly protocols: readonly [Protocol];
+  readonly protocols: string;
   readonly watched = NONE;
   readonly digests: readonly string[];
   readonly #client: Client;
@@ -27,7 +27,7 @@ export class CommandStep implements PendingStep {
 
   constructor(request: Request, client: Client, protocol: Protocol, part?: LeaderPart) {
     this.requests = [request];
-    this.protocols = [protocol];
+    this.protocols = String(protocol);
     this.digests = part?.digestsOf?.(request) ?? NONE;
     this.#client = client;
     this.#part = part;

@@ -31,10 +31,12 @@ import type { TimeLimit } from './time-limit.ts';
 /** Bounds the size of a log entry. Most commands take one operation for each of their keys. */
 const OPERATIONS_MAX = 8_192;
 
+const ROWS = new RowWriter();
+
 /** The error for a Lua library that only Valkey has. */
 const MISSING_LIBRARY = /nonexistent global variable '(?:bit|cjson|cmsgpack|struct)'/;
 
-export type StepRunDependencies = {
+type StepRunDependencies = {
   readonly keyspace: string;
   readonly draft: Draft;
   readonly scripts: ScriptCache;
@@ -44,29 +46,33 @@ export type StepRunDependencies = {
   readonly engine: () => LuaEngine;
 };
 
-/** The evaluation of one step on the leader's draft. */
+/** Evaluates steps on the leader's draft, one at a time. */
 export class StepRun implements Leader {
-  readonly rows = new RowWriter();
+  readonly rows = ROWS;
   readonly server: Leader['server'];
   /** That of the current command. */
   protocol: Protocol = 2;
   readonly #deps: StepRunDependencies;
-  readonly #step: Step;
+  #caller: Step['caller'] = { user: '', access: 'ReadOnly' };
+  #isTransaction = false;
+  #isReadOnlyScript = false;
   #operations = 0;
   #unsupported = '';
   /** The number of commands that have failed where Valkey would have executed them. */
   #limitsHit = 0;
 
-  constructor(deps: StepRunDependencies, step: Step) {
+  constructor(deps: StepRunDependencies) {
     const { draft, scripts } = deps;
     this.#deps = deps;
-    this.#step = step;
     this.server = { scripts, wallTimeMs: () => draft.wallTimeMs };
   }
 
   /** The caller rolls the draft back unless the status is `done`. */
-  evaluate(): Outcome {
-    const step = this.#step;
+  evaluate(step: Step): Outcome {
+    this.#caller = step.caller;
+    this.#isTransaction = step.requests.length > 1;
+    this.#operations = 0;
+    this.#unsupported = '';
     const { scripts, timeLimit } = this.#deps;
     timeLimit.start();
     for (const source of step.sources) scripts.add(source);
@@ -83,12 +89,13 @@ export class StepRun implements Leader {
 
   execute(): ResultReader {
     // The commands were checked by their traits. This stops one whose traits are wrong.
-    if (this.rows.hasWrites && !permits(this.#step.caller, 'write')) {
+    if (this.rows.hasWrites && !permits(this.#caller, 'write')) {
       throw new AbortError('NOPERM this user may not write');
     }
-    const rows = this.rows.take();
+    const { rows } = this;
     this.#count(rows.count);
     const results = new ResultReader(rows, this.#deps.draft.execute(rows), 0).next(rows.count);
+    rows.truncate(0);
     if (results.isMemoryFull) throw new AbortError(OOM_MESSAGE);
     return results;
   }
@@ -103,11 +110,9 @@ export class StepRun implements Leader {
 
   runScript(call: ScriptCall): Reply {
     const limitsHit = this.#limitsHit;
-    const { reply, hasRaised } = this.#deps
-      .engine()
-      .run(this.#deps.keyspace, call, (request, protocol) =>
-        this.#callFromScript(request, protocol, call.isReadOnly),
-      );
+    this.#isReadOnlyScript = call.isReadOnly;
+    const { engine, keyspace } = this.#deps;
+    const { reply, hasRaised } = engine().run(keyspace, call, this.#callFromScript);
     if (hasRaised && MISSING_LIBRARY.test(reply)) {
       this.#unsupported = 'eval';
       this.#limitsHit++;
@@ -136,14 +141,14 @@ export class StepRun implements Leader {
       if (command === undefined) {
         throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
       }
-      const reply = encoded(this.#run(command, request, protocols[at] ?? 2));
+      const reply = encoded(this.#run(command, request, protocols[at] === '3' ? 3 : 2));
       bytes += reply.length;
       if (bytes > REPLY_BYTES_MAX) throw replyTooLarge();
       return reply;
     });
   }
 
-  #callFromScript(request: Request, protocol: Protocol, isReadOnly: boolean): Reply | Int64 {
+  readonly #callFromScript = (request: Request, protocol: Protocol): Reply | Int64 => {
     const name = request.word(0);
     const command = DATA_COMMANDS.get(fullNameOf(name, request));
     if (command === undefined && !isSupported(name)) return this.#rejectUnknown(name, request);
@@ -153,13 +158,13 @@ export class StepRun implements Leader {
     if (command === undefined || command.isDeniedInScripts === true) {
       return error('ERR This Valkey command is not allowed from script');
     }
-    const denial = checkPermission(this.#step.caller, command, request);
+    const denial = checkPermission(this.#caller, command, request);
     if (denial !== undefined) return error(`ERR ACL failure in script: ${denial}`);
-    if (isReadOnly && command.access === 'write') {
+    if (this.#isReadOnlyScript && command.access === 'write') {
       return error('ERR Write commands are not allowed from read-only scripts.');
     }
     return this.#run(command, request, protocol);
-  }
+  };
 
   #rejectUnknown(name: string, request: Request): Reply {
     this.#unsupported = labelOf(name);
@@ -170,6 +175,7 @@ export class StepRun implements Leader {
 
   #run(command: DataCommand, request: Request, protocol: Protocol): Reply | Int64 {
     this.protocol = protocol;
+    this.rows.truncate(0);
     try {
       const decoded = command.decode(request, this);
       if (typeof decoded === 'function') return decoded(this.execute(), protocol);
@@ -178,9 +184,8 @@ export class StepRun implements Leader {
       throw new LimitError('ERR SCAN is not supported in scripts; send it on its own');
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
-      this.rows.truncate(0);
       // Valkey never loses a script, so the other commands of a transaction may rely on this one.
-      if (thrown.message === NO_SCRIPT && this.#step.requests.length > 1) {
+      if (thrown.message === NO_SCRIPT && this.#isTransaction) {
         throw new AbortError(NO_SCRIPT);
       }
       if (thrown instanceof LimitError) {

@@ -1,18 +1,19 @@
 // A procedure of the Redis port is a sequence of steps from one connection. Its output has the
 // outcomes of the first steps. Both are encoded as RESP arrays of strings.
 import { Buffer } from 'node:buffer';
+import { copyBytes, copyLatin1 } from '../../../../proto/counters/copy.ts';
 import type { Grant } from '../../access/identity.ts';
 import { ProtocolError } from '../protocol/errors.ts';
-import { bulk, bulks, type Protocol, type Reply } from '../protocol/reply.ts';
-import { RequestParser, encodingOf, type RequestLimits } from '../protocol/request-parser.ts';
+import type { Reply } from '../protocol/reply.ts';
+import { ASTERISK, DOLLAR, RequestParser, type RequestLimits } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
 
 /** One command or one transaction, which the leader evaluates atomically. */
 export type Step = {
   /** Who has sent it. The leader checks the commands of its scripts. */
   readonly caller: Omit<Grant, 'keyspace'>;
-  /** The protocol of each request. HELLO can change it within a transaction. */
-  readonly protocols: readonly Protocol[];
+  /** The digit of each request's protocol. HELLO can change it within a transaction. */
+  readonly protocols: string;
   readonly requests: readonly Request[];
   /** Each watched key, followed by its version. */
   readonly watched: readonly string[];
@@ -28,6 +29,7 @@ const STATUSES = [
   'aborted', // The step has exceeded a limit. The only reply is the message.
   'needsScripts', // The leader lacks one of the digests.
 ] as const;
+const STATUS_BY_WORD = new Map(STATUSES.map((status) => [status.toLowerCase(), status]));
 
 /** Only the status `done` has an effect. */
 export type Outcome = {
@@ -43,72 +45,115 @@ const WATCHED_AT = 6;
 /** Above what a connection can cause: 1 MiB of requests, with watched keys and scripts. */
 const LIMITS: RequestLimits = { argumentsMax: 32_768, bytesMax: 4 << 20 };
 
-export function encodeStep(step: Step): string {
-  const { caller, protocols, requests, watched, digests, sources } = step;
-  let encoded = `*${WATCHED_AT + watched.length + digests.length + sources.length}\r\n`;
-  encoded += bulk(protocols.join(''));
-  for (const { length } of [requests, watched, digests]) encoded += bulk(String(length));
-  encoded += bulk(caller.user) + bulk(caller.access);
-  for (const texts of [watched, digests, sources]) for (const text of texts) encoded += bulk(text);
-  for (const request of requests) encoded += encodingOf(request);
-  return encoded;
+/** The size of a length with its type byte and its line ends. */
+const FRAMING_BYTES_MAX = 16;
+const CRLF = 0x0d0a;
+const KEPT_BUFFER = Buffer.allocUnsafeSlow(16_384);
+
+/** Encodes a procedure or an output. All share one buffer, so only one may be in progress. */
+export class StepWriter {
+  length = 0;
+  #bytes = KEPT_BUFFER;
+
+  /** The requests must come from a parser, so that their bytes are already arrays. */
+  step({ caller, protocols, requests, watched, digests, sources }: Step): this {
+    this.#header(ASTERISK, WATCHED_AT + watched.length + digests.length + sources.length);
+    this.#bulk(protocols).#bulk(String(requests.length)).#bulk(String(watched.length));
+    this.#bulk(String(digests.length)).#bulk(caller.user).#bulk(caller.access);
+    this.#bulks(watched).#bulks(digests).#bulks(sources);
+    for (const request of requests) {
+      const from = request.startOf(0);
+      const to = request.endOf(request.length - 1);
+      this.#header(ASTERISK, request.length).#header(DOLLAR, request.sizeOf(0), to - from);
+      this.length = copyBytes(this.#bytes, this.length, request.bytes, from, to);
+      this.#line('');
+    }
+    return this;
+  }
+
+  outcome({ status, unsupported, replies }: Outcome): this {
+    return this.#header(ASTERISK, 2 + replies.length)
+      .#bulk(status)
+      .#bulk(unsupported)
+      .#bulks(replies);
+  }
+
+  finish(): Buffer {
+    const copy = Buffer.allocUnsafe(this.length);
+    this.#bytes.copy(copy, 0, 0, this.length);
+    return copy;
+  }
+
+  #bulks(texts: readonly string[]): this {
+    for (const text of texts) this.#bulk(text);
+    return this;
+  }
+
+  #bulk(text: string): this {
+    return this.#header(DOLLAR, text.length, text.length).#line(text);
+  }
+
+  /** Also makes room for what follows. */
+  #header(type: number, count: number, followingBytes = 0): this {
+    const size = this.length + FRAMING_BYTES_MAX + followingBytes;
+    if (size > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], this.length + size);
+    this.#bytes[this.length++] = type;
+    return this.#line(String(count));
+  }
+
+  #line(text: string): this {
+    this.length = this.#bytes.writeUint16BE(CRLF, copyLatin1(this.#bytes, this.length, text));
+    return this;
+  }
 }
 
-/** The requests refer to `procedure`. @throws CommandError or ProtocolError if it is malformed. */
-export function decodeSteps(procedure: Uint8Array): Step[] {
-  const arrays = decode(procedure);
-  const steps: Step[] = [];
-  for (let at = 0, header = arrays[0]; header !== undefined; header = arrays[at]) {
+/** Decodes a procedure or an output. Its methods throw a CommandError or a ProtocolError if that is malformed. */
+export class StepReader {
+  readonly #parser = new RequestParser();
+
+  constructor(bytes: Uint8Array) {
+    const isBuffer = Buffer.isBuffer(bytes);
+    this.#parser.push(isBuffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  }
+
+  get isAtEnd(): boolean {
+    return this.#parser.isEmpty;
+  }
+
+  /** The requests refer to the reader's bytes. */
+  step(): Step {
+    const header = this.#array();
     const digestsAt = WATCHED_AT + countAt(header, 2);
     const sourcesAt = digestsAt + countAt(header, 3);
-    const protocols: Protocol[] = [];
-    for (const digit of header.text(0)) protocols.push(digit === '3' ? 3 : 2);
-    steps.push({
-      caller: {
-        user: header.text(4),
-        access: header.word(5) === 'readwrite' ? 'ReadWrite' : 'ReadOnly',
-      },
-      protocols,
-      requests: arrays.slice(at + 1, (at += 1 + countAt(header, 1))),
+    const requests = new Array<Request>(countAt(header, 1));
+    for (let at = 0; at < requests.length; at++) requests[at] = this.#array();
+    const access = header.word(5) === 'readwrite' ? 'ReadWrite' : 'ReadOnly';
+    return {
+      caller: { user: header.text(4), access },
+      protocols: header.text(0),
+      requests,
       watched: header.texts(WATCHED_AT, digestsAt),
-      digests: header.texts(digestsAt, sourcesAt),
+      digests: header.texts(digestsAt, sourcesAt, 'word'),
       sources: header.texts(sourcesAt),
-    });
+    };
   }
-  if (steps.length === 0) throw new ProtocolError('a procedure has no step');
-  return steps;
-}
 
-export function encodeOutcome({ status, unsupported, replies }: Outcome): string {
-  return bulks([status, unsupported, ...replies]);
-}
-
-/** @throws CommandError or ProtocolError if the output is malformed. */
-export function decodeOutcomes(output: Uint8Array): Outcome[] {
-  return decode(output).map((fields) => {
-    const text = fields.text(0);
-    const status = STATUSES.find((known) => known === text);
+  outcome(): Outcome {
+    const fields = this.#array();
+    const status = STATUS_BY_WORD.get(fields.word(0));
     if (status === undefined) throw new ProtocolError('an outcome has an unknown status');
     return { status, unsupported: fields.text(1), replies: fields.texts(2) };
-  });
+  }
+
+  #array(): Request {
+    const next = this.#parser.next(LIMITS);
+    if (next === undefined || next.length === 0) throw new ProtocolError('an array is incomplete');
+    return next;
+  }
 }
 
 function countAt(header: Request, index: number): number {
   const count = header.integer(index);
-  if (typeof count === 'number') return count;
+  if (typeof count === 'number' && count <= LIMITS.argumentsMax) return count;
   throw new ProtocolError('a step has no valid header');
-}
-
-function decode(bytes: Uint8Array): Request[] {
-  const parser = new RequestParser();
-  parser.push(
-    Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
-  );
-  const arrays: Request[] = [];
-  while (!parser.isEmpty) {
-    const next = parser.next(LIMITS);
-    if (next === undefined || next.length === 0) throw new ProtocolError('an array is incomplete');
-    arrays.push(next);
-  }
-  return arrays;
 }

@@ -48,9 +48,7 @@ export function array(elements: readonly Reply[]): Reply {
 }
 
 export function bulks(strings: readonly string[]): Reply {
-  let reply = `*${strings.length}\r\n`;
-  for (const each of strings) reply += bulk(each);
-  return reply;
+  return array(strings.map(bulk));
 }
 
 /** RESP2 has no maps, and sends the keys and values as one array. */

@@ -20,7 +20,11 @@ export const REQUEST_LIMITS: RequestLimits = { argumentsMax: 16_384, bytesMax: 1
 const INLINE_BYTES_MAX = 64 * 1024;
 /** A type byte, a sign, 19 digits and CRLF. */
 const HEADER_BYTES_MAX = 23;
-const [ASTERISK, DOLLAR, MINUS, CR, LF] = [0x2a, 0x24, 0x2d, 0x0d, 0x0a];
+export const ASTERISK = 0x2a;
+export const DOLLAR = 0x24;
+const MINUS = 0x2d;
+const CR = 0x0d;
+const LF = 0x0a;
 const CRLF_BYTES = 2;
 const NO_INPUT = Buffer.alloc(0);
 /** Never modified, because each request gets a new array. */
@@ -99,7 +103,7 @@ export class RequestParser {
       if (count === undefined) return undefined;
       if (count > limits.argumentsMax) throw tooManyArguments(limits);
       this.#missing = Math.max(0, count);
-      this.#bounds = [];
+      this.#bounds = new Array<number>(2 * this.#missing);
       this.#bytes = 0;
     }
     for (; this.#missing > 0; this.#missing--) if (!this.#readBulk(limits)) return undefined;
@@ -124,7 +128,9 @@ export class RequestParser {
       return false;
     }
     if (!this.#isLineEnd(end)) throw new ProtocolError('invalid CRLF in request');
-    this.#bounds.push(this.#at, end);
+    const index = this.#bounds.length - 2 * this.#missing;
+    this.#bounds[index] = this.#at;
+    this.#bounds[index + 1] = end;
     this.#bytes += length;
     this.#at = end + CRLF_BYTES;
     return true;
@@ -169,13 +175,6 @@ export function requestOf(words: readonly string[]): Request {
   const parser = new RequestParser();
   parser.push(Buffer.from(bulks(words), 'latin1'));
   return parser.next({ argumentsMax: Infinity, bytesMax: Infinity }) ?? new Request(NO_INPUT, []);
-}
-
-/** Returns a request of a parser as an array of bulk strings, in which form its bytes already are. */
-export function encodingOf(request: Request): string {
-  const end = request.endOf(request.length - 1) + CRLF_BYTES;
-  const rest = request.bytes.toString('latin1', request.startOf(0), end);
-  return `*${request.length}\r\n$${request.sizeOf(0)}\r\n${rest}`;
 }
 
 function tooManyArguments({ argumentsMax }: RequestLimits): ProtocolError {

@@ -10,7 +10,8 @@ export const BUFFER_OVERHEAD_BYTES = 384;
 const DIGIT_ZERO = 0x30;
 /** A number holds every integer with this many digits. */
 const SAFE_DIGITS_MAX = 15;
-const WORD_BYTES_MAX = 16;
+/** The length of a script's digest. */
+const WORD_BYTES_MAX = 40;
 const HASH_MASK = 511;
 /** Recent results of `word`, by their hash. */
 const WORDS = Array.from({ length: HASH_MASK + 1 }, () => '');
@@ -54,22 +55,26 @@ export class Request {
   }
 
   text(index: number): string {
-    return this.bytes.toString('latin1', this.startOf(index), this.endOf(index));
+    const start = this.startOf(index);
+    const end = this.endOf(index);
+    if (end === start + 1) return String.fromCharCode(this.bytes[start] ?? 0);
+    return this.bytes.toString('latin1', start, end);
   }
 
-  texts(from = 0, to = this.length): string[] {
-    const texts: string[] = [];
-    for (let index = from; index < to; index++) texts.push(this.text(index));
+  texts(from = 0, to = this.length, form: 'text' | 'word' = 'text'): string[] {
+    const texts = new Array<string>(Math.max(0, to - from));
+    for (let index = from; index < to; index++)
+      texts[index - from] = form === 'text' ? this.text(index) : this.word(index);
     return texts;
   }
 
-  /** Returns a name or an option in lowercase. One that was used recently needs no new string. */
+  /** Returns a name, an option or a digest in lowercase. One that was used recently needs no new string. */
   word(index: number): string {
     const start = this.startOf(index);
     const size = this.endOf(index) - start;
     if (size > WORD_BYTES_MAX) return this.text(index).toLowerCase();
-    let hash = 0;
-    for (let n = 0; n < size; n++) hash = (hash * 31 + this.#lowercase(start + n)) & HASH_MASK;
+    const ends = this.#lowercase(start) * 31 + this.#lowercase(start + size - 1);
+    const hash = (ends * 31 + this.#lowercase(start + (size >> 1)) * 7 + size) & HASH_MASK;
     const known = WORDS[hash] ?? '';
     let equal = 0;
     while (equal < size && known.charCodeAt(equal) === this.#lowercase(start + equal)) equal++;

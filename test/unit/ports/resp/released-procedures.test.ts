@@ -1,12 +1,9 @@
 // Members of different versions exchange these bytes. If a test fails, fix the code and not the fixture.
 import { describe, expect, it } from '@jest/globals';
-import {
-  decodeOutcomes,
-  decodeSteps,
-  encodeOutcome,
-} from '../../../../server/ports/resp/procedures/step.ts';
+import { StepReader } from '../../../../server/ports/resp/procedures/step.ts';
 import { releasedVersions } from '../../../support/releases/fixtures.ts';
 import {
+  encodeOutcome,
   encodeSample,
   releasedProcedures,
   sampleOf,
@@ -14,6 +11,15 @@ import {
 
 const joined = (samples: readonly { bytes: string }[]): Buffer =>
   Buffer.from(samples.map(({ bytes }) => bytes).join(''), 'latin1');
+
+function decodeAll<Value>(bytes: Buffer, read: (reader: StepReader) => Value): Value[] {
+  const values: Value[] = [];
+  for (const reader = new StepReader(bytes); !reader.isAtEnd;) values.push(read(reader));
+  return values;
+}
+
+const decodeSteps = (bytes: Buffer) => decodeAll(bytes, (reader) => reader.step());
+const decodeOutcomes = (bytes: Buffer) => decodeAll(bytes, (reader) => reader.outcome());
 
 describe.each(releasedVersions())('with version %s, a member', (version) => {
   const { steps, outcomes } = releasedProcedures(version);

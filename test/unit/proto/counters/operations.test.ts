@@ -23,7 +23,7 @@ import { DIALECT, responseOf } from '../../../../server/ports/grpc/counters/mess
 import type { Client } from '../../../../server/ports/resp/commands/command.ts';
 import { findCommand } from '../../../../server/ports/resp/commands/table.ts';
 import { requestOf } from '../../../../server/ports/resp/protocol/request-parser.ts';
-import { RowWriter } from '../../../../proto/counters/row-writer.ts';
+import { RowWriter, joinRows } from '../../../../proto/counters/row-writer.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 
 /** A Redis command that uses each operation. */
@@ -139,7 +139,7 @@ describe.each(OPERATION_TYPES)('the operation %s', (type) => {
       server: { wallTimeMs: () => 0 },
     } as Client;
     findCommand(request.word(0), request).decode(request, client);
-    expect(decodeRows(client.rows.take())).toContainEqual(expect.objectContaining({ type }));
+    expect(decodeRows(joinRows([client.rows]))).toContainEqual(expect.objectContaining({ type }));
   });
 });
 
