@@ -110,10 +110,11 @@ it('selects workloads by their names and by their parts', () => {
 });
 
 it('lists a comparison as lost if the throughput is lower or the latency is higher', () => {
-  const [, losses = ''] = markdownOf({ slots, memory: [] }).split('### ');
+  const [, wins = '', losses = ''] = markdownOf({ slots, memory: [] }).split('### ');
   expect(losses).toMatch(/INCR +\| Asynchronous Valkey +\| 0\.25 /);
   expect(losses).toMatch(/GET +\| Valkey +\| 2\.00 .* 2\.0 \/ 1\.0 /);
   expect(losses).not.toContain('WAITAOF apart');
+  expect(wins).toContain('WAITAOF apart');
 });
 
 it('plots only what was measured, and only the faster form of synced Valkey', () => {
