@@ -160,7 +160,7 @@ describe('a group that is upgraded under load', () => {
       // The leader then reads all scripts in one turn.
       leader.child.kill('SIGSTOP');
       const replies = connections.map((each) =>
-        each.call('EVAL', "return redis.call('INCR', 'together')", '0'),
+        each.call('EVAL', "return redis.call('INCR', 'in one entry')", '0'),
       );
       leader.child.kill('SIGCONT');
       expect(await Promise.all(replies)).toEqual(MEMBERS.map(() => `:${value}\r\n`));
