@@ -7,7 +7,7 @@ import {
   type ResultColumns,
 } from './results.ts';
 import { RowReader } from './row-reader.ts';
-import { FIELD_BYTES, type Rows } from './rows.ts';
+import { FIELD_BYTES } from './rows.ts';
 import { readInt64, readSigned } from './words.ts';
 
 /**
@@ -25,9 +25,12 @@ export class ResultReader {
   /** The position of the result of the reader's next row. */
   #readerAt: number;
 
-  /** @param at - the position of the first row's result in `columns`. */
-  constructor(rows: Pick<Rows, 'bytes'>, columns: ResultColumns, at: number) {
-    this.#rows = rows.bytes;
+  /**
+   * @param rows - starts with the encoded rows.
+   * @param at - the position of the first row's result in `columns`.
+   */
+  constructor(rows: Uint8Array, columns: ResultColumns, at: number) {
+    this.#rows = rows;
     this.#columns = columns;
     this.#at = this.#readerAt = at;
   }

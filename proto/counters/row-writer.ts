@@ -21,18 +21,16 @@ import { readUint16, writeSigned, writeUint16 } from './words.ts';
 const FIXED_BYTES_MAX = ROW_HEADER_BYTES + NAME_LENGTH_BYTES + FIELDS_MAX * FIELD_BYTES;
 const INITIAL_BYTES = 256;
 /** A writer keeps a buffer of up to this size for its next rows. */
-const KEPT_BYTES_MAX = 4_096;
+const KEPT_BYTES_MAX = 2_048;
 const NO_BYTES = Buffer.alloc(0);
-
-/** Rows in a buffer that may continue after them, and whose owner reuses it afterwards. */
-export type BorrowedRows = Rows & { readonly end?: number };
 
 /**
  * Encodes rows. A row is begun with its key, and then receives its fields in the order of their
  * definition. The caller must have validated all of them; see `operationOf`.
  */
-export class RowWriter implements BorrowedRows {
-  bytes = NO_BYTES;
+export class RowWriter {
+  /** Only the bytes before `end` are rows. The next rows overwrite them; see `joinRows`. */
+  buffer = NO_BYTES;
   end = 0;
   count = 0;
   hasAbsoluteTimes = false;
@@ -53,10 +51,10 @@ export class RowWriter implements BorrowedRows {
       this.#writeValue(key);
     } else if (isShortAscii(key)) {
       const at = this.#beginNamed(layout, key.length);
-      copyLatin1(this.bytes, at, key);
+      copyLatin1(this.buffer, at, key);
     } else {
       const at = this.#beginNamed(layout, Buffer.byteLength(key));
-      this.bytes.write(key, at);
+      this.buffer.write(key, at);
     }
     return this;
   }
@@ -64,16 +62,16 @@ export class RowWriter implements BorrowedRows {
   /** As `begin`, for a name in `source` that is valid UTF-8 and not the decimal form of an ID. */
   beginWithName(layout: Layout, source: Buffer, from: number, to: number): this {
     const at = this.#beginNamed(layout, to - from);
-    copyBytes(this.bytes, at, source, from, to);
+    copyBytes(this.buffer, at, source, from, to);
     return this;
   }
 
   /** Gives the current row a field, unless the value is undefined or false. */
   set({ bit, name }: Field, value: bigint | number | boolean | undefined): this {
     if (value === undefined || value === false) return this;
-    const bits = this.bytes[this.#start + FIELD_BITS_AT] ?? 0;
+    const bits = this.buffer[this.#start + FIELD_BITS_AT] ?? 0;
     if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
-    this.bytes[this.#start + FIELD_BITS_AT] = bits | bit;
+    this.buffer[this.#start + FIELD_BITS_AT] = bits | bit;
     if (value !== true) this.#writeValue(value);
     return this;
   }
@@ -108,15 +106,15 @@ export class RowWriter implements BorrowedRows {
     this.#leadingReads = Math.min(this.#leadingReads, count);
     if (count > 0) return;
     this.hasAbsoluteTimes = false;
-    if (this.bytes.length <= KEPT_BYTES_MAX) return;
-    this.bytes = NO_BYTES;
+    if (this.buffer.length <= KEPT_BYTES_MAX) return;
+    this.buffer = NO_BYTES;
     this.#starts = [];
   }
 
   /** Returns the offset at which the caller must write the name. */
   #beginNamed(layout: Layout, nameBytes: number): number {
     this.#writeHeader(layout, NAME, nameBytes);
-    writeUint16(this.bytes, this.end, nameBytes);
+    writeUint16(this.buffer, this.end, nameBytes);
     this.end += NAME_LENGTH_BYTES + nameBytes;
     return this.end - nameBytes;
   }
@@ -124,27 +122,27 @@ export class RowWriter implements BorrowedRows {
   /** Also makes room for the whole row. */
   #writeHeader({ code, isRead }: Layout, flags: number, keyBytes: number): void {
     const start = (this.#start = this.end);
-    if (start + FIXED_BYTES_MAX + keyBytes > this.bytes.length) {
+    if (start + FIXED_BYTES_MAX + keyBytes > this.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(2 * start + INITIAL_BYTES + keyBytes);
-      if (start > 0) larger.set(this.bytes);
-      this.bytes = larger;
+      if (start > 0) larger.set(this.buffer);
+      this.buffer = larger;
     }
     if (isRead && !this.hasWrites) this.#leadingReads++;
     this.#starts[this.count++] = start;
-    this.bytes[start] = code;
-    writeUint16(this.bytes, start + FLAGS_AT, flags);
-    this.bytes[start + FIELD_BITS_AT] = 0;
+    this.buffer[start] = code;
+    writeUint16(this.buffer, start + FLAGS_AT, flags);
+    this.buffer[start + FIELD_BITS_AT] = 0;
     this.end += ROW_HEADER_BYTES;
   }
 
   #addFlags(start: number, flags: number): void {
-    writeUint16(this.bytes, start + FLAGS_AT, readUint16(this.bytes, start + FLAGS_AT) | flags);
+    writeUint16(this.buffer, start + FLAGS_AT, readUint16(this.buffer, start + FLAGS_AT) | flags);
   }
 
   #writeValue(value: bigint | number): void {
     const number = Number(value);
-    if (Number.isSafeInteger(number)) writeSigned(this.bytes, this.end, number);
-    else if (typeof value === 'bigint') this.bytes.writeBigInt64LE(value, this.end);
+    if (Number.isSafeInteger(number)) writeSigned(this.buffer, this.end, number);
+    else if (typeof value === 'bigint') this.buffer.writeBigInt64LE(value, this.end);
     else throw new RangeError(`${value} is not a safe integer`);
     this.end += FIELD_BYTES;
   }
@@ -160,21 +158,28 @@ export function encodeRows(operations: readonly RowOperation[]): Rows {
 }
 
 /** Returns a copy of the rows of all parts, in order. */
-export function joinRows(parts: readonly BorrowedRows[]): Rows {
+export function joinRows(parts: readonly (Rows | RowWriter)[]): Rows {
   let size = 0;
   for (const part of parts) size += sizeOf(part);
   const joined = { bytes: Buffer.allocUnsafe(size), count: 0, hasAbsoluteTimes: false };
   let at = 0;
   for (const part of parts) {
-    at = copyBytes(joined.bytes, at, part.bytes, 0, sizeOf(part));
+    at = copyBytes(
+      joined.bytes,
+      at,
+      part instanceof RowWriter ? part.buffer : part.bytes,
+      0,
+      sizeOf(part),
+    );
     joined.count += part.count;
     joined.hasAbsoluteTimes ||= part.hasAbsoluteTimes !== false;
   }
   return joined;
 }
 
-export function sizeOf({ bytes, end = bytes.length }: BorrowedRows): number {
-  return end;
+/** Returns the size of rows in bytes. */
+export function sizeOf(rows: Rows | RowWriter): number {
+  return rows instanceof RowWriter ? rows.end : rows.bytes.length;
 }
 
 function isShortAscii(name: string): boolean {

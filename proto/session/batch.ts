@@ -1,5 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
-import { encodeRows, joinRows, type BorrowedRows } from '../counters/row-writer.ts';
+import { encodeRows, joinRows, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
   Call,
@@ -26,7 +26,7 @@ export type Request =
 export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
   /** Present if the call can share a batch with other rows. Its results then start at `at`. */
   readonly path?: string;
-  readonly rows?: BorrowedRows;
+  readonly rows?: Rows | RowWriter;
   readonly procedure?: Uint8Array;
   succeeded(value: unknown, position: CommitPosition | undefined, at: number): void;
 };

@@ -1,7 +1,7 @@
 import type { Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
 import { DEFERRED, PART_OVERHEAD_BYTES, isOmitted } from '../counters/procedures.ts';
-import { sizeOf, type BorrowedRows } from '../counters/row-writer.ts';
+import { sizeOf, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
   Call,
@@ -47,7 +47,7 @@ export type Path = ReadConsistency | 'write' | 'barrier';
 export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
   readonly path: Path;
   /** They must not change until the call completes. Only a barrier has none. */
-  readonly rows?: BorrowedRows;
+  readonly rows?: Rows | RowWriter;
   /** These two apply to a whole batch, so a write with either is not merged. */
   readonly transaction?: boolean | undefined;
   readonly requestId?: string | undefined;
@@ -67,6 +67,8 @@ export const CALL_BYTES = 2_048;
 
 /** The time that a write must have left to be merged, as a multiple of `LaneRules.marginMs`. */
 const MERGE_MARGINS = 4;
+/** A batch is resent until its last deadline, including the writes of callers that have given up. */
+const MERGED_TIMEOUT_MS_MAX = 15_000;
 const TICK_MS = 10;
 const REGISTRATION_TIMEOUT_MS = 5_000;
 /** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
@@ -254,7 +256,9 @@ export class Sender implements CounterService {
     const { transaction, writeId, requestId } = batch;
     if (mayMerge !== true || transaction === true) return false;
     if ((writeId ?? requestId ?? seen) !== undefined) return false;
-    return this.#operations.held === 0 && deadline - clock.now() >= MERGE_MARGINS * lanes.marginMs;
+    const leftMs = deadline - clock.now();
+    if (leftMs < MERGE_MARGINS * lanes.marginMs || leftMs > MERGED_TIMEOUT_MS_MAX) return false;
+    return this.#operations.held === 0;
   }
 
   /** Sends a call at once, as a batch of its own. */

@@ -74,14 +74,14 @@ export class CommandBatch {
   #readyBytes = 0;
   #changesClient = false;
 
-  get operations(): number {
-    return this.rows.count;
-  }
-
   /** @param size - the batch ends once it has this many commands or rows. */
   constructor(rows: RowWriter, size: number) {
     this.rows = rows;
     this.#size = size;
+  }
+
+  get operations(): number {
+    return this.rows.count;
   }
 
   /** Also false after large replies, or after a command whose result decides how the next is decoded. */
@@ -98,7 +98,7 @@ export class CommandBatch {
 
   /** @param at - the position of the first result. */
   takeReplies(columns: ResultColumns, at: number): Reply {
-    const results = new ResultReader(this.rows, columns, at);
+    const results = new ResultReader(this.rows.buffer, columns, at);
     this.rows.truncate(0);
     let replies = '';
     for (const each of this.#commands)

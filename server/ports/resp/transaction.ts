@@ -40,6 +40,7 @@ export class Transaction {
   #bytes = 0;
   /** The buffers of input that the queued requests refer to. */
   #inputBytes = 0;
+  #lastInput: Uint8Array | undefined;
   #isAborted = false;
 
   /** The memory of the queued commands. */
@@ -60,8 +61,9 @@ export class Transaction {
           'split it, or use a pipeline without MULTI',
       );
     }
-    const isShared = request.bytes === this.#queued.at(-1)?.request.bytes;
-    if (!isShared) this.#inputBytes += request.bytes.length + BUFFER_OVERHEAD_BYTES;
+    if (request.bytes !== this.#lastInput)
+      this.#inputBytes += request.bytes.length + BUFFER_OVERHEAD_BYTES;
+    if (request === given) this.#lastInput = request.bytes;
     this.#queued.push({ command, request });
     return QUEUED;
   }
@@ -70,6 +72,7 @@ export class Transaction {
   abort(): void {
     this.#isAborted = true;
     this.#queued = [];
+    this.#lastInput = undefined;
   }
 
   /** Decodes the commands at EXEC. `watched` has each watched key, followed by its version. */

@@ -93,7 +93,7 @@ export class MemorySession {
     this.#startEntry();
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;
-    return next.reply(new ResultReader(forwarded, results.columns(0, count), 0));
+    return next.reply(new ResultReader(forwarded.bytes, results.columns(0, count), 0));
   }
 
   #startEntry(): void {

@@ -1,5 +1,5 @@
 import { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { RowWriter } from '../../../../proto/counters/row-writer.ts';
+import { RowWriter, joinRows } from '../../../../proto/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import {
@@ -92,10 +92,12 @@ export class StepRun implements Leader {
     if (this.rows.hasWrites && !permits(this.#caller, 'write')) {
       throw new AbortError('NOPERM this user may not write');
     }
-    const { rows } = this;
-    this.#count(rows.count);
-    const results = new ResultReader(rows, this.#deps.draft.execute(rows), 0).next(rows.count);
-    rows.truncate(0);
+    this.#count(this.rows.count);
+    const rows = joinRows([this.rows]);
+    this.rows.truncate(0);
+    const results = new ResultReader(rows.bytes, this.#deps.draft.execute(rows), 0).next(
+      rows.count,
+    );
     if (results.isMemoryFull) throw new AbortError(OOM_MESSAGE);
     return results;
   }

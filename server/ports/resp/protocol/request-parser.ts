@@ -25,6 +25,8 @@ export const DOLLAR = 0x24;
 const MINUS = 0x2d;
 const CR = 0x0d;
 const LF = 0x0a;
+/** A header may announce many arguments that never arrive. */
+const PREALLOCATED_ARGUMENTS_MAX = 16;
 const CRLF_BYTES = 2;
 const NO_INPUT = Buffer.alloc(0);
 /** Never modified, because each request gets a new array. */
@@ -42,6 +44,7 @@ export class RequestParser {
   #end = 0;
   // The array that is being read.
   #bounds = NO_BOUNDS;
+  #read = 0;
   #missing = 0;
   #bytes = 0;
 
@@ -52,8 +55,7 @@ export class RequestParser {
 
   /** An estimate of the memory of the input that has not been returned. */
   get heldBytes(): number {
-    const pendingArguments = this.#missing === 0 ? 0 : this.#bounds.length / 2;
-    return this.#input.length + pendingArguments * ARGUMENT_OVERHEAD_BYTES;
+    return this.#input.length + (this.#bounds.length / 2) * ARGUMENT_OVERHEAD_BYTES;
   }
 
   push(chunk: Buffer): void {
@@ -76,12 +78,13 @@ export class RequestParser {
     if (this.isEmpty) return undefined;
     const isArray = this.#input[this.#start] === ASTERISK;
     const request = isArray ? this.#readArray(limits) : this.#readInline(limits);
-    if (request !== undefined) this.#start = this.#at;
+    if (request === undefined) return undefined;
+    this.#start = this.#at;
+    this.#bounds = NO_BOUNDS;
     if (this.#start < this.#end) return request;
     // An idle connection must not keep its last request in memory.
     this.#input = NO_INPUT;
     this.#start = this.#at = this.#end = 0;
-    this.#bounds = NO_BOUNDS;
     return request;
   }
 
@@ -103,8 +106,8 @@ export class RequestParser {
       if (count === undefined) return undefined;
       if (count > limits.argumentsMax) throw tooManyArguments(limits);
       this.#missing = Math.max(0, count);
-      this.#bounds = new Array<number>(2 * this.#missing);
-      this.#bytes = 0;
+      this.#bounds = new Array<number>(2 * Math.min(this.#missing, PREALLOCATED_ARGUMENTS_MAX));
+      this.#read = this.#bytes = 0;
     }
     for (; this.#missing > 0; this.#missing--) if (!this.#readBulk(limits)) return undefined;
     return new Request(this.#input, this.#bounds);
@@ -128,9 +131,8 @@ export class RequestParser {
       return false;
     }
     if (!this.#isLineEnd(end)) throw new ProtocolError('invalid CRLF in request');
-    const index = this.#bounds.length - 2 * this.#missing;
-    this.#bounds[index] = this.#at;
-    this.#bounds[index + 1] = end;
+    this.#bounds[this.#read++] = this.#at;
+    this.#bounds[this.#read++] = end;
     this.#bytes += length;
     this.#at = end + CRLF_BYTES;
     return true;

@@ -97,6 +97,7 @@ describe('writes that may be merged', () => {
     ['is a transaction', () => ({ batch: { ...batch, transaction: true } })],
     ['has seen a position', () => ({ seen: { lineage: '', term: 0, index: 0 } })],
     ['has little time left', (now) => ({ deadline: now + 100 })],
+    ['would keep the others alive for long', (now) => ({ deadline: now + 16_000 })],
   ])('leave out one that %s', async (_, fields) => {
     expect(await sizesWith(fields)).toEqual([1, 2]);
   });
@@ -108,7 +109,7 @@ describe('writes that may be merged', () => {
     const call: WriteCall = {
       batch,
       mayMerge: true,
-      deadline: Infinity,
+      deadline: rig.clock.now() + 1_000,
       succeeded: (columns, _position, at = 0) => values.push(resultAt(columns, at).value),
       failed: ignore,
     };

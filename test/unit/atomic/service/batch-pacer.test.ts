@@ -80,12 +80,12 @@ describe('BatchPacer', () => {
     expect(queue.batches).toEqual([10, 2]);
   });
 
-  it('waits 1 ms for callers that do not return, and only once', async () => {
+  it('waits 2 ms for callers that do not return, and only once', async () => {
     const queue = new Queue();
     await queue.add(10);
     await queue.add(2);
     await queue.finishAll();
-    await queue.clock.advance(1, 1);
+    await queue.clock.advance(2, 1);
     await queue.add(1);
     await queue.clock.advance(20);
     expect(queue.batches).toEqual([10, 2, 1]);
