@@ -10,16 +10,6 @@ export const BATCH_PROCEDURES_MAX = 2_048;
 /** The output of a procedure that the leader had no time for. It had no effect; send it again. */
 export const DEFERRED: Uint8Array = new Uint8Array(0);
 
-/**
- * Replaces an output that was too large for the log, so only the response to a resent batch has it.
- * No other output may be these bytes. It needs `SECOND_FORMAT`.
- */
-export const OMITTED: Uint8Array = Uint8Array.of(0);
-
-export function isOmitted(output: Uint8Array): boolean {
-  return output.length === OMITTED.length && output[0] === OMITTED[0];
-}
-
 /** The length before each packed part. */
 export const PART_OVERHEAD_BYTES = 4;
 

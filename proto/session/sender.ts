@@ -1,6 +1,6 @@
 import type { Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
-import { DEFERRED, PART_OVERHEAD_BYTES, isOmitted } from '../counters/procedures.ts';
+import { DEFERRED, PART_OVERHEAD_BYTES } from '../counters/procedures.ts';
 import { sizeOf, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
@@ -73,13 +73,6 @@ const TICK_MS = 10;
 const REGISTRATION_TIMEOUT_MS = 5_000;
 /** More redirects in a row than this mean that the servers disagree, so a backoff follows. */
 const PROMPT_REDIRECTS_MAX = 2;
-
-const OUTPUT_OMITTED: Failure = {
-  outcome: 'unknown',
-  code: 'unknown',
-  reason: 'EIO',
-  message: 'the response was lost, and it was too large for the group to keep a copy',
-};
 
 const EVALUATE: Request = { type: 'evaluate' };
 const REQUESTS: Readonly<Record<Path, Request>> = {
@@ -439,8 +432,7 @@ export class Sender implements CounterService {
       calls.forEach((call, at) => {
         const output = outputs[at] ?? DEFERRED;
         if (call.isSettled || output.length > 0 !== hadTurn) return;
-        if (isOmitted(output)) this.#settle(call).failed(OUTPUT_OMITTED);
-        else this.#settle(call).succeeded(output, position, 0);
+        this.#settle(call).succeeded(output, position, 0);
       });
     }
   }

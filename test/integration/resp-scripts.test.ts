@@ -42,6 +42,21 @@ it('keeps the order of a long pipeline of scripts and other commands', async () 
   expect(replies).toEqual(numbers.map((n) => `:${n}\r\n`));
 });
 
+it('sends the transactions between scripts in the same procedures', async () => {
+  const leader = await cluster.leader();
+  const before = await cluster.metric(leader, 'raft_committed_index');
+  const replies = await pipeline((key) =>
+    Array.from({ length: 200 }, () => [
+      ['EVAL', INCREMENT, '1', key],
+      ['MULTI'],
+      ['INCR', key],
+      ['EXEC'],
+    ]).flat(),
+  );
+  expect(replies.slice(-4)).toEqual([':399\r\n', '+OK\r\n', '+QUEUED\r\n', '*1\r\n:400\r\n']);
+  expect((await cluster.metric(leader, 'raft_committed_index')) - before).toBeLessThan(200);
+});
+
 it('serves the commands around a script that exceeds its time', async () => {
   const slow = 'redis.call("INCR", KEYS[1]) for i = 1, 1e11 do end';
   const sources = [slow, INCREMENT, slow, INCREMENT];

@@ -1,7 +1,6 @@
 import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
 import {
   DEFERRED,
-  OMITTED,
   packParts,
   packedBytes,
   unpackParts,
@@ -29,7 +28,12 @@ import { ProcedureQueue } from './procedure-queue.ts';
 import { confirmTerm } from './unchanged-writes.ts';
 
 /** The output of a procedure, and the draft's mark after it. */
-export type Evaluated = { readonly output: Uint8Array; readonly mark: number };
+export type Evaluated = {
+  readonly output: Uint8Array;
+  readonly mark: number;
+  /** Replaces a large output in the log, and so in the response to a resent batch. */
+  readonly abridged?: Uint8Array | undefined;
+};
 
 /** A round starts no further step at `endsAt`, on the service's clock, or after `bytes` of writes and outputs. */
 export type RoundLimits = { readonly endsAt: number; readonly bytes: number };
@@ -65,6 +69,8 @@ type PendingBatch = PendingWrite<readonly Uint8Array[], EvaluateCall>;
 type EvaluatedBatch = {
   readonly pending: PendingBatch;
   readonly outputs: readonly Uint8Array[];
+  /** The outputs for the log. */
+  readonly logged: readonly Uint8Array[];
   /** Undefined if the batch needs no place in the log. */
   readonly rows: Rows | undefined;
 };
@@ -81,8 +87,6 @@ const ROUND_MS = 20;
 const ROUND_BYTES = 512 * 1_024;
 /** A round takes no further batch once it has this many bytes of procedures. */
 const PROCEDURE_BYTES_MAX = 1 << 20;
-/** Every member would write a larger output to its disk, only for the rare case of a resend. */
-const LOGGED_OUTPUT_BYTES_MAX = 32 * 1_024;
 
 /**
  * The procedures that wait at the leader. A round evaluates them on a draft of each keyspace's applied
@@ -182,6 +186,10 @@ export class Evaluations {
     const isDeleted = this.#deps.stateMachine.state.keyspaces.get(keyspace) === undefined;
     const procedures = candidates.flatMap(({ request }) => request.procedures);
     const evaluated = this.#deps.evaluator(procedures, draft, keyspace, limits);
+    // A member of the first format would not understand an abridged output.
+    const mayAbridge =
+      evaluated.some(({ abridged }) => abridged !== undefined) &&
+      this.#deps.node.formatStatus().version >= SECOND_FORMAT;
     const batches: EvaluatedBatch[] = [];
     let at = 0;
     let from = 0;
@@ -193,7 +201,9 @@ export class Evaluations {
       // Another copy of a resent batch may have been applied, or may still be. The log decides.
       const rows =
         to > from || !isOnlyCopy || isDeleted ? draft.writesBetween(from, to) : undefined;
-      batches.push({ pending, rows, outputs: own.map((_, n) => started[n]?.output ?? DEFERRED) });
+      const outputs = own.map((_, n) => started[n]?.output ?? DEFERRED);
+      const logged = mayAbridge ? outputs.map((all, n) => started[n]?.abridged ?? all) : outputs;
+      batches.push({ pending, rows, outputs, logged });
       from = to;
     }
     this.#waiting.putBack(candidates.slice(batches.length));
@@ -220,14 +230,14 @@ export class Evaluations {
 
   async #commit(batches: readonly EvaluatedBatch[], time: DraftTime, term: Term): Promise<void> {
     const { node, expiry, clock, leader, onLatency } = this.#deps;
-    const logged = batches.flatMap(({ pending, rows, outputs }) =>
+    const logged = batches.flatMap(({ pending, rows, logged: outputs }) =>
       rows
         ? [
             {
               keyspace: pending.keyspace,
               writeId: pending.request.writeId,
               rows,
-              outputs: packParts(outputs.map(this.#loggedOutput)),
+              outputs: packParts(outputs),
             },
           ]
         : [],
@@ -250,13 +260,6 @@ export class Evaluations {
     if (proposal.applied) this.#distribute(batches, proposal);
     else for (const { pending } of batches) pending.fail(RESULT_LOST);
   }
-
-  /** A member of the first format would not recognize the replacement. */
-  readonly #loggedOutput = (output: Uint8Array): Uint8Array =>
-    output.length > LOGGED_OUTPUT_BYTES_MAX &&
-    this.#deps.node.formatStatus().version >= SECOND_FORMAT
-      ? OMITTED
-      : output;
 
   /** The batches after one that was not executed may have read its writes, so they are evaluated again. */
   #distribute(

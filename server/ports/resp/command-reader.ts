@@ -21,7 +21,6 @@ export class CommandReader {
   readonly #parser = new RequestParser();
   readonly #chunks: Chunk[] = [];
   #next: Pending | undefined;
-  #hasFailed = false;
 
   constructor(owner: InterpreterOwner) {
     this.interpreter = new Interpreter(owner);
@@ -34,14 +33,8 @@ export class CommandReader {
 
   /** Whether there is nothing to do before more input arrives. */
   get isEmpty(): boolean {
-    return (
-      this.queuedBytes === 0 && this.#parser.isEmpty && this.#next === undefined && !this.hasEnded
-    );
-  }
-
-  /** Whether QUIT or malformed input has ended the commands. */
-  get hasEnded(): boolean {
-    return this.#hasFailed || this.interpreter.hasQuit;
+    if (this.#next !== undefined || this.interpreter.hasEnded) return false;
+    return this.queuedBytes === 0 && this.#parser.isEmpty;
   }
 
   /** Whether the client is in the middle of a request or of a transaction. */
@@ -56,12 +49,12 @@ export class CommandReader {
 
   /** Decodes the first command, if it was complete at `arrivedBy`, and leaves it in the queue. */
   peek(arrivedBy = Infinity, joinsProcedure = false): Pending | undefined {
-    if (this.#next !== undefined || this.hasEnded) return this.#next;
+    if (this.#next !== undefined || this.interpreter.hasEnded) return this.#next;
     try {
       this.#next = this.#read(arrivedBy, joinsProcedure);
     } catch (thrown) {
       if (!(thrown instanceof ProtocolError)) throw thrown;
-      this.#hasFailed = true;
+      this.interpreter.hasEnded = true;
       this.#next = error(`ERR Protocol error: ${thrown.message}`);
     }
     return this.#next;

@@ -48,8 +48,8 @@ export class Interpreter implements Client {
   readonly rows = new RowWriter();
   protocol: Client['protocol'] = 2;
   name: string | undefined;
-  /** Whether the connection must be closed after the last command's reply. */
-  hasQuit = false;
+  /** Whether QUIT or malformed input has ended the commands. */
+  hasEnded = false;
   readonly #owner: InterpreterOwner;
   readonly #watched = new WatchedKeys();
   #transaction: Transaction | undefined;
@@ -85,7 +85,7 @@ export class Interpreter implements Client {
   /**
    * Decodes a request. The result is an error reply if the request is rejected.
    *
-   * @param joinsProcedure - makes a small command a step, because the commands before it are steps.
+   * @param joinsProcedure - makes a transaction or a small command a step, because the commands before it are steps.
    * @throws ProtocolError if the caller uses HTTP.
    */
   decode(request: Request, joinsProcedure: boolean): Pending {
@@ -111,10 +111,10 @@ export class Interpreter implements Client {
 
   #decode(name: string, request: Request, joinsProcedure: boolean): Pending {
     if (name === 'quit') {
-      this.hasQuit = true;
+      this.hasEnded = true;
       return OK;
     }
-    if (name === 'exec') return this.#exec(request);
+    if (name === 'exec') return this.#exec(request, joinsProcedure);
     if (name === 'multi' || name === 'discard' || name === 'reset') {
       if (request.length > 1) throw arityError(name);
       return name === 'multi' ? this.#multi() : name === 'reset' ? this.#reset() : this.#discard();
@@ -152,7 +152,7 @@ export class Interpreter implements Client {
   }
 
   #watch(request: Request): PendingStep {
-    if (this.#transaction === undefined) return this.#watched.add(request, this.protocol);
+    if (this.#transaction === undefined) return this.#watched.add(request);
     throw new CommandError("ERR Command 'watch' not allowed inside a transaction");
   }
 
@@ -164,12 +164,13 @@ export class Interpreter implements Client {
     return OK;
   }
 
-  #exec({ length }: Request): Pending {
+  #exec({ length }: Request, joinsProcedure: boolean): Pending {
     const transaction = this.#transaction;
     if (length === 1 && transaction === undefined) return error('ERR EXEC without MULTI');
     const watched = this.#endTransaction();
-    if (length === 1 && transaction !== undefined) return transaction.decode(this, watched);
-    return discarded("wrong number of arguments for 'exec' command");
+    if (length > 1 || !transaction)
+      return discarded("wrong number of arguments for 'exec' command");
+    return transaction.decode(this, watched, joinsProcedure);
   }
 
   #discard(): Reply {

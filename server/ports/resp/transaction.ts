@@ -32,7 +32,8 @@ type Decoded<Each> = { client: Client; parts: (Reply | Each)[]; settings: Settin
  * other operation comes between them. A limit of the server, such as the memory budget, discards all
  * of them. As in Valkey, any other failure of one command does not undo the others.
  *
- * With watched keys, or with a command such as EVAL, the leader evaluates them as one step instead.
+ * With watched keys, with a command such as EVAL, or behind one in a pipeline, the leader evaluates
+ * them as one step instead.
  */
 export class Transaction {
   #queued: { readonly command: Command; readonly request: Request }[] = [];
@@ -76,7 +77,11 @@ export class Transaction {
   }
 
   /** Decodes the commands at EXEC. `watched` has each watched key, followed by its version. */
-  decode(client: Client, watched: string[]): Reply | PendingRows | PendingStep {
+  decode(
+    client: Client,
+    watched: string[],
+    joinsProcedure: boolean,
+  ): Reply | PendingRows | PendingStep {
     if (this.#isAborted)
       return error('EXECABORT Transaction discarded because of previous errors.');
     const { rows, protocol, name } = client;
@@ -96,7 +101,7 @@ export class Transaction {
       settings = { protocol: client.protocol, name: client.name };
       Object.assign(client, { protocol, name });
     }
-    if (watched.length === 0 && parts.every(needsNoLeader)) {
+    if (watched.length === 0 && !joinsProcedure && parts.every(needsNoLeader)) {
       rows.linkAfter(count);
       return rowsOf({ client, parts, settings }, rows.count - count);
     }

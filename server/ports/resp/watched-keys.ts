@@ -1,9 +1,8 @@
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { compactKey } from './commands/arguments.ts';
-import type { PendingStep } from './procedures/pending-step.ts';
+import { ownStep, type PendingStep } from './procedures/pending-step.ts';
 import { LimitError } from './protocol/errors.ts';
-import { OK, error, type Protocol } from './protocol/reply.ts';
-import { requestOf } from './protocol/request-parser.ts';
+import { OK, error } from './protocol/reply.ts';
 import type { Request } from './protocol/request.ts';
 
 const KEYS_MAX = 1_024;
@@ -24,7 +23,7 @@ export class WatchedKeys {
    *
    * @throws LimitError if the connection would watch too many keys.
    */
-  add(request: Request, protocol: Protocol): PendingStep {
+  add(request: Request): PendingStep {
     const keys = [...new Set(request.texts(1).map(compactKey))].filter(
       (key) => !this.#versions.has(key),
     );
@@ -33,22 +32,14 @@ export class WatchedKeys {
       throw new LimitError(`ERR a connection may watch at most ${KEYS_MAX} keys; watch fewer`);
     }
     for (const key of keys) this.#versions.set(key, UNKNOWN);
-    return {
-      type: 'step',
-      protocols: String(protocol),
-      requests: [requestOf(['watch', ...keys])],
-      watched: [],
-      digests: [],
-      changesClient: true,
-      // A write in the same round would count as a later one.
-      startsProcedure: true,
-      reply: ({ status, replies: [reply = ''] }) => {
-        if (status !== 'done') return error(reply);
-        const versions = reply.split(' ');
-        for (const [at, key] of keys.entries()) this.#versions.set(key, versions[at] ?? UNKNOWN);
-        return OK;
-      },
-    };
+    const step = ownStep(['watch', ...keys], ({ status, replies: [reply = ''] }) => {
+      if (status !== 'done') return error(reply);
+      const versions = reply.split(' ');
+      for (const [at, key] of keys.entries()) this.#versions.set(key, versions[at] ?? UNKNOWN);
+      return OK;
+    });
+    // A write in the same round would count as a later one.
+    return { ...step, changesClient: true, startsProcedure: true };
   }
 
   /** Makes the next EXEC fail if any key is watched. */

@@ -65,7 +65,9 @@ const STEPS: Record<keyof Step | 'no optional field' | 'all fields', Step> = {
   'all fields': FIELDS,
 };
 
-const OUTCOMES: { [Status in Outcome['status']]: Outcome & { status: Status } } = {
+const OUTCOMES: {
+  [Status in Exclude<Outcome['status'], 'omitted'>]: Outcome & { status: Status };
+} = {
   done: { status: 'done', unsupported: '', replies: [':1\r\n', '*1\r\n$2\r\n\u0000\u00ff\r\n'] },
   changed: { status: 'changed', unsupported: '', replies: [] },
   aborted: { status: 'aborted', unsupported: 'hset', replies: ["ERR unknown command 'hset'"] },

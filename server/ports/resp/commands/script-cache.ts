@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { cachePartOf } from '../../../../proto/model/fair-share.ts';
-import { SizedCache } from './sized-cache.ts';
+import { SizedCache } from '../../resources/sized-cache.ts';
 
 /** The start of the error for a script that does not compile. */
 export const COMPILE_ERROR = 'ERR Error compiling script (new function): ';

@@ -2,17 +2,11 @@ import { CommandError, LimitError } from '../protocol/errors.ts';
 import { OK, array, bulk, integer, simple, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { integerAt } from './arguments.ts';
-import type {
-  CommandContext,
-  DataCommand,
-  DataCommands,
-  Leader,
-  LeaderPart,
-  Script,
-} from './command.ts';
+import type { DataCommand, DataCommands, Leader, LeaderPart, Script } from './command.ts';
 import { COMPILE_ERROR, DIGEST_LENGTH, NO_SCRIPT, digestOf } from './script-cache.ts';
 
 export const FIRST_KEY_AT = 3;
+const EVAL_ARITY = -FIRST_KEY_AT;
 const SOURCE_BYTES_MAX = 256 * 1_024;
 /** Only `no-writes` has a meaning here. */
 const SHEBANG_FLAGS: ReadonlySet<string> = new Set([
@@ -30,8 +24,8 @@ export const SCRIPT_COMMANDS: DataCommands = {
   eval_ro: evalCommand(sentScript(1), true),
   evalsha: evalCommand(cachedScript(1), false),
   evalsha_ro: evalCommand(cachedScript(1), true),
-  'script|load': describingCommand(sentScript(2), 'digest'),
-  'script|show': describingCommand(cachedScript(2), 'source'),
+  'script|load': scriptCommand(sentScript(2), 3, ({ digest }) => bulk(digest)),
+  'script|show': scriptCommand(cachedScript(2), 3, ({ source }) => bulk(source)),
   'script|exists': { arity: -3, isDeniedInScripts: true, decode: () => EXISTS },
   'script|flush': {
     arity: -2,
@@ -92,9 +86,27 @@ function cachedScript(at: number): ScriptReference {
   };
 }
 
-function evalCommand({ check, get, ...rest }: ScriptReference, isReadOnly: boolean): DataCommand {
-  const run: LeaderPart['run'] = (request, leader) => {
-    const script = get(request, leader);
+/** Returns a command whose `run` receives its compiled script. */
+function scriptCommand(
+  { check, get, ...rest }: ScriptReference,
+  arity: number,
+  run: (script: Script, request: Request, leader: Leader) => Reply,
+): DataCommand {
+  const part: LeaderPart = {
+    ...rest,
+    type: 'leader',
+    run: (request, leader) => run(get(request, leader), request, leader),
+  };
+  const decode = (request: Request): LeaderPart => {
+    check(request);
+    if (arity === EVAL_ARITY) keysEndOf(request);
+    return part;
+  };
+  return { arity, isDeniedInScripts: true, decode };
+}
+
+function evalCommand(reference: ScriptReference, isReadOnly: boolean): DataCommand {
+  return scriptCommand(reference, EVAL_ARITY, (script, request, leader) => {
     const forbidsWrites = shebangFlagsOf(script.source)?.includes('no-writes');
     if (isReadOnly && forbidsWrites === false) {
       throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
@@ -107,27 +119,7 @@ function evalCommand({ check, get, ...rest }: ScriptReference, isReadOnly: boole
       protocol: leader.protocol,
       isReadOnly: isReadOnly || forbidsWrites === true,
     });
-  };
-  const part: LeaderPart = { type: 'leader', run, ...rest };
-  const decode = (request: Request): LeaderPart => {
-    check(request);
-    keysEndOf(request);
-    return part;
-  };
-  return { arity: -3, isDeniedInScripts: true, decode };
-}
-
-/** Returns a command that replies with a property of its script. */
-function describingCommand(
-  { check, get, ...rest }: ScriptReference,
-  name: keyof Script,
-): DataCommand {
-  const run: LeaderPart['run'] = (request, leader) => bulk(get(request, leader)[name]);
-  const decode = (request: Request): LeaderPart => {
-    check(request);
-    return { type: 'leader', run, ...rest };
-  };
-  return { arity: 3, isDeniedInScripts: true, decode };
+  });
 }
 
 /** Returns the position after the keys of EVAL or a similar command. */
@@ -168,9 +160,7 @@ function askedDigests(request: Request): string[] {
 const EXISTS: LeaderPart = {
   type: 'leader',
   run: (request, { server: { scripts } }) =>
-    array(
-      askedDigests(request).map((digest) => integer(scripts.get(digest) === undefined ? 0 : 1)),
-    ),
+    array(askedDigests(request).map((one) => integer(scripts.get(one) === undefined ? 0 : 1))),
   digestsOf: askedDigests,
 };
 
@@ -183,7 +173,7 @@ function decodeFlush(request: Request): LeaderPart {
   return { type: 'leader', run: flush, onReply: flush };
 }
 
-function flush(_request: Request, { server }: CommandContext): Reply {
+function flush(_request: Request, { server }: Pick<Leader, 'server'>): Reply {
   server.scripts.clear();
   return OK;
 }

@@ -1,5 +1,6 @@
 import type { Client, LeaderPart } from '../commands/command.ts';
 import { error, type Protocol, type Reply } from '../protocol/reply.ts';
+import { requestOf } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
 import type { Outcome, Step } from './step.ts';
 
@@ -14,6 +15,12 @@ export type PendingStep = Omit<Step, 'caller' | 'sources'> & {
   readonly startsProcedure?: boolean;
   reply(outcome: Outcome): Reply;
 };
+
+/** Returns a step whose reply only this member reads. */
+export function ownStep(words: readonly string[], reply: PendingStep['reply']): PendingStep {
+  const requests = [requestOf(words)];
+  return { type: 'step', protocols: '2', requests, watched: NONE, digests: NONE, reply };
+}
 
 /** The step of a single command. `part` is undefined if the command only joins those that need the leader. */
 export class CommandStep implements PendingStep {

@@ -187,9 +187,7 @@ export class StepRun implements Leader {
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
       // Valkey never loses a script, so the other commands of a transaction may rely on this one.
-      if (thrown.message === NO_SCRIPT && this.#isTransaction) {
-        throw new AbortError(NO_SCRIPT);
-      }
+      if (thrown.message === NO_SCRIPT && this.#isTransaction) throw new AbortError(NO_SCRIPT);
       if (thrown instanceof LimitError) {
         this.#unsupported = labelOf(request.word(0));
         this.#limitsHit++;

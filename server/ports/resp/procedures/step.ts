@@ -28,10 +28,11 @@ const STATUSES = [
   'changed', // A watched key has changed.
   'aborted', // The step has exceeded a limit. The only reply is the message.
   'needsScripts', // The leader lacks one of the digests.
+  'omitted', // As `done`, without the replies; see `abridged`. It needs `SECOND_FORMAT`.
 ] as const;
 const STATUS_BY_WORD = new Map(STATUSES.map((status) => [status.toLowerCase(), status]));
 
-/** Only the status `done` has an effect. */
+/** Only `done` and `omitted` have an effect. */
 export type Outcome = {
   readonly status: (typeof STATUSES)[number];
   /** The label of a command that was rejected because only Valkey supports it, or ''. */
@@ -150,6 +151,23 @@ export class StepReader {
     if (next === undefined || next.length === 0) throw new ProtocolError('an array is incomplete');
     return next;
   }
+}
+
+/** Every member would write a larger output to its disk, only for the rare case of a resend. */
+const LOGGED_BYTES_MAX = 32 * 1_024;
+const SHORT_REPLIES_BYTES_MAX = 128;
+
+/** Returns a large output without its long replies, or undefined for a small one. */
+export function abridged(output: Uint8Array): Uint8Array | undefined {
+  if (output.length <= LOGGED_BYTES_MAX) return undefined;
+  const writer = new StepWriter();
+  for (const reader = new StepReader(output); !reader.isAtEnd;) {
+    const outcome = reader.outcome();
+    const isKept =
+      outcome.status !== 'done' || outcome.replies.join('').length <= SHORT_REPLIES_BYTES_MAX;
+    writer.outcome(isKept ? outcome : { ...outcome, status: 'omitted', replies: [] });
+  }
+  return writer.finish();
 }
 
 function countAt(header: Request, index: number): number {

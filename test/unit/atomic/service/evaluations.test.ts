@@ -364,11 +364,12 @@ describe('a large output', () => {
   /** Each procedure raises `k`, and its output has as many bytes as the procedure's number. */
   const padded: Evaluator = (procedures, ...rest) =>
     countUpTo(procedures, ...rest).map(({ mark }, at) => {
-      return { mark, output: Buffer.alloc(Number(String(procedures[at])), 'x') };
+      const output = Buffer.alloc(Number(String(procedures[at])), 'x');
+      return { mark, output, abridged: output.length === LARGE ? Buffer.from('x') : undefined };
     });
 
   it.each([
-    { version: SECOND_FORMAT, isLogged: false, resent: [9, 'unknown'] },
+    { version: SECOND_FORMAT, isLogged: false, resent: [9, 1] },
     { version: FIRST_FORMAT, isLogged: true, resent: [9, LARGE] },
   ])('in format $version is logged: $isLogged', async ({ version, isLogged, resent }) => {
     const rig = await Rig.create(padded);

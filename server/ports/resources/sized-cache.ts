@@ -5,7 +5,7 @@ type Partition<Value> = {
   /** Least recently used first. */
   readonly entries: Map<string, Entry<Value>>;
   /** Most lookups repeat the last one, and then need not reorder the map. */
-  newest: Entry<Value> | undefined;
+  newest: Entry<Value>;
   size: number;
 };
 
@@ -37,17 +37,15 @@ export class SizedCache<Value> {
   }
 
   /** Adds a value whose key is absent. */
-  set(keyspace: string, given: string, value: Value): void {
-    // The caller's key may be a slice that keeps a whole request in memory.
-    const entry = { key: structuredClone(given), value };
-    const partition: Partition<Value> = this.#partitions.get(keyspace) ?? {
-      entries: new Map(),
-      newest: entry,
-      size: 0,
+  set(keyspace: string, key: string, value: Value): void {
+    const newest = { key, value };
+    const { entries = new Map<string, Entry<Value>>(), size = 0 } =
+      this.#partitions.get(keyspace) ?? {};
+    const partition = {
+      entries: entries.set(key, newest),
+      newest,
+      size: size + this.#sizeOf(value),
     };
-    partition.entries.set(entry.key, entry);
-    partition.newest = entry;
-    partition.size += this.#sizeOf(value);
     this.#partitions.set(keyspace, partition);
     while (partition.size > this.#limits.keyspaceSizeMax()) this.#evictOldest(keyspace, partition);
     for (let largest = this.#excess(); largest !== undefined; largest = this.#excess()) {
