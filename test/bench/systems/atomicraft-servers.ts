@@ -18,7 +18,7 @@ export type AtomicraftOptions = {
   /** Flags for the Node runtime. */
   readonly nodeFlags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** The server bundle of another commit. It runs without `SERVER_ENVIRONMENT`. */
+  /** The server bundle of another commit. */
   readonly program?: string;
 };
 
@@ -27,13 +27,7 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
   readonly cluster: ClusterProcess;
 
   private constructor(options: AtomicraftOptions, program: string) {
-    const defaultAllocator = options.program !== undefined;
-    this.cluster = new ClusterProcess({
-      ...options,
-      program,
-      defaultAllocator,
-      ownProcessGroup: true,
-    });
+    this.cluster = new ClusterProcess({ ...options, program, ownProcessGroup: true });
   }
 
   /** Starts a new group and resolves when it is available. */

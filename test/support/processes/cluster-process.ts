@@ -44,8 +44,6 @@ export type ClusterProcessOptions = {
   /** Runs the servers on separate hosts. Default: all on loopback. */
   readonly hosts?: Hosts;
   readonly env?: Readonly<Record<string, string>>;
-  /** Starts the servers without `SERVER_ENVIRONMENT`, which they have by default, as in the image. */
-  readonly defaultAllocator?: boolean;
   /** Detaches the servers, so that Ctrl-C reaches only the process that started them. */
   readonly ownProcessGroup?: boolean;
 };
@@ -205,8 +203,7 @@ export class ClusterProcess {
   }
 
   #environment(): NodeJS.ProcessEnv {
-    const { defaultAllocator = false, env } = this.#options;
-    return { ...process.env, ...(!defaultAllocator && SERVER_ENVIRONMENT), ...env };
+    return { ...process.env, ...SERVER_ENVIRONMENT, ...this.#options.env };
   }
 
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {
