@@ -1,6 +1,6 @@
 // A procedure is a request whose writes depend on what it reads, such as a script. The leader
 // evaluates it and logs its writes; see docs/design/scripts.md. To the sender and the service, a
-// procedure and its output are only bytes.
+// procedure and its output are opaque.
 import { Buffer } from 'node:buffer';
 import { readWord, writeWord } from './words.ts';
 
@@ -10,11 +10,18 @@ export const BATCH_PROCEDURES_MAX = 2_048;
 /** The output of a procedure that the leader had no time for. It had no effect; send it again. */
 export const DEFERRED: Uint8Array = new Uint8Array(0);
 
+/** One that a member evaluates itself is never encoded. Its `length` is at least that of its bytes. */
+export type Procedure = Uint8Array | { readonly length: number; encode(): Uint8Array };
+
+export function encodingOf(procedure: Procedure): Uint8Array {
+  return 'encode' in procedure ? procedure.encode() : procedure;
+}
+
 /** The length before each packed part. */
 export const PART_OVERHEAD_BYTES = 4;
 
 /** Returns the size of `packParts(parts)`. */
-export function packedBytes(parts: readonly Uint8Array[]): number {
+export function packedBytes(parts: readonly Procedure[]): number {
   return parts.reduce((bytes, { length }) => bytes + PART_OVERHEAD_BYTES + length, 0);
 }
 

@@ -35,7 +35,7 @@ export class RowWriter {
   count = 0;
   hasAbsoluteTimes = false;
   /** The offset of each row, and that of the current one. */
-  #starts: number[] = [];
+  #starts = [0];
   #start = 0;
   /** The number of rows before the first write. */
   #leadingReads = 0;
@@ -101,14 +101,14 @@ export class RowWriter {
   /** Removes all rows but the first `count`. */
   truncate(count: number): void {
     if (count >= this.count) return;
-    this.end = this.#starts[count] ?? 0;
+    this.end = count === 0 ? 0 : (this.#starts[count] ?? 0);
     this.count = count;
     this.#leadingReads = Math.min(this.#leadingReads, count);
     if (count > 0) return;
     this.hasAbsoluteTimes = false;
     if (this.buffer.length <= KEPT_BYTES_MAX) return;
     this.buffer = NO_BYTES;
-    this.#starts = [];
+    this.#starts = [0];
   }
 
   /** Returns the offset at which the caller must write the name. */
@@ -128,7 +128,8 @@ export class RowWriter {
       this.buffer = larger;
     }
     if (isRead && !this.hasWrites) this.#leadingReads++;
-    this.#starts[this.count++] = start;
+    if (this.count > 0) this.#starts[this.count] = start;
+    this.count++;
     this.buffer[start] = code;
     writeUint16(this.buffer, start + FLAGS_AT, flags);
     this.buffer[start + FIELD_BITS_AT] = 0;
@@ -164,13 +165,7 @@ export function joinRows(parts: readonly (Rows | RowWriter)[]): Rows {
   const joined = { bytes: Buffer.allocUnsafe(size), count: 0, hasAbsoluteTimes: false };
   let at = 0;
   for (const part of parts) {
-    at = copyBytes(
-      joined.bytes,
-      at,
-      part instanceof RowWriter ? part.buffer : part.bytes,
-      0,
-      sizeOf(part),
-    );
+    at = copyBytes(joined.bytes, at, bufferOf(part), 0, sizeOf(part));
     joined.count += part.count;
     joined.hasAbsoluteTimes ||= part.hasAbsoluteTimes !== false;
   }
@@ -180,6 +175,11 @@ export function joinRows(parts: readonly (Rows | RowWriter)[]): Rows {
 /** Returns the size of rows in bytes. */
 export function sizeOf(rows: Rows | RowWriter): number {
   return rows instanceof RowWriter ? rows.end : rows.bytes.length;
+}
+
+/** Returns the bytes that start with the rows. Others may follow after `sizeOf(rows)`. */
+export function bufferOf(rows: Rows | RowWriter): Uint8Array {
+  return rows instanceof RowWriter ? rows.buffer : rows.bytes;
 }
 
 function isShortAscii(name: string): boolean {

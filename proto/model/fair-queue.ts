@@ -23,7 +23,7 @@ export class FairQueue<Item> {
 
   /** Whether an item of the keyspace waits. */
   has(keyspace: string): boolean {
-    return (this.#lines.get(keyspace)?.items.size ?? 0) > 0;
+    return !this.isEmpty && (this.#lines.get(keyspace)?.items.size ?? 0) > 0;
   }
 
   /** An item that already waits keeps its place. */

@@ -1,4 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
+import { DEFERRED, type Procedure } from '../counters/procedures.ts';
 import { encodeRows, joinRows, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
@@ -27,7 +28,7 @@ export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
   /** Present if the call can share a batch with other rows. Its results then start at `at`. */
   readonly path?: string;
   readonly rows?: Rows | RowWriter;
-  readonly procedure?: Uint8Array;
+  readonly procedure?: Procedure;
   succeeded(value: unknown, position: CommitPosition | undefined, at: number): void;
 };
 
@@ -175,7 +176,7 @@ export class Batch {
       case 'evaluate': {
         if (numbers === undefined) throw new Error('procedures need a session');
         const writeId = numbers.numbering.writeIdOf(numbers);
-        const procedures = this.calls.flatMap(({ caller }) => caller.procedure ?? []);
+        const procedures = this.calls.map(({ caller }) => caller.procedure ?? DEFERRED);
         link.evaluate({
           deadline,
           isAwaited,

@@ -1,6 +1,6 @@
 import type { Failure } from '../counters/failure.ts';
 import { BYTES_PER_CODE_UNIT_MAX } from '../counters/operation.ts';
-import { packParts, unpackParts } from '../counters/procedures.ts';
+import { encodingOf, packParts, unpackParts } from '../counters/procedures.ts';
 import { FIELD_BYTES } from '../counters/rows.ts';
 import type {
   Call,
@@ -184,7 +184,7 @@ export class SenderStream implements LinkService {
 
   evaluate(call: EvaluateCall): void {
     const { procedures, writeId } = call;
-    const batch = batchOf(Kind.KIND_EVALUATE, packParts(procedures));
+    const batch = batchOf(Kind.KIND_EVALUATE, packParts(procedures.map(encodingOf)));
     batch.firstWriteId = writeId;
     batch.onlyCopy = call.isOnlyCopy === true;
     this.#enqueue(call, batch, procedures.length, ({ outputs = NO_BYTES }, position) => {

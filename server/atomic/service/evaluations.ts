@@ -4,6 +4,7 @@ import {
   packParts,
   packedBytes,
   unpackParts,
+  type Procedure,
 } from '../../../proto/counters/procedures.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
@@ -43,7 +44,7 @@ export type RoundLimits = { readonly endsAt: number; readonly bytes: number };
  * throw.
  */
 export type Evaluator = (
-  procedures: readonly Uint8Array[],
+  procedures: readonly Procedure[],
   draft: Draft,
   keyspace: string,
   limits: RoundLimits,

@@ -4,7 +4,7 @@ type Entry<Value> = { readonly key: string; readonly value: Value };
 type Partition<Value> = {
   /** Least recently used first. */
   readonly entries: Map<string, Entry<Value>>;
-  /** Most lookups repeat the last one, and then need not reorder the map. */
+  /** Most lookups repeat the last one, and then need not use the map. It is evicted last. */
   newest: Entry<Value>;
   size: number;
 };
@@ -27,9 +27,9 @@ export class SizedCache<Value> {
 
   get(keyspace: string, key: string): Value | undefined {
     const partition = this.#partitions.get(keyspace);
+    if (partition?.newest.key === key) return partition.newest.value;
     const entry = partition?.entries.get(key);
     if (partition === undefined || entry === undefined) return undefined;
-    if (entry === partition.newest) return entry.value;
     partition.newest = entry;
     partition.entries.delete(key);
     partition.entries.set(entry.key, entry);

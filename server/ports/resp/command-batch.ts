@@ -2,6 +2,7 @@ import { ResultReader } from '../../../proto/counters/result-reader.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import type { RowWriter } from '../../../proto/counters/row-writer.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
+import { NONE, appended } from '../resources/short-list.ts';
 import {
   OOM_MESSAGE,
   type Client,
@@ -70,7 +71,7 @@ export class CommandBatch {
   /** The connection's writer, which the batch empties once it has its replies. */
   readonly rows: RowWriter;
   readonly #size: number;
-  readonly #commands: (Reply | PendingRows)[] = [];
+  #commands: (Reply | PendingRows)[] = NONE;
   #readyBytes = 0;
   #changesClient = false;
 
@@ -91,7 +92,7 @@ export class CommandBatch {
   }
 
   add(command: Reply | PendingRows): void {
-    this.#commands.push(command);
+    this.#commands = appended(this.#commands, command);
     if (typeof command === 'string') this.#readyBytes += command.length;
     else this.#changesClient = command.changesClient;
   }

@@ -43,8 +43,12 @@ export class CommandReader {
   }
 
   push(bytes: Buffer, arrivedAt: number): void {
-    this.#chunks.push({ bytes, arrivedAt });
-    this.queuedBytes += bytes.length + BUFFER_OVERHEAD_BYTES;
+    if (this.isEmpty) {
+      this.#parse(bytes, arrivedAt);
+    } else {
+      this.#chunks.push({ bytes, arrivedAt });
+      this.queuedBytes += bytes.length + BUFFER_OVERHEAD_BYTES;
+    }
   }
 
   /** Decodes the first command, if it was complete at `arrivedBy`, and leaves it in the queue. */
@@ -74,8 +78,12 @@ export class CommandReader {
       if (chunk === undefined || chunk.arrivedAt > arrivedBy) return undefined;
       this.#chunks.shift();
       this.queuedBytes -= chunk.bytes.length + BUFFER_OVERHEAD_BYTES;
-      this.arrivedAt = chunk.arrivedAt;
-      this.#parser.push(chunk.bytes);
+      this.#parse(chunk.bytes, chunk.arrivedAt);
     }
+  }
+
+  #parse(bytes: Buffer, arrivedAt: number): void {
+    this.arrivedAt = arrivedAt;
+    this.#parser.push(bytes);
   }
 }

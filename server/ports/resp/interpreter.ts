@@ -53,6 +53,8 @@ export class Interpreter implements Client {
   readonly #owner: InterpreterOwner;
   readonly #watched = new WatchedKeys();
   #transaction: Transaction | undefined;
+  #server: ServerFacts | undefined;
+  #serverIdentity: LoginState['identity'];
 
   constructor(owner: InterpreterOwner) {
     this.id = owner.id;
@@ -61,7 +63,12 @@ export class Interpreter implements Client {
   }
 
   get server(): ServerFacts {
-    return this.#owner.server();
+    const { identity } = this.login;
+    if (this.#server === undefined || identity !== this.#serverIdentity) {
+      this.#server = this.#owner.server();
+      this.#serverIdentity = identity;
+    }
+    return this.#server;
   }
 
   /** The limits of the next request. */

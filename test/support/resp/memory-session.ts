@@ -108,10 +108,15 @@ export class MemorySession {
     let replies = '';
     while (procedure.operations > 0) {
       const draft = new Draft(state, DEFAULT_KEYSPACE, { timeMs: state.timeMs, wallTimeMs });
-      const [evaluated] = this.#evaluator.evaluate([procedure.encode()], draft, DEFAULT_KEYSPACE, {
-        endsAt: Infinity,
-        bytes: Infinity,
-      });
+      const [evaluated] = this.#evaluator.evaluate(
+        [procedure.pendingSteps()],
+        draft,
+        DEFAULT_KEYSPACE,
+        {
+          endsAt: Infinity,
+          bytes: Infinity,
+        },
+      );
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
       const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
       this.#startEntry();

@@ -82,9 +82,10 @@ export type Script = { readonly source: string; readonly digest: string };
 
 export type ScriptCall = {
   readonly script: Script;
-  readonly keys: readonly string[];
-  /** ARGV. */
-  readonly parameters: readonly string[];
+  /** KEYS are its arguments from `keysAt` to `parametersAt`, and ARGV are the rest. */
+  readonly request: Request;
+  readonly keysAt: number;
+  readonly parametersAt: number;
   readonly protocol: Protocol;
   readonly isReadOnly: boolean;
 };

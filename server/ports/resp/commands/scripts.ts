@@ -111,11 +111,11 @@ function evalCommand(reference: ScriptReference, isReadOnly: boolean): DataComma
     if (isReadOnly && forbidsWrites === false) {
       throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
     }
-    const keysEnd = keysEndOf(request);
     return leader.runScript({
       script,
-      keys: request.texts(FIRST_KEY_AT, keysEnd),
-      parameters: request.texts(keysEnd),
+      request,
+      keysAt: FIRST_KEY_AT,
+      parametersAt: keysEndOf(request),
       protocol: leader.protocol,
       isReadOnly: isReadOnly || forbidsWrites === true,
     });

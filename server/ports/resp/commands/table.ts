@@ -62,6 +62,16 @@ export function fullNameOf(name: string, request: Request): string {
   return PARENTS.has(name) && request.length > 1 ? `${name}|${request.word(1)}` : name;
 }
 
+/** Returns a function that finds the command of a request, given its lowercase name. */
+function finderIn<Found>(commands: ReadonlyMap<string, Found>) {
+  const plain = new Map([...commands].filter(([name]) => !name.includes('|')));
+  return (name: string, request: Request): Found | undefined =>
+    plain.get(name) ?? commands.get(fullNameOf(name, request));
+}
+
+const commandOf = finderIn(COMMANDS);
+export const dataCommandOf = finderIn(DATA_COMMANDS);
+
 /** Returns why a caller may not send a request, in Valkey's words, if it may not. */
 export function checkPermission(
   caller: Omit<Grant, 'keyspace'>,
@@ -90,10 +100,9 @@ export function labelOf(name: string): string {
  * @throws CommandError if there is none, or if the number of arguments is wrong.
  */
 export function findCommand(name: string, request: Request): Command {
-  const fullName = fullNameOf(name, request);
-  const command = COMMANDS.get(fullName);
+  const command = commandOf(name, request);
   if (command !== undefined && hasArity(command, request)) return command;
-  if (command !== undefined) throw arityError(fullName);
+  if (command !== undefined) throw arityError(fullNameOf(name, request));
   if (!PARENTS.has(name)) throw unsupportedError(request);
   throw request.length === 1 ? arityError(name) : unknownSubcommandError(name, request.text(1));
 }

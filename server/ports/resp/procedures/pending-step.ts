@@ -1,10 +1,9 @@
+import { NONE } from '../../resources/short-list.ts';
 import type { Client, LeaderPart } from '../commands/command.ts';
 import { error, type Protocol, type Reply } from '../protocol/reply.ts';
 import { requestOf } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
 import type { Outcome, Step } from './step.ts';
-
-const NONE: readonly never[] = [];
 
 /** A command or a transaction that waits for the leader to evaluate it. */
 export type PendingStep = Omit<Step, 'caller' | 'sources'> & {
@@ -34,7 +33,7 @@ export class CommandStep implements PendingStep {
 
   constructor(request: Request, client: Client, protocol: Protocol, part?: LeaderPart) {
     this.requests = [request];
-    this.protocols = String(protocol);
+    this.protocols = protocol === 3 ? '3' : '2';
     this.digests = part?.digestsOf?.(request) ?? NONE;
     this.#client = client;
     this.#part = part;

@@ -1,5 +1,5 @@
 import { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { RowWriter, joinRows } from '../../../../proto/counters/row-writer.ts';
+import { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import {
@@ -11,13 +11,7 @@ import {
   type ScriptCall,
 } from '../commands/command.ts';
 import { NO_SCRIPT, type ScriptCache } from '../commands/script-cache.ts';
-import {
-  DATA_COMMANDS,
-  checkPermission,
-  fullNameOf,
-  isSupported,
-  labelOf,
-} from '../commands/table.ts';
+import { checkPermission, dataCommandOf, isSupported, labelOf } from '../commands/table.ts';
 import { isKnownUnsupported, unsupportedError } from '../commands/unsupported.ts';
 import { versionsOf } from '../commands/watch.ts';
 import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
@@ -68,13 +62,13 @@ export class StepRun implements Leader {
   }
 
   /** The caller rolls the draft back unless the status is `done`. */
-  evaluate(step: Step): Outcome {
+  evaluate(step: Step, now: number): Outcome {
     this.#caller = step.caller;
     this.#isTransaction = step.requests.length > 1;
     this.#operations = 0;
     this.#unsupported = '';
     const { scripts, timeLimit } = this.#deps;
-    timeLimit.start();
+    timeLimit.start(now);
     for (const source of step.sources) scripts.add(source);
     const lacksScript = step.digests.some((digest) => scripts.get(digest) === undefined);
     if (lacksScript && step.sources.length === 0) return this.#outcome('needsScripts', []);
@@ -92,12 +86,11 @@ export class StepRun implements Leader {
     if (this.rows.hasWrites && !permits(this.#caller, 'write')) {
       throw new AbortError('NOPERM this user may not write');
     }
-    this.#count(this.rows.count);
-    const rows = joinRows([this.rows]);
-    this.rows.truncate(0);
-    const results = new ResultReader(rows.bytes, this.#deps.draft.execute(rows), 0).next(
-      rows.count,
-    );
+    const { rows } = this;
+    const { buffer, count } = rows;
+    this.#count(count);
+    const results = new ResultReader(buffer, this.#deps.draft.execute(rows), 0).next(count);
+    rows.truncate(0);
     if (results.isMemoryFull) throw new AbortError(OOM_MESSAGE);
     return results;
   }
@@ -137,9 +130,9 @@ export class StepRun implements Leader {
   #runRequests({ requests, protocols }: Step): Reply[] {
     let bytes = 0;
     return requests.map((request, at) => {
-      this.#deps.timeLimit.check();
+      if (at > 0) this.#deps.timeLimit.check();
       const name = request.word(0);
-      const command = DATA_COMMANDS.get(fullNameOf(name, request));
+      const command = dataCommandOf(name, request);
       if (command === undefined) {
         throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
       }
@@ -152,7 +145,7 @@ export class StepRun implements Leader {
 
   readonly #callFromScript = (request: Request, protocol: Protocol): Reply | Int64 => {
     const name = request.word(0);
-    const command = DATA_COMMANDS.get(fullNameOf(name, request));
+    const command = dataCommandOf(name, request);
     if (command === undefined && !isSupported(name)) return this.#rejectUnknown(name, request);
     if (command !== undefined && !hasArity(command, request)) {
       return error('ERR Wrong number of args calling command from script');

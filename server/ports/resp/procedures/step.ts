@@ -2,6 +2,7 @@
 // outcomes of the first steps. Both are encoded as RESP arrays of strings.
 import { Buffer } from 'node:buffer';
 import { copyBytes, copyLatin1 } from '../../../../proto/counters/copy.ts';
+import { encodingOf, type Procedure } from '../../../../proto/counters/procedures.ts';
 import type { Grant } from '../../access/identity.ts';
 import { ProtocolError } from '../protocol/errors.ts';
 import type { Reply } from '../protocol/reply.ts';
@@ -48,8 +49,44 @@ const LIMITS: RequestLimits = { argumentsMax: 32_768, bytesMax: 4 << 20 };
 
 /** The size of a length with its type byte and its line ends. */
 const FRAMING_BYTES_MAX = 16;
+/** The size of a step's header without its user, its protocols and its lists. */
+const HEADER_BYTES_MAX = 8 * FRAMING_BYTES_MAX;
 const CRLF = 0x0d0a;
 const KEPT_BUFFER = Buffer.allocUnsafeSlow(16_384);
+
+/** A procedure at the member of its connection. */
+export class Steps {
+  /** At least the size of the encoding. */
+  readonly length: number;
+  readonly steps: readonly Step[];
+
+  constructor(steps: readonly Step[]) {
+    this.steps = steps;
+    let length = 0;
+    for (const { caller, protocols, requests, watched, digests, sources } of steps) {
+      length += HEADER_BYTES_MAX + caller.user.length + protocols.length;
+      length += sizeOf(watched) + sizeOf(digests) + sizeOf(sources);
+      for (const request of requests)
+        length += request.size + (request.length + 1) * FRAMING_BYTES_MAX;
+    }
+    this.length = length;
+  }
+
+  encode(): Uint8Array {
+    const writer = new StepWriter();
+    for (const step of this.steps) writer.step(step);
+    return writer.finish();
+  }
+}
+
+/** @throws CommandError or ProtocolError if the procedure is malformed. */
+export function stepsOf(procedure: Procedure): readonly Step[] {
+  if (procedure instanceof Steps) return procedure.steps;
+  const steps: Step[] = [];
+  for (const reader = new StepReader(encodingOf(procedure)); !reader.isAtEnd;)
+    steps.push(reader.step());
+  return steps;
+}
 
 /** Encodes a procedure or an output. All share one buffer, so only one may be in progress. */
 export class StepWriter {
@@ -81,7 +118,7 @@ export class StepWriter {
 
   finish(): Buffer {
     const copy = Buffer.allocUnsafe(this.length);
-    this.#bytes.copy(copy, 0, 0, this.length);
+    copyBytes(copy, 0, this.#bytes, 0, this.length);
     return copy;
   }
 
@@ -168,6 +205,12 @@ export function abridged(output: Uint8Array): Uint8Array | undefined {
     writer.outcome(isKept ? outcome : { ...outcome, status: 'omitted', replies: [] });
   }
   return writer.finish();
+}
+
+function sizeOf(texts: readonly string[]): number {
+  let size = 0;
+  for (const { length } of texts) size += length + FRAMING_BYTES_MAX;
+  return size;
 }
 
 function countAt(header: Request, index: number): number {

@@ -44,7 +44,9 @@ export function nilArray(protocol: Protocol): Reply {
 }
 
 export function array(elements: readonly Reply[]): Reply {
-  return `*${elements.length}\r\n${elements.join('')}`;
+  let reply = `*${elements.length}\r\n`;
+  for (const element of elements) reply += element;
+  return reply;
 }
 
 export function bulks(strings: readonly string[]): Reply {

@@ -130,7 +130,7 @@ export class RequestParser {
       this.#at = headerAt;
       return false;
     }
-    if (!this.#isLineEnd(end)) throw new ProtocolError('invalid CRLF in request');
+    if (!isLineEnd(this.#input, end)) throw new ProtocolError('invalid CRLF in request');
     this.#bounds[this.#read++] = this.#at;
     this.#bounds[this.#read++] = end;
     this.#bytes += length;
@@ -140,22 +140,18 @@ export class RequestParser {
 
   /** Reads a line with a type byte and an integer. It returns -1 for every negative one. */
   #readHeader(problem: string): number | undefined {
+    const input = this.#input;
     const from = this.#at + 1;
+    const limit = Math.min(this.#end - 1, this.#at + HEADER_BYTES_MAX);
     let end = from;
-    for (; ; end++) {
-      if (end - this.#at >= HEADER_BYTES_MAX) throw new ProtocolError(problem);
-      if (end + CRLF_BYTES > this.#end) return undefined;
-      if (this.#isLineEnd(end)) break;
-    }
-    const isNegative = this.#input[from] === MINUS;
-    const value = naturalAt(this.#input, isNegative ? from + 1 : from, end);
+    while (end < limit && !isLineEnd(input, end)) end++;
+    if (end - this.#at >= HEADER_BYTES_MAX) throw new ProtocolError(problem);
+    if (end >= limit) return undefined;
+    const isNegative = input[from] === MINUS;
+    const value = naturalAt(input, isNegative ? from + 1 : from, end);
     if (value === undefined || (isNegative && value === 0)) throw new ProtocolError(problem);
     this.#at = end + CRLF_BYTES;
     return isNegative ? -1 : value;
-  }
-
-  #isLineEnd(at: number): boolean {
-    return this.#input[at] === CR && this.#input[at + 1] === LF;
   }
 
   #readInline(limits: RequestLimits): Request | undefined {
@@ -177,6 +173,10 @@ export function requestOf(words: readonly string[]): Request {
   const parser = new RequestParser();
   parser.push(Buffer.from(bulks(words), 'latin1'));
   return parser.next({ argumentsMax: Infinity, bytesMax: Infinity }) ?? new Request(NO_INPUT, []);
+}
+
+function isLineEnd(input: Buffer, at: number): boolean {
+  return input[at] === CR && input[at + 1] === LF;
 }
 
 function tooManyArguments({ argumentsMax }: RequestLimits): ProtocolError {

@@ -13,8 +13,9 @@ const SAFE_DIGITS_MAX = 15;
 /** The length of a script's digest. */
 const WORD_BYTES_MAX = 40;
 const HASH_MASK = 511;
-/** Recent results of `word`, by their hash. */
+/** Recent results of `word`, and the bytes that they came from, by the hash of those. */
 const WORDS = Array.from({ length: HASH_MASK + 1 }, () => '');
+const WORD_BYTES = new Uint8Array(WORDS.length * WORD_BYTES_MAX);
 
 /**
  * A command's name and arguments, as offsets into the bytes that hold them. A method that is asked for
@@ -73,13 +74,18 @@ export class Request {
     const start = this.startOf(index);
     const size = this.endOf(index) - start;
     if (size > WORD_BYTES_MAX) return this.text(index).toLowerCase();
-    const ends = this.#lowercase(start) * 31 + this.#lowercase(start + size - 1);
-    const hash = (ends * 31 + this.#lowercase(start + (size >> 1)) * 7 + size) & HASH_MASK;
-    const known = WORDS[hash] ?? '';
+    const { bytes } = this;
+    const ends = (bytes[start] ?? 0) * 31 + (bytes[start + size - 1] ?? 0);
+    const hash = (ends * 31 + (bytes[start + (size >> 1)] ?? 0) * 7 + size) & HASH_MASK;
+    const knownAt = hash * WORD_BYTES_MAX;
     let equal = 0;
-    while (equal < size && known.charCodeAt(equal) === this.#lowercase(start + equal)) equal++;
+    while (equal < size && WORD_BYTES[knownAt + equal] === bytes[start + equal]) equal++;
+    const known = WORDS[hash] ?? '';
     if (equal === size && known.length === size) return known;
-    return (WORDS[hash] = this.text(index).toLowerCase());
+    bytes.copy(WORD_BYTES, knownAt, start, start + size);
+    // V8 interns the name of a property, and then compares it with a literal by its address.
+    const [interned = ''] = Object.keys({ [this.text(index).toLowerCase()]: true });
+    return (WORDS[hash] = interned);
   }
 
   /** Returns the int64 whose canonical decimal form is the argument, if there is one. */
@@ -90,11 +96,6 @@ export class Request {
     if (natural !== undefined) return natural;
     const parsed = canonicalKey(this.text(index));
     return typeof parsed === 'bigint' ? parsed : undefined;
-  }
-
-  #lowercase(at: number): number {
-    const byte = this.bytes[at] ?? 0;
-    return byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte;
   }
 }
 

@@ -4,6 +4,7 @@ import type { Failure } from '../../../../proto/counters/failure.ts';
 import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
 import { reserveOperations } from '../../../../proto/counters/reservations.ts';
 import { resultAt } from '../../../../proto/counters/results.ts';
+import { encodingOf } from '../../../../proto/counters/procedures.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { EvaluateCall } from '../../../../proto/counters/service.ts';
 import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
@@ -24,7 +25,7 @@ import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 /** Each procedure is a number. It raises `k` by 1 unless `k` has reached it, and outputs `k`. */
 const countUpTo: Evaluator = (procedures, draft) =>
   procedures.map((procedure) => {
-    const max = BigInt(Buffer.from(procedure).toString());
+    const max = BigInt(Buffer.from(encodingOf(procedure)).toString());
     const result = resultAt(
       draft.execute(encodeRows([{ type: 'add', key: 'k', delta: 1n, max }])),
       0,
@@ -364,7 +365,7 @@ describe('a large output', () => {
   /** Each procedure raises `k`, and its output has as many bytes as the procedure's number. */
   const padded: Evaluator = (procedures, ...rest) =>
     countUpTo(procedures, ...rest).map(({ mark }, at) => {
-      const output = Buffer.alloc(Number(String(procedures[at])), 'x');
+      const output = Buffer.alloc(Number(String(procedures.map(encodingOf)[at])), 'x');
       return { mark, output, abridged: output.length === LARGE ? Buffer.from('x') : undefined };
     });
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { encodingOf } from '../../../../proto/counters/procedures.ts';
 import { resultAt } from '../../../../proto/counters/results.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { Failure } from '../../../../proto/counters/failure.ts';
@@ -9,7 +10,7 @@ import { increment } from '../../../support/counters/state-log.ts';
 
 /** Each procedure adds its one byte to `k`, or only reads it for 0, and outputs the value. */
 const evaluator: Evaluator = (procedures, draft) =>
-  procedures.map(([delta = 0]) => {
+  procedures.map(encodingOf).map(([delta = 0]) => {
     const rows = encodeRows([
       delta === 0 ? { type: 'get', key: 'k' } : { type: 'add', key: 'k', delta: BigInt(delta) },
     ]);

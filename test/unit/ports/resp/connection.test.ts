@@ -124,7 +124,7 @@ class Client {
   }
 
   write(...commands: string[]): void {
-    this.socket.push(commands.map((command) => `${command}\r\n`).join(''));
+    this.socket.push(Buffer.from(commands.map((command) => `${command}\r\n`).join('')));
   }
 
   async send(...commands: string[]): Promise<void> {
@@ -395,6 +395,8 @@ describe('backpressure', () => {
     await server.clock.advance(10_000, 10_000);
     expect(server.inFlight()).toEqual([]);
     await client.resumeReading();
+    // The queued commands can take one turn each.
+    for (let count = 0; count < 40; count++) await settled();
     expect(server.calls.map(({ deadline }) => deadline)).toEqual([12_800]);
   });
 });

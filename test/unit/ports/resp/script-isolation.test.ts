@@ -5,6 +5,7 @@ import { AbortError } from '../../../../server/ports/resp/protocol/errors.ts';
 import { ScriptCaches, digestOf } from '../../../../server/ports/resp/commands/script-cache.ts';
 import { LuaEngine } from '../../../../server/ports/resp/lua/engine.ts';
 import { LuaMachine } from '../../../../server/ports/resp/lua/machine.ts';
+import { scriptCall } from '../../../support/resp/script-call.ts';
 
 describe("Lua's memory", () => {
   const SECRET = 'the-secret-of-shop';
@@ -15,8 +16,7 @@ describe("Lua's memory", () => {
     const machine = new LuaMachine(() => undefined);
     const engine = new LuaEngine(machine);
     return (keyspace, source, ...parameters) => {
-      const script = { source, digest: digestOf(source) };
-      const call = { script, keys: [], parameters, protocol: 2, isReadOnly: false } as const;
+      const call = scriptCall(source, parameters);
       const found: boolean[] = [];
       engine.run(keyspace, call, () => {
         found.push(Buffer.from(machine.api.memory.buffer).includes(SECRET));
@@ -47,10 +47,8 @@ describe("Lua's memory", () => {
       const machine = new LuaMachine(() => undefined);
       const engine = new LuaEngine(machine);
       const run = (keyspace: string, text: string): void => {
-        const script = { source: text, digest: digestOf(text) };
-        const call = { script, keys: [], parameters: [SECRET], protocol: 2 } as const;
         try {
-          engine.run(keyspace, { ...call, isReadOnly: false }, () => '');
+          engine.run(keyspace, scriptCall(text, [SECRET]), () => '');
         } catch (thrown) {
           if (!(thrown instanceof AbortError)) throw thrown;
         }

@@ -6,6 +6,7 @@ import { LuaEngine } from '../../../../server/ports/resp/lua/engine.ts';
 import { LuaMachine } from '../../../../server/ports/resp/lua/machine.ts';
 import { TimeLimit } from '../../../../server/ports/resp/procedures/time-limit.ts';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
+import { scriptCall } from '../../../support/resp/script-call.ts';
 
 afterEach(() => {
   jest.restoreAllMocks();
@@ -80,10 +81,8 @@ describe('Lua reports its work', () => {
   ])('after %s, which takes few loop iterations', (_, source) => {
     const onWork = jest.fn();
     const engine = new LuaEngine(new LuaMachine(onWork));
-    const script = { source, digest: digestOf(source) };
-    const call = { script, keys: [], parameters: ['\0'.repeat(2_000)], protocol: 2 } as const;
     onWork.mockClear();
-    engine.run('shop', { ...call, isReadOnly: false }, () => ':1\r\n');
+    engine.run('shop', scriptCall(source, ['\0'.repeat(2_000)]), () => ':1\r\n');
     expect(onWork.mock.calls.length).toBeGreaterThanOrEqual(TIMES);
   });
 });
