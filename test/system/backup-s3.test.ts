@@ -18,7 +18,7 @@ import { openLocation } from '../../server/cli/backup/location.ts';
 import { applyRetention } from '../../server/cli/backup/retention.ts';
 import { findBackup } from '../../server/cli/backup/selection.ts';
 import type { S3Options } from '../../server/cli/backup/s3-connection.ts';
-import type { BackupFolder, ByteStream } from '../../server/cli/backup/store.ts';
+import { readText, type BackupFolder, type ByteStream } from '../../server/cli/backup/store.ts';
 import { connect } from '../../client/index.ts';
 import { jobResultSchema, type JobResult } from '../../proto/backup/job-result.ts';
 import { TestAuthority, type Pem } from '../../scripts/certificate-authority.ts';
@@ -260,6 +260,29 @@ describe('a backup in S3', () => {
     const folder = await open('stopped', { endpoint, signal: stop.signal });
     await expect(save(folder, mebibytes(100))).rejects.toThrow(/^the command was interrupted/);
     expect([...(await uploadsIn('stopped')), ...(await keysIn('stopped'))]).toEqual([]);
+  });
+});
+
+describe('a small file in S3', () => {
+  it('is created by one call only, even with the same content', async () => {
+    const folder = await open('small');
+    expect(await folder.createFile('a', Buffer.from('1'))).toBe(true);
+    expect(await folder.createFile('a', Buffer.from('1'))).toBe(false);
+    expect(await folder.createFile('a', Buffer.from('2'))).toBe(false);
+    expect(await readText(folder, 'a')).toBe('1');
+  });
+
+  it('is created after a lost response and a reported conflict', async () => {
+    let puts = 0;
+    const endpoint = await proxy((call, _from, to) => {
+      if (!call.startsWith('PUT ') || ++puts > 2) return false;
+      if (puts === 1) to.destroy();
+      else to.writeHead(409).end('<Error><Code>ConditionalRequestConflict</Code></Error>');
+      return true;
+    });
+    const folder = await open('conflict', { endpoint });
+    expect(await folder.createFile('a', Buffer.from('1'))).toBe(true);
+    expect(puts).toBe(3);
   });
 });
 

@@ -11,9 +11,7 @@ import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
 import { BackupError, isAccessFailure, reasonOf } from './backup-error.ts';
-import type { BackupReader, BackupWriter, ByteStream } from './store.ts';
-
-const MANIFEST_BYTES_MAX = 1 << 20;
+import { readText, type BackupReader, type BackupWriter, type ByteStream } from './store.ts';
 
 /**
  * Rejects unless a server could load a snapshot with these files and its content matches its state
@@ -137,7 +135,7 @@ export async function readManifest(reader: BackupReader): Promise<BackupManifest
   const { location } = reader;
   let manifest: unknown;
   try {
-    manifest = unsealedJson(await manifestText(reader.read(MANIFEST_FILE)));
+    manifest = unsealedJson(await readText(reader, MANIFEST_FILE));
   } catch (cause) {
     if (isAccessFailure(cause)) throw cause;
     const text = `cannot read the manifest of ${location}: ${messageOf(cause)}`;
@@ -148,15 +146,6 @@ export async function readManifest(reader: BackupReader): Promise<BackupManifest
   if (parsed.success) return parsed.data;
   const text = `${location} has no valid format 1 manifest; a newer version may have made it`;
   throw new BackupError('Corrupt', text);
-}
-
-async function manifestText(bytes: ByteStream): Promise<string> {
-  let all = Buffer.alloc(0);
-  for await (const chunk of bytes) {
-    all = Buffer.concat([all, chunk]);
-    if (all.length > MANIFEST_BYTES_MAX) throw new Error('the file is too large');
-  }
-  return all.toString();
 }
 
 /** Reads each file of an intact backup once, and returns the number of counters. */

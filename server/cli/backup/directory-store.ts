@@ -1,5 +1,17 @@
+import { randomUUID } from 'node:crypto';
 import { existsSync, createReadStream } from 'node:fs';
-import { access, constants, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  copyFile,
+  link,
+  open,
+  readdir,
+  rename,
+  rm,
+  rmdir,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { FILE_MODE } from '../../../proto/model/file-modes.ts';
 import { withoutFileSystemEntries } from '../../../proto/backup/empty-directory.ts';
@@ -51,6 +63,7 @@ export function directoryFolder(folder: string, signal?: AbortSignal): BackupFol
     child: (name) => directoryFolder(join(folder, name), signal),
     list: () => listDirectory(folder),
     openWriter: () => directoryWriter(folder, signal),
+    createFile: (name, bytes) => writing(folder, () => createFile(resolve(folder, name), bytes)),
     deleteFile: (name) =>
       writing(folder, async () => {
         await rm(join(folder, name), { force: true });
@@ -181,6 +194,25 @@ class DirectoryWriter implements BackupWriter {
       await writing(path, () => file.writeFile(chunk));
     }
     await writing(path, () => file.sync());
+  }
+}
+
+async function createFile(path: string, bytes: Uint8Array): Promise<boolean> {
+  await createDirectory(dirname(path));
+  const temporary = `${path}.${randomUUID()}.tmp`;
+  try {
+    await writeFile(temporary, bytes, { mode: FILE_MODE, flush: true });
+    // Unlike a rename, both fail if the file exists. The copy is for volumes without hard links.
+    await link(temporary, path).catch(() => copyFile(temporary, path, constants.COPYFILE_EXCL));
+    await using file = await open(path);
+    await file.sync();
+    return true;
+  } catch (error) {
+    if (systemErrorCode(error) === 'EEXIST') return false;
+    throw error;
+  } finally {
+    await rm(temporary, { force: true });
+    await nodeFileSystem.syncDirectory(dirname(path));
   }
 }
 

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { setTimeout } from 'node:timers/promises';
 import { MANIFEST_FILE } from '../../../proto/backup/manifest.ts';
+import { backoffMs } from '../../../proto/session/retry.ts';
 import { BackupError, checkEmpty, checkNotInterrupted } from './backup-error.ts';
 import {
   connectToS3,
@@ -17,6 +19,9 @@ const PART_BYTES = 8 << 20;
 const PARTS_IN_FLIGHT_MAX = 2;
 /** The object metadata that tells which writer created an object. */
 const WRITER_METADATA = 'atomicraft-writer';
+/** What Amazon S3 and SeaweedFS return while another writer creates the same object. */
+const RACE_ERRORS = ['ConditionalRequestConflict', 'InternalError'];
+const RACE_ATTEMPTS_MAX = 8;
 
 /**
  * Connects to `s3://BUCKET/PREFIX`.
@@ -116,6 +121,10 @@ class S3Folder implements BackupFolder {
     return new S3Writer(this.#connection, this.#prefix, this);
   }
 
+  createFile(name: string, bytes: Uint8Array): Promise<boolean> {
+    return new S3Writer(this.#connection, this.#prefix, this).create(name, bytes);
+  }
+
   async deleteFile(name: string): Promise<void> {
     const { s3, bucket: Bucket } = this.#connection;
     await this.#request(`delete ${this.location}/${name}`, (options) =>
@@ -179,6 +188,21 @@ class S3Writer implements BackupWriter {
     // A request that has timed out may still store the manifest, so its files must stay.
     this.#created = [];
     await this.#upload(MANIFEST_FILE, [manifest]);
+  }
+
+  /** Implements `BackupFolder.createFile`. */
+  async create(name: string, bytes: Uint8Array): Promise<boolean> {
+    for (let attempts = 1; ; attempts++) {
+      try {
+        await this.#upload(name, [bytes]);
+        return true;
+      } catch (error) {
+        const code = s3ErrorCode(error instanceof BackupError ? error.cause : undefined);
+        if (code === 'PreconditionFailed') return false;
+        if (!RACE_ERRORS.includes(code) || attempts === RACE_ATTEMPTS_MAX) throw error;
+        await setTimeout(backoffMs(attempts, Math.random()));
+      }
+    }
   }
 
   async discard(): Promise<void> {

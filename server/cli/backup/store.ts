@@ -1,3 +1,5 @@
+const TEXT_BYTES_MAX = 1 << 20;
+
 /** The bytes of one file, in order. The consumer may keep each chunk. */
 export type ByteStream = AsyncIterable<Uint8Array>;
 
@@ -31,6 +33,12 @@ export type BackupFolder = BackupReader & {
   readonly list: () => Promise<FolderListing>;
   /** Rejects unless the folder is empty. */
   readonly openWriter: () => Promise<BackupWriter>;
+  /**
+   * Creates one small file atomically and durably, and the folder if necessary. Resolves with false
+   * if the file exists, even with the same content. An S3 service that ignores conditional writes
+   * replaces the file instead.
+   */
+  readonly createFile: (name: string, bytes: Uint8Array) => Promise<boolean>;
   /** Deletes a file durably, if it exists. */
   readonly deleteFile: (name: string) => Promise<void>;
   /** Deletes the folder itself, unless it holds anything. */
@@ -38,3 +46,17 @@ export type BackupFolder = BackupReader & {
   /** Discards the parts of unfinished uploads to the selected child folders, which no listing shows. */
   readonly abortUploads: (isSelected: (child: string) => boolean) => Promise<void>;
 };
+
+/**
+ * Reads a small file as UTF-8.
+ *
+ * @throws BackupError NotFound if it is missing; Error if it exceeds 1 MiB.
+ */
+export async function readText(reader: BackupReader, name: string): Promise<string> {
+  let all = Buffer.alloc(0);
+  for await (const chunk of reader.read(name)) {
+    all = Buffer.concat([all, chunk]);
+    if (all.length > TEXT_BYTES_MAX) throw new Error('the file is too large');
+  }
+  return all.toString();
+}

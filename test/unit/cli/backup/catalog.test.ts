@@ -8,7 +8,7 @@ import { directoryFolder } from '../../../../server/cli/backup/directory-store.t
 import { openLocation } from '../../../../server/cli/backup/location.ts';
 import { applyRetention } from '../../../../server/cli/backup/retention.ts';
 import { findBackup } from '../../../../server/cli/backup/selection.ts';
-import type { BackupFolder } from '../../../../server/cli/backup/store.ts';
+import { readText, type BackupFolder } from '../../../../server/cli/backup/store.ts';
 import { saveLeftover, saveSample } from '../../../support/backup/backup-samples.ts';
 
 let destination: BackupFolder;
@@ -207,6 +207,13 @@ describe('retention', () => {
     expect(await listEntries(cluster)).toMatchObject([{ state }, { state: 'complete' }]);
     expect(await readdir(pathOf(older))).toContain('data');
   });
+});
+
+it('lets exactly one of several calls create a small file, and leaves no other file', async () => {
+  const texts = ['1', '2', '3', '4'];
+  const results = await Promise.all(texts.map((one) => cluster.createFile('f', Buffer.from(one))));
+  expect(texts.filter((_, index) => results[index])).toEqual([await readText(cluster, 'f')]);
+  expect(await remaining()).toEqual(['f']);
 });
 
 it.each([
