@@ -10,10 +10,10 @@ export const BATCH_PROCEDURES_MAX = 2_048;
 /** The output of a procedure that the leader had no time for. It had no effect; send it again. */
 export const DEFERRED: Uint8Array = new Uint8Array(0);
 
-/** One that a member evaluates itself is never encoded. Its `length` is at least that of its bytes. */
-export type Procedure = Uint8Array | { readonly length: number; encode(): Uint8Array };
+/** The content of a procedure, and the size of its encoding. A leader need not encode its own. */
+export type Payload = Uint8Array | { readonly length: number; encode(): Uint8Array };
 
-export function encodingOf(procedure: Procedure): Uint8Array {
+export function encodingOf(procedure: Payload): Uint8Array {
   return 'encode' in procedure ? procedure.encode() : procedure;
 }
 
@@ -21,7 +21,7 @@ export function encodingOf(procedure: Procedure): Uint8Array {
 export const PART_OVERHEAD_BYTES = 4;
 
 /** Returns the size of `packParts(parts)`. */
-export function packedBytes(parts: readonly Procedure[]): number {
+export function packedBytes(parts: readonly Payload[]): number {
   return parts.reduce((bytes, { length }) => bytes + PART_OVERHEAD_BYTES + length, 0);
 }
 

@@ -101,7 +101,7 @@ export class RowWriter {
   /** Removes all rows but the first `count`. */
   truncate(count: number): void {
     if (count >= this.count) return;
-    this.end = count === 0 ? 0 : (this.#starts[count] ?? 0);
+    this.end = this.#starts[count] ?? 0;
     this.count = count;
     this.#leadingReads = Math.min(this.#leadingReads, count);
     if (count > 0) return;
@@ -128,8 +128,7 @@ export class RowWriter {
       this.buffer = larger;
     }
     if (isRead && !this.hasWrites) this.#leadingReads++;
-    if (this.count > 0) this.#starts[this.count] = start;
-    this.count++;
+    this.#starts[this.count++] = start;
     this.buffer[start] = code;
     writeUint16(this.buffer, start + FLAGS_AT, flags);
     this.buffer[start + FIELD_BITS_AT] = 0;

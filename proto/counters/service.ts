@@ -1,5 +1,5 @@
 import type { ReservationInfo } from './reservations.ts';
-import type { Procedure } from './procedures.ts';
+import type { Payload } from './procedures.ts';
 import type { ResultColumns } from './results.ts';
 import type { Rows } from './rows.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
@@ -46,7 +46,7 @@ export type WriteCall = Omit<Call<ResultColumns>, 'succeeded'> &
 /** A member's procedures (procedures.ts). The result has one output for each. */
 export type EvaluateCall = Call<readonly Uint8Array[]> &
   Attempt & {
-    readonly procedures: readonly Procedure[];
+    readonly procedures: readonly Payload[];
     readonly writeId: WriteId;
   };
 

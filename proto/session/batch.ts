@@ -1,5 +1,5 @@
 import type { Failure } from '../counters/failure.ts';
-import { DEFERRED, type Procedure } from '../counters/procedures.ts';
+import type { Payload } from '../counters/procedures.ts';
 import { encodeRows, joinRows, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
@@ -28,7 +28,7 @@ export type Caller = Omit<WriteCall, 'succeeded' | 'batch'> & {
   /** Present if the call can share a batch with other rows. Its results then start at `at`. */
   readonly path?: string;
   readonly rows?: Rows | RowWriter;
-  readonly procedure?: Procedure;
+  readonly procedure?: Payload;
   succeeded(value: unknown, position: CommitPosition | undefined, at: number): void;
 };
 
@@ -51,6 +51,8 @@ export type BatchState = 'forming' | 'held' | 'sent' | 'done';
 
 /** A barrier must go through the log, but changes nothing. */
 const BARRIER_ROWS = encodeRows([{ type: 'get', key: 0n }]);
+
+const NO_PROCEDURE = new Uint8Array(0);
 
 let batchesCreated = 0;
 
@@ -176,7 +178,7 @@ export class Batch {
       case 'evaluate': {
         if (numbers === undefined) throw new Error('procedures need a session');
         const writeId = numbers.numbering.writeIdOf(numbers);
-        const procedures = this.calls.map(({ caller }) => caller.procedure ?? DEFERRED);
+        const procedures = this.calls.map(({ caller }) => caller.procedure ?? NO_PROCEDURE);
         link.evaluate({
           deadline,
           isAwaited,

@@ -1,6 +1,6 @@
 import type { Failure } from '../counters/failure.ts';
 import type { ResultColumns } from '../counters/results.ts';
-import { DEFERRED, PART_OVERHEAD_BYTES, type Procedure } from '../counters/procedures.ts';
+import { DEFERRED, PART_OVERHEAD_BYTES, type Payload } from '../counters/procedures.ts';
 import { sizeOf, type RowWriter } from '../counters/row-writer.ts';
 import type { Rows } from '../counters/rows.ts';
 import type {
@@ -60,7 +60,7 @@ export type MergedCall = Omit<Call<never>, 'succeeded' | 'seen'> & {
 };
 
 /** A procedure (proto/counters/procedures.ts), whose result is its output. */
-export type ProcedureCall = Omit<Call<Uint8Array>, 'seen'> & { readonly procedure: Procedure };
+export type ProcedureCall = Omit<Call<Uint8Array>, 'seen'> & { readonly procedure: Payload };
 
 /** The memory of a call in the port, the sender and the service, without its operations. */
 export const CALL_BYTES = 2_048;

@@ -4,7 +4,7 @@ import {
   packParts,
   packedBytes,
   unpackParts,
-  type Procedure,
+  type Payload,
 } from '../../../proto/counters/procedures.ts';
 import { DONE } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
@@ -44,7 +44,7 @@ export type RoundLimits = { readonly endsAt: number; readonly bytes: number };
  * throw.
  */
 export type Evaluator = (
-  procedures: readonly Procedure[],
+  procedures: readonly Payload[],
   draft: Draft,
   keyspace: string,
   limits: RoundLimits,

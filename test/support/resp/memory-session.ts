@@ -1,3 +1,4 @@
+import { encodingOf, type Payload } from '../../../proto/counters/procedures.ts';
 import { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
 import { joinRows } from '../../../proto/counters/row-writer.ts';
@@ -38,6 +39,7 @@ export class MemorySession {
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of commands that had rows. Each is part of a single log entry. */
   executions = 0;
+  #procedures = 0;
   /** The labels of the unsupported commands, in order. */
   readonly unsupported: string[] = [];
   readonly #scripts = new ScriptCaches();
@@ -101,6 +103,13 @@ export class MemorySession {
     this.state.keyspaces.refreshQuota(this.#keyspace);
   }
 
+  /** Alternates between the forms of a leader's own procedure and of a forwarded one. */
+  #transferred(payload: Payload): Payload {
+    const bytes = encodingOf(payload);
+    if (bytes.length !== payload.length) throw new Error('the payload has a wrong length');
+    return this.#procedures++ % 2 === 0 ? payload : bytes;
+  }
+
   #evaluate(next: PendingStep): string {
     const { state, counters, wallTimeMs } = this;
     const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
@@ -109,7 +118,7 @@ export class MemorySession {
     while (procedure.operations > 0) {
       const draft = new Draft(state, DEFAULT_KEYSPACE, { timeMs: state.timeMs, wallTimeMs });
       const [evaluated] = this.#evaluator.evaluate(
-        [procedure.pendingSteps()],
+        [this.#transferred(procedure.pendingSteps())],
         draft,
         DEFAULT_KEYSPACE,
         {

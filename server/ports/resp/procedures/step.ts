@@ -2,7 +2,7 @@
 // outcomes of the first steps. Both are encoded as RESP arrays of strings.
 import { Buffer } from 'node:buffer';
 import { copyBytes, copyLatin1 } from '../../../../proto/counters/copy.ts';
-import { encodingOf, type Procedure } from '../../../../proto/counters/procedures.ts';
+import { encodingOf, type Payload } from '../../../../proto/counters/procedures.ts';
 import type { Grant } from '../../access/identity.ts';
 import { ProtocolError } from '../protocol/errors.ts';
 import type { Reply } from '../protocol/reply.ts';
@@ -49,26 +49,20 @@ const LIMITS: RequestLimits = { argumentsMax: 32_768, bytesMax: 4 << 20 };
 
 /** The size of a length with its type byte and its line ends. */
 const FRAMING_BYTES_MAX = 16;
-/** The size of a step's header without its user, its protocols and its lists. */
-const HEADER_BYTES_MAX = 8 * FRAMING_BYTES_MAX;
 const CRLF = 0x0d0a;
+const CRLF_BYTES = 2;
 const KEPT_BUFFER = Buffer.allocUnsafeSlow(16_384);
 
-/** A procedure at the member of its connection. */
-export class Steps {
-  /** At least the size of the encoding. */
-  readonly length: number;
-  readonly steps: readonly Step[];
+/** Waiting steps may keep this much of the input in memory, besides their own size. */
+const EXTRA_INPUT_BYTES_MAX = 1_024;
 
-  constructor(steps: readonly Step[]) {
+/** A procedure at the member of its connection. */
+class Steps {
+  readonly steps: readonly Step[];
+  readonly length: number;
+
+  constructor(steps: readonly Step[], length: number) {
     this.steps = steps;
-    let length = 0;
-    for (const { caller, protocols, requests, watched, digests, sources } of steps) {
-      length += HEADER_BYTES_MAX + caller.user.length + protocols.length;
-      length += sizeOf(watched) + sizeOf(digests) + sizeOf(sources);
-      for (const request of requests)
-        length += request.size + (request.length + 1) * FRAMING_BYTES_MAX;
-    }
     this.length = length;
   }
 
@@ -79,13 +73,26 @@ export class Steps {
   }
 }
 
-/** @throws CommandError or ProtocolError if the procedure is malformed. */
-export function stepsOf(procedure: Procedure): readonly Step[] {
-  if (procedure instanceof Steps) return procedure.steps;
-  const steps: Step[] = [];
-  for (const reader = new StepReader(encodingOf(procedure)); !reader.isAtEnd;)
-    steps.push(reader.step());
-  return steps;
+/** Encodes the steps only if their requests refer to much more input, which no limit would count. */
+export function payloadOf(steps: readonly Step[]): Payload {
+  let length = 0;
+  let inputBytes = 0;
+  let input: Uint8Array | undefined;
+  for (const step of steps) {
+    length += sizeOf(step);
+    for (const { bytes } of step.requests) if (bytes !== input) inputBytes += (input = bytes).length;
+  }
+  const payload = new Steps(steps, length);
+  return inputBytes > length + EXTRA_INPUT_BYTES_MAX ? payload.encode() : payload;
+}
+
+/** The iteration throws a CommandError or a ProtocolError at a malformed step. */
+export function stepsOf(procedure: Payload): Iterable<Step> {
+  return procedure instanceof Steps ? procedure.steps : decodedSteps(encodingOf(procedure));
+}
+
+function* decodedSteps(bytes: Uint8Array): Generator<Step> {
+  for (const reader = new StepReader(bytes); !reader.isAtEnd;) yield reader.step();
 }
 
 /** Encodes a procedure or an output. All share one buffer, so only one may be in progress. */
@@ -207,11 +214,25 @@ export function abridged(output: Uint8Array): Uint8Array | undefined {
   return writer.finish();
 }
 
-function sizeOf(texts: readonly string[]): number {
-  let size = 0;
-  for (const { length } of texts) size += length + FRAMING_BYTES_MAX;
+/** Returns the number of bytes that `StepWriter.step` writes. */
+function sizeOf({ caller, protocols, requests, watched, digests, sources }: Step): number {
+  let size = headerSize(WATCHED_AT + watched.length + digests.length + sources.length);
+  size += bulkSize(protocols.length) + bulkSize(caller.user.length) + bulkSize(caller.access.length);
+  size += countSize(requests) + countSize(watched) + countSize(digests);
+  size += bulksSize(watched) + bulksSize(digests) + bulksSize(sources);
+  for (const request of requests) {
+    size += headerSize(request.length) + headerSize(request.sizeOf(0));
+    size += request.endOf(request.length - 1) - request.startOf(0) + CRLF_BYTES;
+  }
   return size;
 }
+
+const digitsOf = (count: number): number => (count < 10 ? 1 : String(count).length);
+const headerSize = (count: number): number => 1 + digitsOf(count) + CRLF_BYTES;
+const bulkSize = (length: number): number => headerSize(length) + length + CRLF_BYTES;
+const countSize = (list: readonly unknown[]): number => bulkSize(digitsOf(list.length));
+const bulksSize = (texts: readonly string[]): number =>
+  texts.reduce((size, { length }) => size + bulkSize(length), 0);
 
 function countAt(header: Request, index: number): number {
   const count = header.integer(index);

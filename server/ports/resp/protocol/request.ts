@@ -12,6 +12,8 @@ const DIGIT_ZERO = 0x30;
 const SAFE_DIGITS_MAX = 15;
 /** The length of a script's digest. */
 const WORD_BYTES_MAX = 40;
+/** Longer words are not names of commands or options. */
+const NAME_BYTES_MAX = 16;
 const HASH_MASK = 511;
 /** Recent results of `word`, and the bytes that they came from, by the hash of those. */
 const WORDS = Array.from({ length: HASH_MASK + 1 }, () => '');
@@ -83,6 +85,7 @@ export class Request {
     const known = WORDS[hash] ?? '';
     if (equal === size && known.length === size) return known;
     bytes.copy(WORD_BYTES, knownAt, start, start + size);
+    if (size > NAME_BYTES_MAX) return (WORDS[hash] = this.text(index).toLowerCase());
     // V8 interns the name of a property, and then compares it with a literal by its address.
     const [interned = ''] = Object.keys({ [this.text(index).toLowerCase()]: true });
     return (WORDS[hash] = interned);

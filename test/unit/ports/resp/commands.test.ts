@@ -193,3 +193,9 @@ describe('a full memory budget', () => {
     expect(run('GET k')).toBe('$1\r\n1\r\n');
   });
 });
+
+it('tells COMMAND from its subcommands', () => {
+  const session = new MemorySession();
+  expect(session.call('COMMAND', 'COUNT')).toMatch(/^:\d+\r\n$/);
+  expect(session.call('COMMAND')).toMatch(/^\*\d+\r\n/);
+});

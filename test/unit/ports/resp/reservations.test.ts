@@ -101,7 +101,7 @@ it.each([
 
 it('extends in a script and in a watched transaction, after longer commands', () => {
   run('ATOMIC.RESERVE a 100 RELEASE user 3 5 tenant 3 9');
-  const script = "redis.call('MGET', 'a', 'b', 'c') return redis.call('ATOMIC.EXTEND', 'a', 500)";
+  const script = "redis.call('GET', ('z'):rep(99)) return redis.call('ATOMIC.EXTEND', 'a', 500)";
   expect(session.call('EVAL', script, '0')).toBe(':1\r\n');
   expect(run('WATCH user', 'MULTI', 'ATOMIC.EXTEND a 900', 'EXEC')).toBe('1');
   session.state.timeMs += 899;
