@@ -6,6 +6,7 @@ export type { Amounts, Reservation } from './reservation.ts';
 export type { ReservationInfo } from '../proto/counters/reservations.ts';
 export type { Sequence, SequenceOptions } from './sequence.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
+export type { RangeGrant, SequenceStatus } from '../proto/counters/sequences.ts';
 export {
   MembershipClient,
   type Guard,

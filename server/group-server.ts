@@ -42,6 +42,7 @@ import { fetchSnapshot } from './raft/transport/snapshot/copier.ts';
 import { throttled } from './raft/transport/snapshot/throttle.ts';
 import type { Transport } from './raft/transport/transport.ts';
 import type { MemberChannels } from './raft/transport/member-channels.ts';
+import { PreparationFile } from './data-dir/preparation-file.ts';
 
 const MILLISECONDS = 1_000;
 const MIB = 1_048_576;
@@ -66,6 +67,7 @@ export type GroupServer = {
   /** Shared with the node, which lists them in its status. */
   readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
+  readonly prepare: PreparationFile['write'];
   /** Stops the service and the self-check, but not the node. */
   readonly close: () => void;
 };
@@ -111,7 +113,9 @@ export async function startGroup(
       marker.record(corruption);
     },
   });
+  const preparation = new PreparationFile(dataPath);
   await restoreIfRequested(group, options, logger);
+  await preparation.load();
   const fileSystem = timedFileSystem({
     directory: `${dataPath}/log`,
     onSync: (durationMs) => {
@@ -174,8 +178,9 @@ export async function startGroup(
     logger.info('not a member yet: waiting to be added or bootstrapped; see --initial_state');
   }
   return {
-    ...serve(node, stateMachine, { options, deps, problems }),
+    ...serve(node, stateMachine, { options, deps, problems, preparation }),
     problems,
+    prepare: (next) => preparation.write(next),
     openSnapshot: () => storage.snapshots.open(),
   };
 }
@@ -188,12 +193,14 @@ function serve(
     options,
     deps,
     problems,
+    preparation,
   }: {
     readonly options: ServerOptions;
     readonly deps: GroupDependencies;
     readonly problems: Problems;
+    readonly preparation: PreparationFile;
   },
-): Omit<GroupServer, 'openSnapshot' | 'problems'> {
+): Omit<GroupServer, 'openSnapshot' | 'problems' | 'prepare'> {
   const { group } = node;
   const { logger, members } = deps;
   const clock = systemClock;
@@ -219,6 +226,11 @@ function serve(
     settings,
     keyspaceLimits: deps.keyspaceLimits,
     fetchSettings: (peer) => hashes.fetchSettings(peer),
+    sequences: {
+      rules: options.sequences,
+      fetchRules: async (peer) => (await hashes.fetchSettings(peer)).sequences,
+      preparation: () => preparation.current,
+    },
     checkTerm: options.checkTerm,
     evaluator: new StepEvaluator({ scripts, keyspaceCount, clock, logger, entryBytesMax }).evaluate,
     limits: {

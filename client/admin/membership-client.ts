@@ -2,6 +2,12 @@ import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReservationInfo } from '../../proto/counters/reservations.ts';
 import {
+  SEQUENCE_STATES,
+  type KeyPrefix,
+  type RangeGrant,
+  type SequenceStatus,
+} from '../../proto/counters/sequences.ts';
+import {
   AtomicServiceService,
   MaintenanceServiceService as MAINTENANCE,
   type BackupResponse,
@@ -335,10 +341,52 @@ export class MembershipClient implements AsyncDisposable {
    */
   async deleteKeyspace(keyspace: string): Promise<boolean> {
     const request = { group: this.#group, keyspace };
-    const { existed } = await this.#withRetries(async () =>
-      this.#callOnce(await this.#findLeader(), MAINTENANCE.deleteKeyspace, request),
+    return (await this.#callMaintenance(MAINTENANCE.deleteKeyspace, request)).existed;
+  }
+
+  /** Returns the rules of sequences. It fails with EREADONLY between a reset and its reopening. */
+  async listSequences(): Promise<SequenceStatus[]> {
+    const request = { group: this.#group };
+    const { sequences } = await this.#callMaintenance(MAINTENANCE.listSequences, request);
+    return sequences.map((status) => ({
+      ...status,
+      state: SEQUENCE_STATES.find((state) => state === status.state) ?? 'closed',
+    }));
+  }
+
+  /** Returns false if the rule is gone, has another token, or has a ceiling above `from`. */
+  async grantRange(grant: RangeGrant): Promise<boolean> {
+    const request = { ...grant, group: this.#group };
+    return (await this.#callMaintenance(MAINTENANCE.grantRange, request)).applied;
+  }
+
+  /** Stops all sequences until their next grants. */
+  async closeSequences(): Promise<void> {
+    await this.#callMaintenance(MAINTENANCE.closeSequences, { group: this.#group });
+  }
+
+  /** Deletes a key under a rule, which may then repeat its numbers. Returns whether it existed. */
+  async deleteSequence(keyspace: string, key: string): Promise<boolean> {
+    const request = { group: this.#group, keyspace, key };
+    return (await this.#callMaintenance(MAINTENANCE.deleteSequence, request)).existed;
+  }
+
+  /**
+   * Stores which counters to raise before the first write of `lineage`. Call it on every survivor
+   * of a reset, before it is reopened. Each `amount` is a positive int64 in decimal form.
+   */
+  async prepareReopening(
+    peer: string,
+    reopening: {
+      readonly lineage: string;
+      readonly raises: readonly (KeyPrefix & { readonly amount: string })[];
+    },
+  ): Promise<void> {
+    const raises = reopening.raises.map((raise) => ({ ...raise, amount: BigInt(raise.amount) }));
+    const request = { group: this.#group, lineage: reopening.lineage, raises };
+    await this.#withRetries(() =>
+      this.#callOnce(peerOf('peer', peer), MAINTENANCE.prepareReopening, request),
     );
-    return existed;
   }
 
   close(): Promise<void> {
@@ -348,6 +396,13 @@ export class MembershipClient implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #callMaintenance<Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: NoInfer<Request>,
+  ): Promise<Response> {
+    return this.#withRetries(async () => this.#callOnce(await this.#findLeader(), method, request));
   }
 
   /** Makes a read that every member serves, at the first peer in `conf` that can be reached. */

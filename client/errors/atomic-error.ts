@@ -9,6 +9,7 @@ export type AtomicErrorCode =
   | 'lostLeadership' // The server proposed the write but does not know if it will commit.
   | 'overflow' // The result of an add would be outside int64.
   | 'memoryFull' // A new key or reservation does not fit in the keyspace's memory.
+  | 'rangeExhausted' // A sequence has no numbers left until it gets its next range; retry later.
   | 'requestIdReused' // The request ID was used with other arguments within the request window.
   | 'upgradePending' // The call needs a version that not all members run yet.
   | 'busy' // The client's queue, or the group's storage for request IDs, is full.

@@ -1,8 +1,10 @@
-import { MEMORY_FULL_TEXT } from '../../proto/counters/failure.ts';
+import { REJECTIONS } from '../../proto/counters/failure.ts';
 import type { Operation, RowOperation } from '../../proto/counters/operation.ts';
 import { mismatchOf } from '../../proto/counters/reservations.ts';
 import {
   MEMORY_FULL,
+  RANGE_EXHAUSTED,
+  isRejection,
   MISMATCH,
   OVERFLOW,
   resultAt,
@@ -28,14 +30,12 @@ export function errorOfResults(
   at: number,
 ): AtomicError | undefined {
   for (let index = 0; index < operations.length; index++) {
-    const status = results.statuses[at + index];
-    if (status !== OVERFLOW && status !== MEMORY_FULL && status !== MISMATCH) continue;
+    const status = results.statuses[at + index] ?? 0;
+    if (status !== OVERFLOW && status !== MISMATCH && !isRejection(status)) continue;
     const operation = operations[index];
     const where = transaction === true ? `operations[${index}]: ` : '';
     if (status === MISMATCH) return mismatchError(operation, resultAt(results, at + index), where);
-    if (operation?.type === 'reserve') {
-      return new AtomicError('memoryFull', `holds: ${MEMORY_FULL_TEXT}`);
-    }
+    if (operation?.type === 'reserve') return rejectionError(status, 'holds: ');
     return operationError(status, JSON.stringify(String(operation?.key)), where);
   }
   return undefined;
@@ -52,11 +52,14 @@ function mismatchError(
   return DIALECT.error(prefix + (text ?? 'the arguments do not match the stored state'));
 }
 
-function operationError(
-  status: typeof OVERFLOW | typeof MEMORY_FULL,
-  key: string,
-  where: string,
-): AtomicError {
+function rejectionError(status: number, where: string): AtomicError {
+  const { reason, message = '' } = REJECTIONS.get(status) ?? {};
+  if (status === MEMORY_FULL) return new AtomicError('memoryFull', where + message);
+  const code = status === RANGE_EXHAUSTED ? 'rangeExhausted' : 'invalidArgument';
+  return new AtomicError(code, where + message, { reason });
+}
+
+function operationError(status: number, key: string, where: string): AtomicError {
   if (status === OVERFLOW) {
     const cause = `delta: the new value of ${key} would be outside int64`;
     return new AtomicError(
@@ -64,6 +67,7 @@ function operationError(
       `${where}${cause}; use a smaller delta or reset the counter`,
     );
   }
+  if (status !== MEMORY_FULL) return rejectionError(status, `${where}${key}: `);
   const cause = `the new key ${key} does not fit in the keyspace's limit or the group's memory budget`;
   const remedy = 'delete keys, give keys a TTL, or raise the limit or the budget';
   return new AtomicError('memoryFull', `${where}${cause}; ${remedy}`);

@@ -82,7 +82,12 @@ function transitionOf(
       const { result } = outcome;
       if (result.ok) return completed(backup, { job, result }, nowMs);
       // Only a restore selects among backups.
-      return failed(result.reason === 'Ambiguous' ? 'Failed' : result.reason, result.message);
+      return failed(
+        result.reason === 'Ambiguous' || result.reason === 'ConditionalWritesIgnored'
+          ? 'Failed'
+          : result.reason,
+        result.message,
+      );
     }
   }
 }

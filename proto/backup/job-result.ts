@@ -17,6 +17,8 @@ export const FAILURE_REASONS = [
   'TargetNotEmpty',
   /** The destination holds unrelated or diverged backups, so none of them is the newest. */
   'Ambiguous',
+  /** The storage overwrites an object despite `If-None-Match`, so it cannot protect sequences. */
+  'ConditionalWritesIgnored',
   'Failed',
 ] as const;
 

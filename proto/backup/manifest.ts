@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { raisesSchema } from './raise.ts';
+import { rangeEndsSchema } from './sequence-rules.ts';
 
 /** The file that describes a backup. It is written last, so a backup without it is incomplete. */
 export const MANIFEST_FILE = 'manifest.json';
@@ -91,6 +92,8 @@ export const restoreRequestSchema = manifestSchema.extend({
   source: z.string(),
   /** The state in the files, if its cluster has an ID. The new lineage refers to it. */
   parent: ancestorSchema.optional(),
+  /** The ranges of sequences in the destination that holds the source. */
+  rangeEnds: rangeEndsSchema.optional(),
   /** What the command found while it selected that backup. */
   warnings: z.array(z.string()).optional(),
   /** The peer IDs of the new voters, separated by commas. Default: the server's `--conf`. */

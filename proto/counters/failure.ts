@@ -1,4 +1,5 @@
 import type { RaftErrorCode } from '../model/rejection.ts';
+import { ADD_TOO_LARGE, MEMORY_FULL, NOT_FOR_SEQUENCE, RANGE_EXHAUSTED } from './results.ts';
 
 /** The kind of a failure. Each port translates it to the errors of its protocol. */
 export type FailureCode =
@@ -19,6 +20,8 @@ export const SERVICE_REASONS = [
   'WINDOW_EXCEEDED',
   'REQUEST_ID_REUSED',
   'UPGRADE_PENDING',
+  'RANGE_EXHAUSTED',
+  'NOT_FOR_SEQUENCE',
   'HISTORY_LOST',
   'UNAUTHENTICATED',
   'INTERNAL',
@@ -71,3 +74,35 @@ export const STOPPING: Failure = notProposed({
 export const MEMORY_FULL_TEXT =
   "the new key or reservation does not fit in the group's memory budget or the keyspace's limit; " +
   'delete keys, give them a TTL, or raise the memory budget or the limit';
+
+const notForSequence = (message: string): Failure =>
+  notProposed({ code: 'invalid', reason: 'NOT_FOR_SEQUENCE', message });
+
+/** The failures of the statuses for which `isRejection` holds. */
+export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
+  [MEMORY_FULL, exhausted('ENOSPC', MEMORY_FULL_TEXT)],
+  [
+    RANGE_EXHAUSTED,
+    notProposed({
+      code: 'exhausted',
+      reason: 'RANGE_EXHAUSTED',
+      message:
+        'the sequence has no numbers left until its next range is recorded in the backup ' +
+        'destination; try again, and tell the administrator if this lasts',
+    }),
+  ],
+  [
+    NOT_FOR_SEQUENCE,
+    notForSequence(
+      'the key is a sequence, which could repeat a number after this write; add a positive ' +
+        'amount without a TTL or saturation, or set it to a value above its range and up to 2^53',
+    ),
+  ],
+  [
+    ADD_TOO_LARGE,
+    notForSequence(
+      'the key is a sequence, and the amount is larger than half of its step; add less, or have ' +
+        'the step raised',
+    ),
+  ],
+]);

@@ -2,7 +2,7 @@
 export const FIRST_FORMAT = 5;
 
 /**
- * The format version that follows that of release 0.2.0. It sweeps each keyspace separately, and omits
- * the large outputs of procedures.
+ * The format version that follows that of release 0.2.0. It sweeps each keyspace separately, omits
+ * the large outputs of procedures, and has sequences.
  */
 export const SECOND_FORMAT = 6;

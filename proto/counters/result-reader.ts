@@ -1,7 +1,7 @@
 import {
   DONE,
   KEY_ABSENT,
-  MEMORY_FULL,
+  isRejection,
   resultAt,
   type Result,
   type ResultColumns,
@@ -35,11 +35,12 @@ export class ResultReader {
     this.#at = this.#readerAt = at;
   }
 
-  get isMemoryFull(): boolean {
+  /** The first status of the current command for which `isRejection` holds. */
+  get rejection(): number | undefined {
     for (let index = 0; index < this.count; index++) {
-      if (this.status(index) === MEMORY_FULL) return true;
+      if (isRejection(this.status(index))) return this.status(index);
     }
-    return false;
+    return undefined;
   }
 
   /** Advances to a command that has `count` rows. */

@@ -15,6 +15,17 @@ export const MEMORY_FULL = 4;
 export const CANCELLED = 5;
 /** The arguments do not match the reservation that has their ID. */
 export const MISMATCH = 11;
+/** The key is a sequence, whose range has too few numbers left. */
+export const RANGE_EXHAUSTED = 14;
+/** The key is a sequence, which does not accept this write. */
+export const NOT_FOR_SEQUENCE = 15;
+/** The key is a sequence, and the add is larger than half of its step. */
+export const ADD_TOO_LARGE = 16;
+
+/** Whether a limit or a rule has rejected an operation. That also undoes the operations linked to it. */
+export function isRejection(status: number): boolean {
+  return status === MEMORY_FULL || status >= RANGE_EXHAUSTED;
+}
 
 // These statuses apply to all operations of a batch. The service reports them as a failure of the
 // batch, so clients do not receive them.

@@ -16,6 +16,6 @@ export type Proposal = {
   reclaimed?: readonly number[];
   /** Set by the registration of a session. */
   registration?: RegistrationResult;
-  /** Set by the deletion of a keyspace. */
+  /** Set by the deletion of a keyspace, and by a change of the sequences: whether its subject existed. */
   existed?: boolean;
 };

@@ -301,6 +301,9 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       case 'closeSession':
         state.keyspaces.view(command.keyspace).sessions.close(command.sessionId);
         break;
+      case 'sequences':
+        yield* this.#changeSequences(command, proposal);
+        break;
       case 'deleteKeyspace':
         this.#deleteKeyspace(command.keyspace, proposal);
         break;
@@ -313,6 +316,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   #register(command: CommandOf<'registerSession'>, index: number, proposal?: Proposal): void {
     const result = this.#state.register(command.keyspace, command, index);
     if (proposal !== undefined) proposal.registration = result;
+  }
+
+  *#changeSequences({ change }: CommandOf<'sequences'>, proposal?: Proposal): Steps {
+    const hasChanged = yield* this.#state.sequences.apply(change);
+    if (proposal !== undefined) proposal.existed = hasChanged;
   }
 
   #deleteKeyspace(name: string, proposal: Proposal | undefined): void {

@@ -215,6 +215,12 @@ const LIMIT_FLAGS = section('Limits', {
     'Memory for request IDs and their results; new IDs beyond it are rejected. 0 means a ' +
       'quarter of the memory budget. The group uses the smallest value among its members.',
   ),
+  sequences: text(
+    { fallback: '', placeholder: 'json' },
+    'Keys that never repeat a number, as [{"keyspace":"shop","prefix":"orders","step":1000000}]. ' +
+      'They issue only the ranges of atomic admin take_ranges. A change takes effect once every ' +
+      'member has it.',
+  ),
   messageBytesMax: integer(
     { min: 65_536, max: 8 * MIB, fallback: 4 * MIB },
     'Maximum bytes of operations in one client message.',

@@ -13,12 +13,17 @@ import { isLoopback } from './loopback.ts';
 import { serverFlagsSchema, type RawServerFlags } from './server-flags.ts';
 import { parsePeerId, parsePeers, peerFields, type PeerId } from '../raft/index.ts';
 import { tlsOptionsOf, type TlsOptions } from './tls.ts';
+import { sequenceRulesSchema } from '../../proto/backup/sequence-rules.ts';
+import type { SequenceRule } from '../../proto/counters/sequences.ts';
+import { messageOf } from '../../proto/model/error.ts';
+import { parseJson } from '../../proto/model/parse-json.ts';
 
 /** The server's options, parsed and validated both individually and against each other. */
 export type ServerOptions = Omit<
   RawServerFlags,
-  'peer' | 'conf' | 'group' | 'httpPort' | 'config' | 'listenAddress' | 'dataPath'
+  'peer' | 'conf' | 'group' | 'httpPort' | 'config' | 'listenAddress' | 'dataPath' | 'sequences'
 > & {
+  readonly sequences: readonly SequenceRule[];
   readonly listenAddress: string;
   readonly peer: PeerId;
   /** The initial voters; empty if --conf was not given. */
@@ -95,11 +100,20 @@ function combined(flags: RawServerFlags): ServerOptions {
     peer,
     conf: confOf(flags, peer),
     groups: groupsOf(flags.group, flags.dataPath),
+    sequences: sequencesOf(flags.sequences),
     httpPort,
     listenAddress,
     httpAddress: withoutBrackets(flags.httpAddress) || listenAddress,
     tls,
   };
+}
+
+function sequencesOf(text: string): readonly SequenceRule[] {
+  try {
+    return text === '' ? [] : parseJson(sequenceRulesSchema, text);
+  } catch (error) {
+    throw new UsageError(`--sequences: ${messageOf(error)}; see --help for an example`);
+  }
 }
 
 function peerOf(flags: RawServerFlags): PeerId {

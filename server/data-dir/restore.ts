@@ -24,6 +24,7 @@ import { checkFiles } from '../raft/storage/snapshot/content.ts';
 import { storageError } from '../raft/storage/storage-error.ts';
 import { unsealedJson } from '../../proto/model/sealed-json.ts';
 import { restoredLineage } from './restored-lineage.ts';
+import { PreparationFile } from './preparation-file.ts';
 
 /** What an interrupted restore may have written to the data directory. */
 const LEFTOVERS = ['identity.json', 'raft_meta', 'log', 'snapshot'];
@@ -59,6 +60,8 @@ export async function restoreIfRequested(
     // No server has run here while the request exists.
     for (const name of LEFTOVERS) await rm(join(dataPath, name), { recursive: true, force: true });
     await writeInitialState({ ...request, lineage }, group, options);
+    const { rangeEnds: ends } = request;
+    if (ends !== undefined) await new PreparationFile(dataPath).write({ lineage, ends });
     await rename(join(dataPath, RESTORE_REQUEST_FILE), join(dataPath, RESTORE_RECORD_FILE));
     await nodeFileSystem.syncDirectory(dataPath);
     await rm(join(dataPath, RESTORE_FOLDER), { recursive: true });

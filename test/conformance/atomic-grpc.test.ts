@@ -380,6 +380,7 @@ describe('atomic.v1.MaintenanceService', () => {
       node: { status: () => LEADER_STATUS, readIndex: unused, snapshot: unused },
       stateMachine: new AtomicStateMachine(),
       desiredSettings: DEFAULT_SETTINGS,
+      prepare: () => Promise.resolve(),
       openSnapshot: unused,
     };
     await using rig = await AtomicGrpc.start(22_040, maintained, {
@@ -427,6 +428,7 @@ describe('atomic.v1.MaintenanceService', () => {
         appliedIndex: 9,
       },
       desiredSettings: DEFAULT_SETTINGS,
+      prepare: () => Promise.resolve(),
       openSnapshot: () => folder.reader(7),
     });
     using members = new MemberChannels(credentials.createInsecure());
@@ -471,6 +473,7 @@ describe('atomic.v1.MaintenanceService', () => {
       },
       stateMachine: new AtomicStateMachine(),
       desiredSettings: DEFAULT_SETTINGS,
+      prepare: () => Promise.resolve(),
       openSnapshot: () => folder.reader(savedIndex),
     });
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

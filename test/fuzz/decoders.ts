@@ -16,6 +16,7 @@ import {
   encodeDeleteKeyspace,
   encodeRegisterSession,
   encodeKeyspaceTick,
+  encodeSequenceChange,
   encodeTick,
   encodeVerdict,
 } from '../../server/atomic/state/command.ts';
@@ -106,6 +107,13 @@ function logCommands(): Decoder {
       encodeBraftCommand({ type: 'compareExchange', id: 1n, expectedValue: 2n, newValue: 3n }),
       encodeRegisterSession(DEFAULT_KEYSPACE, { sessionId: 2, isMember: false, sessionsMax: 4 }),
       encodeDeleteKeyspace('shop'),
+      encodeSequenceChange({
+        type: 'open',
+        lineage: 'a',
+        token: 't',
+        rules: [{ keyspace: DEFAULT_KEYSPACE, prefix: '', step: 9 }],
+      }),
+      encodeSequenceChange({ type: 'deleteKey', keyspace: DEFAULT_KEYSPACE, key: 'k' }),
       encodeVerdict(1, 2n),
       ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),

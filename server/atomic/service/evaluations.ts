@@ -52,6 +52,8 @@ export type Evaluator = (
 
 export type EvaluationDependencies = BatcherDependencies & {
   readonly evaluator: Evaluator;
+  /** See `SequenceSync.opening`. */
+  readonly opening: () => Promise<void> | undefined;
   /** The largest log entry that the node accepts. */
   readonly entryBytesMax: number;
 };
@@ -135,7 +137,7 @@ export class Evaluations {
     const reading = parts.filter((part) => !needsEntry(part));
     const isWriting = writing.length > 0;
     const done = Promise.all([
-      isWriting && this.#commit(batchesOf(writing), time, term),
+      isWriting && (this.#awaitOpening(writing) ?? this.#commit(batchesOf(writing), time, term)),
       reading.length > 0 && this.#confirm(reading, time, term),
     ]);
     // The stamp is later than the drafts, so it must follow the round's entry. Without it, each round
@@ -214,6 +216,20 @@ export class Evaluations {
       batches,
       bytes: bytes + batches.length * (BATCH_HEADER_BYTES + keyspace.length),
     };
+  }
+
+  /** Drafts from before the opening of a lineage have lost numbers, so their batches are evaluated again. */
+  #awaitOpening(parts: readonly Part[]): Promise<void> | undefined {
+    return this.#deps.opening()?.then(
+      () => {
+        this.#waiting.putBack(batchesOf(parts).map(({ pending }) => pending));
+        this.#waiting.refresh();
+      },
+      (error: unknown) => {
+        const failure = failureOfWrite(error, this.#deps.leader());
+        for (const { pending } of batchesOf(parts)) pending.fail(failure);
+      },
+    );
   }
 
   /** Responds as to reads: the applied state was current if this member has remained the leader. */

@@ -60,7 +60,9 @@ const WINDOW_EXCEEDED: Failure = notProposed({
 const REQUEST_ID_REUSED: Failure = notProposed({
   code: 'invalid',
   reason: 'REQUEST_ID_REUSED',
-  message: 'request_id: already used with different arguments; use a new ID for each request',
+  message:
+    'request_id: already used with different arguments, or for a sequence before a recovery or a ' +
+    'restore; use a new ID for each request',
 });
 
 const REQUEST_TABLE_FULL: Failure = exhausted(

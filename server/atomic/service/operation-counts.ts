@@ -4,6 +4,9 @@ import {
   DONE,
   KEYSPACES_FULL,
   MEMORY_FULL,
+  ADD_TOO_LARGE,
+  NOT_FOR_SEQUENCE,
+  RANGE_EXHAUSTED,
   MISMATCH,
   NOT_APPLIED,
   RELEASE_PENDING,
@@ -26,6 +29,9 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [MEMORY_FULL, 'memory_full'],
   [CANCELLED, 'cancelled'],
   [MISMATCH, 'mismatch'],
+  [RANGE_EXHAUSTED, 'range_exhausted'],
+  [NOT_FOR_SEQUENCE, 'not_for_sequence'],
+  [ADD_TOO_LARGE, 'add_too_large'],
   [RELEASE_PENDING, 'release_pending'],
   [SESSION_UNKNOWN, 'session_expired'],
   [SEQUENCE_REUSED, 'sequence_reused'],
@@ -36,7 +42,7 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
 ]);
 
 /** Statuses are below this number. */
-const STATUSES = 16;
+const STATUSES = 17;
 const CODE_MAX = Math.max(...LAYOUTS.map(({ code }) => code));
 
 /** Callers can name keyspaces that do not exist. Beyond this number, their counts are dropped. */

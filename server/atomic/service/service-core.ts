@@ -69,6 +69,7 @@ import { ReadBatcher, type PageRequest } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
 import { WriteBatcher } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
+import { SequenceSync, type SequenceOptions } from './sequence-sync.ts';
 
 export type AtomicServiceOptions = {
   readonly node: ServiceNode;
@@ -85,6 +86,8 @@ export type AtomicServiceOptions = {
   readonly keyspaceLimits?: () => KeyspaceLimits;
   /** Fetches the settings that another member desires. If absent, the leader's own apply. */
   readonly fetchSettings?: (peer: PeerId) => Promise<MemberSettings>;
+  /** Default: no rules, and random tokens. */
+  readonly sequences?: Partial<SequenceOptions>;
   /** 8 bytes that seed the group's key hash if this member is its first leader. Default: random. */
   readonly hashSeed?: Uint8Array;
   /** Returns the ID for a new session, from 1 to 2^53 - 1. Default: unpredictable. */
@@ -110,6 +113,7 @@ const REQUEST_TIMEOUT_MS = 15_000;
  */
 const HELD_MS_MAX = 250;
 const HASH_SEED_BYTES = 8;
+const TOKEN_BYTES = 12;
 /** How often the service checks whether it must propose an entry of its own. */
 const POLL_MS = 250;
 
@@ -122,6 +126,7 @@ export class AtomicServiceCore implements GroupService {
   readonly counts = new OperationCounts(
     (keyspace) => this.#options.stateMachine.state.keyspaces.get(keyspace) !== undefined,
   );
+  readonly sequences: SequenceSync;
   readonly #options: AtomicServiceOptions;
   readonly #limits: ServiceLimits;
   readonly #formats: FormatCheck;
@@ -150,6 +155,7 @@ export class AtomicServiceCore implements GroupService {
     this.#formats = new FormatCheck(node, options.formats);
     this.#expiry = new Expiry({ node, stateMachine, clock, groupClock });
     this.#settings = settingsSyncOf(options);
+    this.sequences = sequenceSyncOf(options, this.#settings, (task) => this.#writes.propose(task));
     this.#cancelPoll = clock.after(POLL_MS, this.#poll);
     const shared = {
       groupClock,
@@ -166,6 +172,7 @@ export class AtomicServiceCore implements GroupService {
     this.#writes = new WriteBatcher({
       ...shared,
       apply: this.#apply,
+      opening: () => this.sequences.opening(),
       entryOperationsMax: limits.entryOperationsMax,
       entryBytesMax: limits.inFlightBytesMax,
       evaluator: options.evaluator ?? (() => []),
@@ -380,15 +387,17 @@ export class AtomicServiceCore implements GroupService {
 
   readonly #poll = (): void => {
     this.#settings.poll();
+    this.sequences.poll();
     this.#cancelPoll = this.clock.after(Math.min(POLL_MS, this.#expiry.poll()), this.#poll);
   };
 
-  /** Proposes a caller's entry. No such entry precedes the group's seed and settings. */
+  /** Proposes a caller's entry. No such entry precedes the group's settings or the lineage's opening. */
   readonly #apply: ServiceNode['apply'] = (task) => {
     const { node, stateMachine, checkTerm = true } = this.#options;
     const expectedTerm = stateMachine.leaderTerm;
     const checked = checkTerm && expectedTerm !== undefined ? { ...task, expectedTerm } : task;
-    return this.#settings.configuring()?.then(() => node.apply(checked)) ?? node.apply(checked);
+    const preparing = this.sequences.opening() ?? this.#settings.configuring();
+    return preparing?.then(() => node.apply(checked)) ?? node.apply(checked);
   };
 
   #lacksSeen({ seen }: Call<never>): boolean {
@@ -480,5 +489,25 @@ function settingsSyncOf(options: AtomicServiceOptions): SettingsSync {
     keyspaceLimits: options.keyspaceLimits ?? (() => DEFAULT_SETTINGS.keyspaceLimits),
     fetchDesired: options.fetchSettings,
     hashSeed: options.hashSeed ?? randomBytes(HASH_SEED_BYTES),
+  });
+}
+
+function sequenceSyncOf(
+  { node, stateMachine, clock, logger = silentLogger, sequences = {} }: AtomicServiceOptions,
+  settings: SettingsSync,
+  propose: WriteBatcher['propose'],
+): SequenceSync {
+  return new SequenceSync({
+    node,
+    stateMachine,
+    clock,
+    logger,
+    propose,
+    configuring: () => settings.configuring(),
+    rules: [],
+    fetchRules: () => Promise.resolve(sequences.rules ?? []),
+    preparation: () => undefined,
+    drawToken: () => randomBytes(TOKEN_BYTES).toString('hex'),
+    ...sequences,
   });
 }

@@ -42,10 +42,11 @@ export async function loadBraftText(chunks: FileChunks, budget: TurnBudget): Pro
   return state;
 }
 
-function emptyState({ seed, settings, timeMs }: SnapshotHeader): AtomicState {
+function emptyState({ seed, settings, timeMs, sequences }: SnapshotHeader): AtomicState {
   const state = new AtomicState();
   state.setSeed(seed);
   if (settings !== undefined) state.setSettings(settings);
+  if (sequences !== undefined) state.sequences.restore(sequences);
   state.advanceTime(timeMs);
   return state;
 }

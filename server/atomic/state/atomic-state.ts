@@ -11,6 +11,7 @@ import { Results } from './results.ts';
 import type { Registration } from './sessions.ts';
 import type { Settings } from './settings.ts';
 import type { Steps } from './steps.ts';
+import { Sequences } from './sequences.ts';
 
 /** The seed until the first `configure` entry. Only imported counters exist before it. */
 const NO_SEED: Seed = { low: 0, high: 0 };
@@ -19,7 +20,7 @@ const NO_SEED: Seed = { low: 0, high: 0 };
 export type RegistrationResult = 'registered' | 'idTaken' | 'keyspacesFull';
 
 /**
- * The replicated state: the keyspaces, the settings and the group time.
+ * The replicated state: the keyspaces, the rules of sequences, the settings and the group time.
  * The effect of an entry depends only on this state and the entry, so all members reach the same state.
  */
 export class AtomicState {
@@ -30,6 +31,7 @@ export class AtomicState {
   /** The key of the hash that orders the keys. */
   seed = NO_SEED;
   readonly keyspaces: Keyspaces;
+  readonly sequences: Sequences;
   /** Reservations that have expired since this member created or loaded the state. Not replicated. */
   expiredReservations = 0;
   // The digests do not cover these fields, so a second copy reveals their corruption.
@@ -42,6 +44,7 @@ export class AtomicState {
   /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
     this.keyspaces = new Keyspaces(this, capacity);
+    this.sequences = new Sequences(this.keyspaces);
   }
 
   /** Whether a keyspace had more expired reservations at the last stamp than that entry could end. */
@@ -77,7 +80,7 @@ export class AtomicState {
 
   scalars(): StateScalars {
     const { seed, settings, timeMs } = this;
-    return { seed, settings, timeMs };
+    return { seed, settings, timeMs, sequences: this.sequences.image() };
   }
 
   /** Returns false if one of the scalars has changed without a log entry. */

@@ -2,7 +2,7 @@ import {
   CANCELLED,
   DONE,
   KEYSPACES_FULL,
-  MEMORY_FULL,
+  isRejection,
   RELEASE_PENDING,
 } from '../../../proto/counters/results.ts';
 import type { EvaluatedWrites } from './command.ts';
@@ -67,7 +67,7 @@ export function executeEvaluated(
   if (session === undefined) return undefined;
   keyspaces.refreshQuota(keyspace);
   const written = new Results(rows.count);
-  const isDone = counters.executeAtomically(rows, written, 0, 'atMemoryFull');
+  const isDone = counters.executeAtomically(rows, written, 0, 'atRejection');
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;
   sessions.record(session, numbered);
@@ -80,14 +80,17 @@ function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Ex
   const { batch, results, at } = execution;
   const { requestId, rows } = batch;
   keyspaces.refreshQuota(keyspace);
-  if (requestId !== undefined && !requests.admit(requestId, batch, results, at)) return;
+  if (requestId !== undefined) {
+    const request = { ...batch, openings: counters.openingsOf(rows) };
+    if (!requests.admit(requestId, request, results, at)) return;
+  }
   const { changes } = counters;
   if (batch.transaction === true) counters.executeAtomically(rows, results, at, 'atAnyFailure');
   else yield* counters.executeInSteps(rows, results, at);
   if (requestId === undefined) return;
-  // A request that only lacked memory is not recorded, so that its retry can succeed.
+  // A request that only met a limit is not recorded, so that its retry can succeed.
   const mayRetry =
     counters.changes === changes &&
-    results.statuses.subarray(at, at + rows.count).includes(MEMORY_FULL);
+    results.statuses.subarray(at, at + rows.count).some(isRejection);
   if (!mayRetry) requests.record(results, at);
 }

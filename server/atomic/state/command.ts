@@ -25,6 +25,7 @@ import { POSITIONS, type PositionRange } from './key-table.ts';
 import type { Sweep } from './keyspaces.ts';
 import type { Settings } from './settings.ts';
 import type { Registration } from './sessions.ts';
+import { decodeSequenceChange, encodeSequences, type SequenceChange } from './sequence-encoding.ts';
 
 // Command types, the first byte of a log entry's data. The first three are those of braft's
 // example. Never reuse a number.
@@ -43,6 +44,7 @@ const EVALUATED = 55;
 const DELETE_KEYSPACE = 56;
 /** Since `SECOND_FORMAT`. */
 const KEYSPACE_TICK = 57;
+const SEQUENCES = 58;
 
 // The flags of a batch.
 const HAS_WRITE_ID = 1;
@@ -85,6 +87,7 @@ export type Command =
   | { readonly type: 'configure'; readonly seed: Seed; readonly settings: Settings }
   | { readonly type: 'tick'; readonly stampMs: number; readonly sweeps: readonly Sweep[] }
   | { readonly type: 'closeSession'; readonly keyspace: string; readonly sessionId: number }
+  | { readonly type: 'sequences'; readonly change: SequenceChange }
   | { readonly type: 'deleteKeyspace'; readonly keyspace: string };
 
 /** The data is not a valid command: it is corrupt or was written by another program or version. */
@@ -190,6 +193,17 @@ export function encodeDeleteKeyspace(keyspace: string): Uint8Array {
   return startCommand(DELETE_KEYSPACE, keyspace, 0).data;
 }
 
+/**
+ * Encodes a change of the sequences. Needs `SECOND_FORMAT`.
+ *
+ * @throws EntryError if the change is not valid, because every member would stop at it.
+ */
+export function encodeSequenceChange(change: SequenceChange): Uint8Array {
+  const bytes = encodeSequences(change);
+  decodeSequenceChange(bytes, EntryError);
+  return new FieldWriter(TYPE_BYTES + bytes.length).byte(SEQUENCES).bytes(bytes).data;
+}
+
 /** Writes the type and the keyspace of a command that has `restBytes` more. */
 function startCommand(type: number, keyspace: string, restBytes: number): FieldWriter {
   const writer = new FieldWriter(TYPE_BYTES + keyspaceBytes(keyspace) + restBytes);
@@ -217,6 +231,11 @@ export function decodeCommand(data: Uint8Array): Command {
     return { type: 'writes', stampMs: 0, batches: [{ keyspace: DEFAULT_KEYSPACE, rows }] };
   }
   if (type === undefined) throw new EntryError('the entry is empty');
+  if (type === SEQUENCES)
+    return {
+      type: 'sequences',
+      change: decodeSequenceChange(data.subarray(TYPE_BYTES), EntryError),
+    };
   const reader = new FieldReader(data, EntryError);
   const command = readCommand(reader);
   reader.end();

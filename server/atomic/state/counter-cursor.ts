@@ -26,11 +26,13 @@ import {
 import type { Quota } from './quota.ts';
 import type { Results } from './results.ts';
 import type { UndoLog } from './undo-log.ts';
+import type { Sequence } from './sequence.ts';
 
 /** The parts of the replicated state that operations depend on, besides the tables. */
 export type Environment = {
   readonly timeMs: number;
   readonly quota: Readonly<Pick<Quota, 'keyBytesMax'>>;
+  readonly sequences: readonly Sequence[];
 };
 
 /** The tables that `keyBytesMax` limits together. */

@@ -9,7 +9,9 @@ import {
   MEMORY_FULL,
   MISMATCH,
   NOT_APPLIED,
+  NOT_FOR_SEQUENCE,
   OVERFLOW,
+  isRejection,
   resultAt,
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
@@ -30,9 +32,10 @@ import { fail } from '../../raft/index.ts';
 import { CounterCursor, type Environment, type Tables } from './counter-cursor.ts';
 import type { KeyTable, RecordTable } from './key-table.ts';
 import type { KeyVersions } from './key-versions.ts';
-import { NEVER, isExpired } from './record.ts';
+import { NEVER, isExpired, setRowKey } from './record.ts';
 import { Reservations, reportPlain } from './reservations.ts';
 import { Results } from './results.ts';
+import { sequenceOf, type Sequence } from './sequence.ts';
 import type { Steps } from './steps.ts';
 import { UndoLog } from './undo-log.ts';
 
@@ -66,7 +69,7 @@ const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
 const STEP_ROWS = 128;
 
 /** When a unit of rows is undone. */
-type Atomicity = 'atAnyFailure' | 'atMemoryFull';
+type Atomicity = 'atAnyFailure' | 'atRejection';
 
 /** Defines the operations on counters. Executing a plain one outside a transaction allocates nothing. */
 export class Counters<Table extends RecordTable = KeyTable> {
@@ -140,13 +143,16 @@ export class Counters<Table extends RecordTable = KeyTable> {
   executeAtomically(rows: Rows, results: Results, at: number, atomicity: Atomicity): boolean {
     checkCapacity(results, at, rows.count);
     const { changes } = this;
+    const { sequences } = this.#environment;
+    const highest = sequences.map((sequence) => sequence.highest);
     const start = this.#undo.begin();
     let index = 0;
     for (const row = new RowReader(rows.bytes); row.next();) {
       const end = index + 1 + row.parts;
       const status = this.#run(row, results, at + index);
-      if (atomicity === 'atAnyFailure' ? status !== DONE : status === MEMORY_FULL) {
+      if (atomicity === 'atAnyFailure' ? status !== DONE : isRejection(status)) {
         this.#undo.end(start, 'undo');
+        sequences.forEach((sequence, n) => (sequence.highest = highest[n] ?? 0n));
         this.#current.changes = changes;
         this.#cancel(rows, results, at, { from: index, to: end });
         return false;
@@ -210,6 +216,30 @@ export class Counters<Table extends RecordTable = KeyTable> {
     this.execute(row, 1, new Results(1), 0);
   }
 
+  /** Deletes a key if it is a sequence, for an administrator. Returns whether it has. */
+  deleteSequence(key: Key): boolean {
+    const current = this.#current;
+    const row = new RowReader(encodeRows([{ type: 'get', key }]).bytes);
+    row.next();
+    current.find(row);
+    if (sequenceOf(this.#environment.sequences, current.record) === undefined) return false;
+    current.remove();
+    return current.exists;
+  }
+
+  /** Returns a number that changes when a sequence among the keys of the rows is closed by a new lineage. */
+  openingsOf({ bytes }: Rows): number {
+    const { sequences } = this.#environment;
+    const { record } = this.#current;
+    let openings = 0;
+    for (const row = new RowReader(bytes); sequences.length > 0 && row.next();) {
+      if (row.layout.type !== 'add') continue;
+      setRowKey(record, row, 0);
+      openings += sequenceOf(sequences, record)?.openings ?? 0;
+    }
+    return openings;
+  }
+
   /** Executes the next operation and those linked to it, and returns how many of `left` rows they have. */
   #executeNext(row: RowReader, left: number, results: Results, at: number): number {
     if (!row.next()) fail(`the batch ends ${left} rows too early`);
@@ -219,7 +249,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
       return 1 + parts;
     }
     const linked = linkedRows(row, left);
-    this.executeAtomically(linked, results, at, 'atMemoryFull');
+    this.executeAtomically(linked, results, at, 'atRejection');
     return linked.count;
   }
 
@@ -234,7 +264,9 @@ export class Counters<Table extends RecordTable = KeyTable> {
     }
     if (type === 'hold' || type === 'settlement') fail(`a ${type} row is not part of an operation`);
     this.#current.find(row);
-    const status = this.#apply(type, row);
+    const { sequences } = this.#environment;
+    const sequence = row.layout.isRead ? undefined : sequenceOf(sequences, this.#current.record);
+    const status = sequence === undefined ? this.#apply(type, row) : this.#applyTo(sequence, row);
     this.#current.report(results, at, status);
     return status;
   }
@@ -260,6 +292,34 @@ export class Counters<Table extends RecordTable = KeyTable> {
       case 'count':
         return this.#count();
     }
+  }
+
+  /** Executes a write to a sequence, which accepts only those that cannot make it repeat a number. */
+  #applyTo(sequence: Sequence, row: RowReader): number {
+    const { type } = row.layout;
+    // A key with a TTL is a bucket from before the rule, which will expire.
+    if (row.ttlMs !== undefined || this.#current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
+    if (type === 'add' && !row.hasField(ADD.saturate)) return this.#issue(sequence, row);
+    if (type !== 'exchange') return NOT_FOR_SEQUENCE;
+    const next = readInt64(row.bytes, row.offsetOf(EXCHANGE.value));
+    let status = sequence.checkSet(this.#current.value, next);
+    if (status === DONE) status = this.#apply(type, row);
+    if (status === DONE) sequence.reach(next);
+    return status;
+  }
+
+  #issue(sequence: Sequence, row: RowReader): number {
+    const current = this.#current;
+    const { value } = current;
+    const delta = readInt64(row.bytes, row.offsetOf(ADD.delta));
+    let status = sequence.checkAdd(value, delta);
+    if (status !== DONE) return status;
+    const start = sequence.startOf(value);
+    if (start !== value) current.value = start;
+    status = this.#add(row);
+    if (status === DONE) sequence.reach(start + delta);
+    else current.value = value;
+    return status;
   }
 
   #add(row: RowReader): number {

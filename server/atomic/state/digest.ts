@@ -5,6 +5,7 @@ import { NEVER, expiryOf, recordEnd } from './record.ts';
 import type { SessionDigest } from './session.ts';
 import type { Settings } from './settings.ts';
 import { StateHash } from './state-hash.ts';
+import { encodeSequences, type SequencesImage } from './sequence-encoding.ts';
 
 const TABLE_HASH_SEED = 1;
 const COMBINED_HASH_SEED = 4;
@@ -47,17 +48,23 @@ export type KeyspaceDigests = {
   readonly sessions: SessionDigest;
 };
 
-/** The parts of the state that are not in a table. */
-export type StateScalars = {
+/** What all keyspaces share. */
+export type GroupScalars = {
   readonly seed: Seed;
   /** Undefined before the first `configure` entry. */
   readonly settings: Settings | undefined;
   readonly timeMs: number;
 };
 
+/** The parts of the state that are not in a table. */
+export type StateScalars = GroupScalars & {
+  /** Undefined until the first lineage is opened, which needs `SECOND_FORMAT`. */
+  readonly sequences?: SequencesImage | undefined;
+};
+
 /** Returns the 64-bit hash of a whole state. Snapshots contain it, so it must never change. */
 export function combinedHash(keyspaces: readonly KeyspaceDigests[], scalars: StateScalars): bigint {
-  const { seed, settings, timeMs } = scalars;
+  const { seed, settings, timeMs, sequences } = scalars;
   const combined = new StateHash(COMBINED_HASH_SEED);
   // The first word of each item identifies the part of the state.
   const add = (words: readonly number[], name = ''): void => {
@@ -70,6 +77,7 @@ export function combinedHash(keyspaces: readonly KeyspaceDigests[], scalars: Sta
     add([1, ...[memoryBudgetBytes, requestWindowMs, requestBytesMax].flatMap(wordsOf)]);
     for (const [name, limitBytes] of keyspaceLimits) add([2, ...wordsOf(limitBytes)], name);
   }
+  if (sequences !== undefined) add([4, ...encodeSequences(sequences)]);
   for (const keyspace of keyspaces) {
     const { low, high } = keyspaceHash(keyspace);
     add([3, low, high], keyspace.name);

@@ -3,7 +3,7 @@ import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
 import { fail } from '../../raft/index.ts';
 import { Counters, type ReadResult } from './counters.ts';
-import type { KeyspaceDigests, StateScalars } from './digest.ts';
+import type { KeyspaceDigests, GroupScalars } from './digest.ts';
 import { KeyedHashing } from './hashing.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { listCounters, listReservations } from './list.ts';
@@ -11,6 +11,7 @@ import { Quota } from './quota.ts';
 import { Requests } from './requests.ts';
 import { dueReservations } from './reservations.ts';
 import { Sessions } from './sessions.ts';
+import type { Sequence } from './sequence.ts';
 
 /** Working on this many words of a reservation takes about as long as a plain operation. */
 const WORDS_PER_OPERATION = 16;
@@ -48,15 +49,16 @@ export class Keyspace {
   counters: Counters;
   requests: Requests;
   sessions = new Sessions();
+  sequences: readonly Sequence[] = [];
   /** Whether more reservations had expired at the last stamp than that entry could end. */
   hasReleasesPending = false;
-  readonly #group: StateScalars;
+  readonly #group: GroupScalars;
 
   /**
    * @param group - the state that contains the keyspace, whose fields change.
    * @param table - holds the counters, and is keyed with the group's seed.
    */
-  constructor(name: string, group: StateScalars, table?: KeyTable) {
+  constructor(name: string, group: GroupScalars, table?: KeyTable) {
     this.name = name;
     this.#group = group;
     this.counters = this.#countersOf(table);

@@ -1,11 +1,12 @@
 import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import { fail } from '../../raft/index.ts';
-import type { StateScalars } from './digest.ts';
+import type { GroupScalars } from './digest.ts';
 import { KeyedHashing } from './hashing.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { Keyspace } from './keyspace.ts';
 import { MemoryPlan, Quota, evictMemberSessions } from './quota.ts';
 import { ENTRY_HOLDS_MAX } from './reservations.ts';
+import type { Sequence } from './sequence.ts';
 
 /** A keyspace as an administrator sees it. */
 export type KeyspaceSummary = {
@@ -22,16 +23,17 @@ export type Sweep = PositionRange & { readonly keyspace?: string | undefined };
 
 /** The keyspaces of one group, and their parts of its memory and of the work of an entry. */
 export class Keyspaces {
-  readonly #group: StateScalars;
+  readonly #group: GroupScalars;
   readonly #capacity: number;
   readonly #byName = new Map<string, Keyspace>();
   #all: readonly Keyspace[] = [];
   #plan = new MemoryPlan(undefined);
+  #sequences: ReadonlyMap<string, readonly Sequence[]> = new Map();
   /** Stands for every keyspace that does not exist. */
   readonly #absent: Keyspace;
 
   /** @param capacity - number of counters to preallocate memory for in the default keyspace. */
-  constructor(group: StateScalars, capacity: number) {
+  constructor(group: GroupScalars, capacity: number) {
     this.#group = group;
     this.#capacity = capacity;
     this.#absent = new Keyspace('', group);
@@ -78,11 +80,22 @@ export class Keyspaces {
 
   /** Empties a keyspace; see `Keyspace.clear`. Returns false if it does not exist. */
   delete(name: string): boolean {
+    for (const sequence of this.sequencesOf(name)) sequence.close();
     const keyspace = this.#byName.get(name);
     if (keyspace === undefined) return false;
     keyspace.clear();
     this.#removeIfEmpty(keyspace);
     return true;
+  }
+
+  /** Returns the rules of a keyspace, which outlast its data. */
+  sequencesOf(name: string): readonly Sequence[] {
+    return this.#sequences.get(name) ?? [];
+  }
+
+  setSequences(byKeyspace: ReadonlyMap<string, readonly Sequence[]>): void {
+    this.#sequences = byKeyspace;
+    this.#reassign();
   }
 
   /** Returns the number of counters to preallocate memory for. */
@@ -155,5 +168,6 @@ export class Keyspaces {
       first.name < second.name ? -1 : 1,
     );
     this.#plan.assign(this.#all);
+    for (const keyspace of this.#all) keyspace.sequences = this.sequencesOf(keyspace.name);
   }
 }

@@ -1,11 +1,10 @@
-// Raises counters in a state that no server uses, before it is restored.
+// Raises counters, before a state is restored or when a reset group is reopened.
 import type { Raise } from '../../../proto/backup/raise.ts';
 import { INT64_MAX } from '../../../proto/counters/operation.ts';
-import { Rate } from '../../../proto/counters/rate.ts';
-import type { AtomicState } from './atomic-state.ts';
-import { NO_RECORD } from './key-chunk.ts';
-import type { KeyTable } from './key-table.ts';
-import { NEVER, expiryOf, int64At, isExpired, keyText, recordEnd, valueAt } from './record.ts';
+import { PrefixTest, updateCounters } from './key-scan.ts';
+import type { Keyspaces } from './keyspaces.ts';
+import { int64At, keyText, valueAt } from './record.ts';
+import type { Steps } from './steps.ts';
 
 export type RaiseResult = {
   /** The number of counters that were raised. */
@@ -15,65 +14,62 @@ export type RaiseResult = {
 };
 
 /**
- * Adds to each counter the largest amount among the rules that match it. TTLs, reservations and
- * stored results stay as they are. Expired keys and the keys of `throttle` are not raised.
+ * As `raiseInSteps`, for a state that no server uses.
  *
  * @throws Error that names the key if a sum exceeds int64. The state must then be discarded.
  */
-export function raiseCounters(state: AtomicState, rules: readonly Raise[]): RaiseResult {
+export function raiseCounters(
+  { keyspaces }: { readonly keyspaces: Keyspaces },
+  rules: readonly Raise[],
+): RaiseResult {
+  const steps = raiseInSteps(keyspaces, rules, 'throw');
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/**
+ * Adds to each counter the largest amount among the rules that match it. TTLs, reservations and
+ * stored results stay as they are. Expired keys and the keys of `throttle` are not raised.
+ */
+export function* raiseInSteps(
+  keyspaces: Keyspaces,
+  rules: readonly Raise[],
+  atOverflow: 'throw' | 'saturate',
+): Steps<RaiseResult> {
   const unmatched = new Set(rules);
   let counters = 0;
-  for (const keyspace of state.keyspaces.all) {
+  for (const keyspace of keyspaces.all) {
     const own = rules
       .filter((rule) => rule.keyspace === keyspace.name)
-      .toSorted((a, b) => Number(BigInt(b.amount) - BigInt(a.amount)));
+      .toSorted((a, b) => Number(BigInt(b.amount) - BigInt(a.amount)))
+      .map((rule) => ({ rule, test: new PrefixTest(rule.prefix) }));
     if (own.length === 0) continue;
-    const { table } = keyspace.counters;
-    for (const record of liveCounters(table, state.timeMs)) {
-      const key = keyText(record, 0);
-      const matching = own.filter(({ prefix }) => key.startsWith(prefix));
-      const [largest] = matching;
-      if (largest === undefined) continue;
+    const tests = own.map(({ test }) => test);
+    yield* updateCounters(keyspace, tests, (record) => {
+      const matching = own.filter(({ test }) => test.matches(record, 0)).map(({ rule }) => rule);
       for (const rule of matching) unmatched.delete(rule);
-      add(record, largest);
-      // A record of the same size is replaced in place, so the iteration is not disturbed.
-      table.set(record);
       counters++;
-    }
+      return matching[0] && raised(record, matching[0], atOverflow === 'saturate');
+    });
   }
   return { counters, unmatched: [...unmatched] };
 }
 
-/** Generates copies of the records. */
-function* liveCounters(table: KeyTable, timeMs: number): Generator<Int32Array> {
-  for (const chunk of table.chunks()) {
-    for (let slot = 0; slot < chunk.slotCount; slot++) {
-      const at = chunk.recordAt(slot);
-      if (at === NO_RECORD) continue;
-      const record = chunk.words.slice(at, recordEnd(chunk.words, at));
-      if (!isExpired(expiryOf(record, 0), timeMs) && !isBucket(record)) yield record;
-    }
-  }
-}
-
-/** `throttle` stores the time at which the key expires, and would reject the key once that differs. */
-function isBucket(record: Int32Array): boolean {
-  const expiresAt = expiryOf(record, 0);
-  if (expiresAt === NEVER) return false;
-  return expiresAt === Rate.millisecondsOf(int64At(record, valueAt(record, 0)));
-}
-
-function add(record: Int32Array, { keyspace, amount }: Raise): void {
+function raised(record: Int32Array, { keyspace, amount }: Raise, saturates: boolean): Int32Array {
   const at = valueAt(record, 0);
   const value = int64At(record, at);
-  const sum = value + BigInt(amount);
-  if (sum > INT64_MAX) {
+  let sum = value + BigInt(amount);
+  if (sum > INT64_MAX && !saturates) {
     const key = `the key ${JSON.stringify(keyText(record, 0))} of keyspace ${keyspace}`;
     throw new Error(
       `cannot raise ${key} from ${value} by ${amount}, because the sum exceeds ${INT64_MAX}; ` +
         'lower the amount, or choose a prefix that excludes the key',
     );
   }
+  if (sum > INT64_MAX) sum = INT64_MAX;
   record[at] = Number(BigInt.asIntN(32, sum));
   record[at + 1] = Number(sum >> 32n);
+  return record;
 }

@@ -44,6 +44,12 @@ type Environment = {
   readonly quota: Readonly<Quota>;
 };
 
+/**
+ * With other `openings`, a batch counts as another request. Its stored result may be that of an entry
+ * which a lost history has replaced, and another caller may have got its numbers there.
+ */
+type Request = WriteBatch & { readonly openings?: number };
+
 /** Remembers the results of batches by their request ID, for a window of group time. */
 export class Requests {
   readonly table: KeyTable;
@@ -66,7 +72,7 @@ export class Requests {
    * Returns true if the batch is new and its results will fit; execute it and call `record`.
    * Otherwise writes the first execution's results, or a rejection, to `results` from `at`.
    */
-  admit(requestId: string, batch: WriteBatch, results: Results, at: number): boolean {
+  admit(requestId: string, batch: Request, results: Results, at: number): boolean {
     const { table } = this;
     const { count } = batch.rows;
     this.#describe(requestId, batch);
@@ -104,7 +110,7 @@ export class Requests {
   }
 
   /** Sets the header, the key and the fingerprint of the current record. */
-  #describe(requestId: string, { rows, transaction }: WriteBatch): void {
+  #describe(requestId: string, { rows, transaction, openings = 0 }: Request): void {
     const idLength = this.#idBytes.write(requestId);
     const valueWords = FINGERPRINT_WORDS + rows.count * RESULT_WORDS;
     const words = KEY_AT + Math.ceil(idLength / WORD_BYTES) + valueWords;
@@ -115,9 +121,9 @@ export class Requests {
     const { length } = rows.bytes;
     const rowWords = KEY_AT + Math.ceil(length / WORD_BYTES);
     if (packedRows.length < rowWords) packedRows = new Int32Array(rowWords);
-    // The fingerprint covers one word for `transaction`, followed by the rows.
+    // The fingerprint covers one word for `transaction` and `openings`, followed by the rows.
     const start = KEY_AT - 1;
-    packedRows[start] = transaction === true ? 1 : 0;
+    packedRows[start] = 2 * openings + Number(transaction === true);
     setKey(packedRows, rows.bytes, 0, length);
     const to = valueAt(this.#record, 0);
     this.#record[to] = halfSipHash(this.#lowSeed, packedRows, start, WORD_BYTES + length);

@@ -9,6 +9,7 @@ import {
   MEMORY_FULL,
   MISMATCH,
   NOT_APPLIED,
+  NOT_FOR_SEQUENCE,
 } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { FLAGS_AT, LINKED, NAME, type Rows } from '../../../proto/counters/rows.ts';
@@ -49,6 +50,7 @@ import {
 } from './reservation-record.ts';
 import type { Results } from './results.ts';
 import type { UndoLog } from './undo-log.ts';
+import { sequenceOf } from './sequence.ts';
 
 /** One log entry ends expired reservations up to about this many holds. It is part of the format. */
 export const ENTRY_HOLDS_MAX = 4_096;
@@ -212,6 +214,8 @@ export class Reservations {
   #addHold(row: RowReader): number {
     const counter = this.#counter;
     counter.find(row);
+    if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
+      return NOT_FOR_SEQUENCE;
     const sum = counter.value + readInt64(row.bytes, row.offsetOf(HOLD.amount));
     if (sum > readInt64(row.bytes, row.offsetOf(HOLD.max))) return NOT_APPLIED;
     if (counter.holds++ === 0) {

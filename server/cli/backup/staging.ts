@@ -6,6 +6,7 @@ import { positionOf } from './order.ts';
 import type { RaiseTask } from './raised-backup.ts';
 import { findBackup, type FoundBackup } from './selection.ts';
 import type { BackupFolder, BackupWriter } from './store.ts';
+import type { SourceRanges } from '../sequences/source-ranges.ts';
 
 /** The fields of a request that describe the new group. */
 export type NewGroup = Pick<RestoreRequest, 'restoreId' | 'voters' | 'newClusterId'>;
@@ -16,6 +17,7 @@ export type StagingTarget = {
   /** Default: the group of the source. */
   readonly group: string | undefined;
   readonly raise: RaiseTask | undefined;
+  readonly ranges?: SourceRanges;
 };
 
 // These load the state machine, which would slow down every other command.
@@ -75,10 +77,12 @@ async function copy(
 ): Promise<RestoreRequest> {
   // The raises of the restore that made this backup may be another restore's.
   const raised = target.raise && manifest.raised;
+  const { ends = [], warnings: unread = [] } = target.ranges ?? {};
   const request = {
     ...requestOf(manifest, folder.location, target),
     raised,
-    warnings: [...warnings, ...(raised?.warnings ?? [])],
+    rangeEnds: ends.length > 0 ? ends : undefined,
+    warnings: [...warnings, ...unread, ...(raised?.warnings ?? [])],
   };
   await stageBackup(folder, writer, request);
   return request;

@@ -26,6 +26,7 @@ import { listBackupsCommand } from './list-backups.ts';
 import { moveAsideCommand } from './move-aside.ts';
 import { listReservationsCommand } from './reservations.ts';
 import { restoreCommand } from './restore.ts';
+import { sequenceCommands } from './sequences.ts';
 
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
 
@@ -236,6 +237,7 @@ export function adminCommand(terminal: Terminal): Command {
   }
   admin.addCommand(listKeyspacesCommand(terminal));
   admin.addCommand(deleteKeyspaceCommand(terminal));
+  for (const command of sequenceCommands(terminal)) admin.addCommand(command);
   admin.addCommand(hashPasswordCommand(terminal));
   admin.addCommand(listReservationsCommand(terminal));
   admin.addCommand(backupCommand(terminal));

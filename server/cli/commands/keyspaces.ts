@@ -17,7 +17,7 @@ export function listKeyspacesCommand(terminal: Terminal): Command {
     .description('Print the keys, reservations, used memory and memory limit of each keyspace.');
   return withGroupFlags(command, DEFAULT_TIMEOUT_MS).action(async () => {
     const flags = command.opts<GroupFlags>();
-    await using client = clientOf(flags);
+    await using client = groupClientOf(flags);
     const keyspaces = await withCommandError('list_keyspaces', () => client.listKeyspaces());
     const rows = keyspaces.map(({ name, keys, reservations, usedBytes, limitBytes }) => [
       printableName(name),
@@ -44,7 +44,7 @@ export function deleteKeyspaceCommand(terminal: Terminal): Command {
       const cause = `delete_keyspace deletes all keys of the keyspace ${keyspace}`;
       throw new ExitError(`${cause}; add --yes to confirm`, EXIT.badInput);
     }
-    await using client = clientOf(flags);
+    await using client = groupClientOf(flags);
     const existed = await withCommandError('delete_keyspace', () =>
       client.deleteKeyspace(keyspace),
     );
@@ -54,7 +54,8 @@ export function deleteKeyspaceCommand(terminal: Terminal): Command {
   });
 }
 
-function clientOf(flags: GroupFlags): MembershipClient {
+/** Returns a client for calls that concern the whole group, whatever keyspace the flags name. */
+export function groupClientOf(flags: GroupFlags): MembershipClient {
   const { conf, group, timeoutMs } = flags;
   const access = { ...accessOptionsOf(flags), keyspace: undefined };
   return new MembershipClient({ ...access, conf, group, timeoutMs });

@@ -36,6 +36,8 @@ import {
   type BackupOutcome,
   type EmptyOutcome,
 } from './termination-log.ts';
+import { parseJson } from '../../../proto/model/parse-json.ts';
+import { sourceRanges } from '../sequences/source-ranges.ts';
 
 type RestoreFlags = StorageFlags & {
   readonly from?: string;
@@ -223,7 +225,8 @@ async function stageSource(
     await discardUnfinishedStaging(flags.dataPath);
     return { location: source.folder.location, empty: true };
   }
-  return await stageLocation(source.folder, target);
+  const ranges = await sourceRanges(source.folder, (other) => locationOf(other, flags, signal));
+  return await stageLocation(source.folder, { ...target, ranges });
 }
 
 function raisingOf({ raise, into, clusterId = '' }: RestoreFlags): Raising | undefined {
@@ -238,18 +241,12 @@ function raisingOf({ raise, into, clusterId = '' }: RestoreFlags): Raising | und
 }
 
 function rulesOf(text: string): Raise[] {
-  const invalid = (problem: string): Error =>
-    new Error(`--raise is invalid (${problem}); give a list such as ${RAISE_EXAMPLE}`);
-  let value: unknown;
   try {
-    value = JSON.parse(text);
-  } catch (error) {
-    throw invalid(messageOf(error));
+    return parseJson(raisesSchema, text);
+  } catch (cause) {
+    const problem = `--raise is invalid (${messageOf(cause)})`;
+    throw new Error(`${problem}; give a list such as ${RAISE_EXAMPLE}`, { cause });
   }
-  const parsed = raisesSchema.safeParse(value);
-  if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  throw invalid([issue?.path.join('.'), issue?.message].filter(Boolean).join(': '));
 }
 
 function newGroupOf({ restoreId, conf, clusterId, group }: RestoreFlags): NewGroup {

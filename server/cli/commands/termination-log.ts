@@ -6,6 +6,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 import { shortened } from '../../../proto/model/shortened.ts';
 import { DestinationInUseError, reasonOf } from '../backup/backup-error.ts';
 import { sizeOf } from '../backup/backup.ts';
+import type { TakenRanges } from '../sequences/take-ranges.ts';
 
 /** Kubernetes truncates a longer termination message, which would no longer be JSON. */
 const RESULT_BYTES_MAX = 4_095;
@@ -23,13 +24,15 @@ export type BackupOutcome = {
 /** A destination that holds no backups. */
 export type EmptyOutcome = { readonly location: string; readonly empty: true };
 
+type Outcome = BackupOutcome | EmptyOutcome | (TakenRanges & { readonly location: string });
+
 /** Creates `--termination-log`. */
 export function terminationLogOption(): Option {
   return new Option('--termination-log <file>', 'write the result or the failure there, as JSON');
 }
 
 /** Runs a command and writes its `JobResult` to `path`, if there is one. */
-export async function withTerminationLog<T extends BackupOutcome | EmptyOutcome>(
+export async function withTerminationLog<T extends Outcome>(
   path: string | undefined,
   run: () => Promise<T>,
 ): Promise<T> {
@@ -50,7 +53,11 @@ export async function withTerminationLog<T extends BackupOutcome | EmptyOutcome>
   return outcome;
 }
 
-function successOf(outcome: BackupOutcome | EmptyOutcome): JobResult {
+function successOf(outcome: Outcome): JobResult {
+  if ('grants' in outcome) {
+    const warnings = outcome.warnings.slice(0, WARNINGS_MAX);
+    return { ok: true, location: outcome.location, sizeBytes: 0, index: 0, counters: 0, warnings };
+  }
   if ('empty' in outcome) {
     return { ok: true, ...outcome, sizeBytes: 0, index: 0, counters: 0, warnings: [] };
   }

@@ -3,13 +3,14 @@ import type { RouterStats } from '../../atomic/forwarding/router.ts';
 import type { OperationCounts } from '../../atomic/service/operation-counts.ts';
 import type { AtomicState } from '../../atomic/state/atomic-state.ts';
 import type { ScrapedMetric } from './scraped-metrics.ts';
+import { remainderOf } from '../../../proto/counters/sequences.ts';
 
 /** The counter service of one group on this server. */
 export type CounterMeasurements = {
   readonly group: string;
   readonly state: Pick<
     AtomicState,
-    'settings' | 'timeMs' | 'usage' | 'keyspaces' | 'expiredReservations'
+    'settings' | 'timeMs' | 'usage' | 'keyspaces' | 'sequences' | 'expiredReservations'
   >;
   readonly counts: OperationCounts;
   readonly clockSkews: ReturnType<ClockSkews['list']>;
@@ -88,6 +89,25 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
     'Active memory limit of a keyspace. Absent if it shares the remainder of the budget.',
     ({ keyspaces }) => keyspaces.plan.limits,
     ['keyspace'],
+  ],
+  [
+    'atomic_sequence_remaining',
+    "Numbers that the largest key of a rule can issue before its next range. Absent before a new rule's first range.",
+    ({ sequences }) =>
+      sequences.rules.flatMap((rule) => {
+        const remainder = remainderOf(rule);
+        return remainder === undefined
+          ? []
+          : [[rule.keyspace, rule.prefix, Number(remainder)] as const];
+      }),
+    ['keyspace', 'prefix'],
+  ],
+  [
+    'atomic_sequence_step',
+    'Size of the ranges of a rule of sequences.',
+    ({ sequences }) =>
+      sequences.rules.map(({ keyspace, prefix, step }) => [keyspace, prefix, step] as const),
+    ['keyspace', 'prefix'],
   ],
   ['atomic_group_time_seconds', 'Last applied group time.', (state) => state.timeMs / 1_000],
 ];

@@ -4,7 +4,7 @@ import type { RowWriter } from '../../../proto/counters/row-writer.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 import { NONE, appended } from '../resources/short-list.ts';
 import {
-  OOM_MESSAGE,
+  rejectionMessage,
   type Client,
   type Command,
   type LoginChange,
@@ -41,7 +41,8 @@ export class CommandRows implements PendingRows {
   }
 
   reply(results: ResultReader): Reply {
-    if (results.next(this.rowCount).isMemoryFull) return error(OOM_MESSAGE);
+    const { rejection } = results.next(this.rowCount);
+    if (rejection !== undefined) return error(rejectionMessage(rejection));
     return encoded(this.#reply(results, this.protocol));
   }
 }

@@ -2,7 +2,7 @@ import type { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import { compactKey } from './commands/arguments.ts';
-import { OOM_MESSAGE, keyPositions, type Client, type Command } from './commands/command.ts';
+import { rejectionMessage, keyPositions, type Client, type Command } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
 import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
 import { CommandError, LimitError } from './protocol/errors.ts';
@@ -29,7 +29,7 @@ type Decoded<Each> = { client: Client; parts: (Reply | Each)[]; settings: Settin
 
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no
- * other operation comes between them. A limit of the server, such as the memory budget, discards all
+ * other operation comes between them. A limit of the server, such as the memory budget or a sequence's range, discards all
  * of them. As in Valkey, any other failure of one command does not undo the others.
  *
  * With watched keys, with a command such as EVAL, or behind one in a pipeline, the leader evaluates
@@ -116,7 +116,8 @@ export class Transaction {
 
 function rowsOf({ client, parts, settings }: Decoded<CommandRows>, rowCount: number): PendingRows {
   const reply = (results: ResultReader): Reply => {
-    if (results.next(rowCount).isMemoryFull) return discarded(OOM_MESSAGE);
+    const { rejection } = results.next(rowCount);
+    if (rejection !== undefined) return discarded(rejectionMessage(rejection));
     Object.assign(client, settings);
     // The parts advance over the same rows.
     results.count = 0;

@@ -98,6 +98,7 @@ export class CounterFront {
       formats: bug.formats ?? NEXT_RELEASE,
       problems,
       drawSessionId,
+      sequences: { drawToken: () => 'token' },
       limits: { clientSessionsMax: sessionsMax, memberSessionsMax: settings.forwardersMax },
       settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
       keyspaceLimits: () => keyspaceLimits,

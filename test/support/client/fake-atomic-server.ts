@@ -165,6 +165,11 @@ export class FakeAtomicServer implements AsyncDisposable {
       getDesiredSettings: unimplemented,
       listKeyspaces: unimplemented,
       deleteKeyspace: unimplemented,
+      listSequences: unimplemented,
+      grantRange: unimplemented,
+      closeSequences: unimplemented,
+      deleteSequence: unimplemented,
+      prepareReopening: unimplemented,
       backup: (call: { write: (chunk: BackupResponse) => void; end: () => void }) => {
         for (const chunk of this.backup) call.write(chunk);
         call.end();

@@ -15,7 +15,13 @@ import { GROUP as group } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
 /** The paths of the methods that 0.2.0 lacks. Every other one must succeed at both versions. */
-export const NEWER_METHODS: readonly string[] = [];
+export const NEWER_METHODS: readonly string[] = [
+  'ListSequences',
+  'GrantRange',
+  'CloseSequences',
+  'DeleteSequence',
+  'PrepareReopening',
+].map((name) => `/atomic.v1.MaintenanceService/${name}`);
 
 const COUNTERS = api.AtomicServiceService;
 const MAINTENANCE = api.MaintenanceServiceService;

@@ -52,7 +52,8 @@ export const PUBLIC_METHODS = [
 export const RESTRICTED_METHODS = Object.entries({
   'atomic.v1.AtomicService': 'ListReservations',
   'atomic.v1.MaintenanceService':
-    'GetStateHash GetDesiredSettings Backup ListKeyspaces DeleteKeyspace',
+    'GetStateHash GetDesiredSettings Backup ListKeyspaces DeleteKeyspace ' +
+    'ListSequences GrantRange CloseSequences DeleteSequence PrepareReopening',
   'atomic.v1.MonitoringService': 'GetActivity',
   'raft.v1.CliService':
     'AddPeer RemovePeer ChangePeers ResetPeer Snapshot TransferLeader GetStatus AddLearner ' +

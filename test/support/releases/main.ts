@@ -33,6 +33,7 @@ const COMMAND_TYPES: Record<Command['type'], true> = {
   configure: true,
   tick: true,
   deleteKeyspace: true,
+  sequences: true,
 };
 
 const fixtures = fixturesOf(packageVersion());

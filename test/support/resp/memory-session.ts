@@ -129,7 +129,7 @@ export class MemorySession {
       if (evaluated === undefined) throw new Error('the evaluator has made no progress');
       const rows = parseRows(draft.writesBetween(0, evaluated.mark).bytes, 'member');
       this.#startEntry();
-      counters.executeAtomically(rows, new Results(rows.count), 0, 'atMemoryFull');
+      counters.executeAtomically(rows, new Results(rows.count), 0, 'atRejection');
       if (rows.count > 0) this.executions++;
       replies += procedure.takeReplies(evaluated.output);
     }

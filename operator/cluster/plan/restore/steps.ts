@@ -149,7 +149,7 @@ function failureOf(
   const { reason, message } = result;
   if (task.type === 'check' && reason === 'TargetNotEmpty')
     return { reason: 'BackupsExist', message };
-  return { reason: reason === 'ClusterUnavailable' ? 'Failed' : reason, message };
+  return { reason: JOB_FAILURES.find((known) => known === reason) ?? 'Failed', message };
 }
 
 /** Keeps the cluster stalled during a retry, so that its conditions and alerts do not flap. */

@@ -586,6 +586,13 @@ export interface BatchResult {
    * has no TTL, and -2 if it does not exist.
    */
   ttls: Uint8Array;
+  /**
+   * Replaces `statuses` if it is set. These then show MEMORY_FULL for each status of a sequence,
+   * because a client of version 0.2.0 would take an unknown status for a result.
+   */
+  exactStatuses?:
+    | Uint8Array
+    | undefined;
   /** The session that was registered. */
   sessionId: number;
   /** The result of KIND_LIST. */
@@ -655,7 +662,11 @@ export interface GetDesiredSettingsResponse {
   requestWindowMs: number;
   requestBytesMax: number;
   /** The server's wall clock in Unix milliseconds, from which the leader measures the skew. */
-  wallTimeMs?: number | undefined;
+  wallTimeMs?:
+    | number
+    | undefined;
+  /** The server's --sequences. */
+  sequences: SequenceRule[];
 }
 
 export interface ListKeyspacesRequest {
@@ -685,6 +696,90 @@ export interface DeleteKeyspaceRequest {
 export interface DeleteKeyspaceResponse {
   /** False if the group had no such keyspace. */
   existed: boolean;
+}
+
+/** The keys of a keyspace that start with a prefix are sequences. */
+export interface SequenceRule {
+  keyspace: string;
+  prefix: string;
+  /** The size of a range. */
+  step: number;
+}
+
+/** See proto/counters/sequences.ts for the meaning of each field. */
+export interface SequenceStatus {
+  keyspace: string;
+  prefix: string;
+  step: number;
+  /** "pending", "open" or "closed". */
+  state: string;
+  token: string;
+  floor: bigint;
+  ceiling: bigint;
+  highest: bigint;
+  isRecorded: boolean;
+}
+
+export interface ListSequencesRequest {
+  group: string;
+}
+
+export interface ListSequencesResponse {
+  sequences: SequenceStatus[];
+}
+
+export interface GrantRangeRequest {
+  group: string;
+  keyspace: string;
+  prefix: string;
+  /** The rule's token from before the range was chosen. */
+  token: string;
+  /** The range excludes `from` and includes `to`. */
+  from: bigint;
+  to: bigint;
+  /** The backup destination holds the range. */
+  isRecorded: boolean;
+}
+
+export interface GrantRangeResponse {
+  /** False if the rule is gone, has another token, or has a ceiling above `from`. */
+  applied: boolean;
+}
+
+export interface CloseSequencesRequest {
+  group: string;
+}
+
+export interface CloseSequencesResponse {
+}
+
+export interface DeleteSequenceRequest {
+  group: string;
+  keyspace: string;
+  key: string;
+}
+
+export interface DeleteSequenceResponse {
+  /** False if the key is absent or under no rule. */
+  existed: boolean;
+}
+
+export interface PrepareReopeningRequest {
+  group: string;
+  /** The lineage to which the member has committed the reset. */
+  lineage: string;
+  /** Replaces the raises of an earlier call. */
+  raises: CounterRaise[];
+}
+
+/** Adds an amount to the keys of a keyspace that start with a prefix. */
+export interface CounterRaise {
+  keyspace: string;
+  prefix: string;
+  amount: bigint;
+}
+
+export interface PrepareReopeningResponse {
 }
 
 export interface BackupRequest {
@@ -4444,6 +4539,7 @@ function createBaseBatchResult(): BatchResult {
     values: new Uint8Array(0),
     failure: undefined,
     ttls: new Uint8Array(0),
+    exactStatuses: undefined,
     sessionId: 0,
     page: undefined,
     outputs: undefined,
@@ -4466,6 +4562,9 @@ export const BatchResult: MessageFns<BatchResult> = {
     }
     if (message.ttls.length !== 0) {
       writer.uint32(42).bytes(message.ttls);
+    }
+    if (message.exactStatuses !== undefined) {
+      writer.uint32(74).bytes(message.exactStatuses);
     }
     if (message.sessionId !== 0) {
       if (BigInt.asUintN(64, BigInt(message.sessionId)) !== BigInt(message.sessionId)) {
@@ -4535,6 +4634,14 @@ export const BatchResult: MessageFns<BatchResult> = {
             message.ttls = reader.bytes();
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.exactStatuses = reader.bytes();
+            continue;
+          }
           case 6: {
             if (tag !== 48) {
               break;
@@ -4583,6 +4690,7 @@ export const BatchResult: MessageFns<BatchResult> = {
       ? OutcomeDetail.fromPartial(object.failure)
       : undefined;
     message.ttls = object.ttls ?? new Uint8Array(0);
+    message.exactStatuses = object.exactStatuses ?? undefined;
     message.sessionId = object.sessionId ?? 0;
     message.page = (object.page !== undefined && object.page !== null)
       ? ListResponse.fromPartial(object.page)
@@ -4906,7 +5014,7 @@ export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = 
 };
 
 function createBaseGetDesiredSettingsResponse(): GetDesiredSettingsResponse {
-  return { memoryBudgetBytes: 0, requestWindowMs: 0, requestBytesMax: 0, wallTimeMs: undefined };
+  return { memoryBudgetBytes: 0, requestWindowMs: 0, requestBytesMax: 0, wallTimeMs: undefined, sequences: [] };
 }
 
 export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> = {
@@ -4933,6 +5041,9 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
     }
     if (message.wallTimeMs !== undefined) {
       writer.uint32(33).double(message.wallTimeMs);
+    }
+    for (const v of message.sequences) {
+      SequenceRule.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -4982,6 +5093,14 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
             message.wallTimeMs = reader.double();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.sequences.push(SequenceRule.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5003,6 +5122,7 @@ export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> 
     message.requestWindowMs = object.requestWindowMs ?? 0;
     message.requestBytesMax = object.requestBytesMax ?? 0;
     message.wallTimeMs = object.wallTimeMs ?? undefined;
+    message.sequences = object.sequences?.map((e) => SequenceRule.fromPartial(e)) || [];
     return message;
   },
 };
@@ -5350,6 +5470,995 @@ export const DeleteKeyspaceResponse: MessageFns<DeleteKeyspaceResponse> = {
   fromPartial(object: DeepPartial<DeleteKeyspaceResponse>): DeleteKeyspaceResponse {
     const message = createBaseDeleteKeyspaceResponse();
     message.existed = object.existed ?? false;
+    return message;
+  },
+};
+
+function createBaseSequenceRule(): SequenceRule {
+  return { keyspace: "", prefix: "", step: 0 };
+}
+
+export const SequenceRule: MessageFns<SequenceRule> = {
+  encode(message: SequenceRule, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keyspace !== "") {
+      writer.uint32(10).string(message.keyspace);
+    }
+    if (message.prefix !== "") {
+      writer.uint32(18).string(message.prefix);
+    }
+    if (message.step !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.step)) !== BigInt(message.step)) {
+        throw new globalThis.Error("value provided for field BigInt(message.step) of type uint64 too large");
+      }
+      writer.uint32(24).uint64(BigInt(message.step));
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SequenceRule {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSequenceRule();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.step = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SequenceRule>): SequenceRule {
+    return SequenceRule.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SequenceRule>): SequenceRule {
+    const message = createBaseSequenceRule();
+    message.keyspace = object.keyspace ?? "";
+    message.prefix = object.prefix ?? "";
+    message.step = object.step ?? 0;
+    return message;
+  },
+};
+
+function createBaseSequenceStatus(): SequenceStatus {
+  return {
+    keyspace: "",
+    prefix: "",
+    step: 0,
+    state: "",
+    token: "",
+    floor: 0n,
+    ceiling: 0n,
+    highest: 0n,
+    isRecorded: false,
+  };
+}
+
+export const SequenceStatus: MessageFns<SequenceStatus> = {
+  encode(message: SequenceStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keyspace !== "") {
+      writer.uint32(10).string(message.keyspace);
+    }
+    if (message.prefix !== "") {
+      writer.uint32(18).string(message.prefix);
+    }
+    if (message.step !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.step)) !== BigInt(message.step)) {
+        throw new globalThis.Error("value provided for field BigInt(message.step) of type uint64 too large");
+      }
+      writer.uint32(24).uint64(BigInt(message.step));
+    }
+    if (message.state !== "") {
+      writer.uint32(34).string(message.state);
+    }
+    if (message.token !== "") {
+      writer.uint32(42).string(message.token);
+    }
+    if (message.floor !== 0n) {
+      if (BigInt.asIntN(64, message.floor) !== message.floor) {
+        throw new globalThis.Error("value provided for field message.floor of type int64 too large");
+      }
+      writer.uint32(48).int64(message.floor);
+    }
+    if (message.ceiling !== 0n) {
+      if (BigInt.asIntN(64, message.ceiling) !== message.ceiling) {
+        throw new globalThis.Error("value provided for field message.ceiling of type int64 too large");
+      }
+      writer.uint32(56).int64(message.ceiling);
+    }
+    if (message.highest !== 0n) {
+      if (BigInt.asIntN(64, message.highest) !== message.highest) {
+        throw new globalThis.Error("value provided for field message.highest of type int64 too large");
+      }
+      writer.uint32(64).int64(message.highest);
+    }
+    if (message.isRecorded !== false) {
+      writer.uint32(72).bool(message.isRecorded);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SequenceStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSequenceStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.step = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.floor = reader.int64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.ceiling = reader.int64() as bigint;
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.highest = reader.int64() as bigint;
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.isRecorded = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SequenceStatus>): SequenceStatus {
+    return SequenceStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SequenceStatus>): SequenceStatus {
+    const message = createBaseSequenceStatus();
+    message.keyspace = object.keyspace ?? "";
+    message.prefix = object.prefix ?? "";
+    message.step = object.step ?? 0;
+    message.state = object.state ?? "";
+    message.token = object.token ?? "";
+    message.floor = (object.floor !== undefined && object.floor !== null) ? BigInt(object.floor) : 0n;
+    message.ceiling = (object.ceiling !== undefined && object.ceiling !== null) ? BigInt(object.ceiling) : 0n;
+    message.highest = (object.highest !== undefined && object.highest !== null) ? BigInt(object.highest) : 0n;
+    message.isRecorded = object.isRecorded ?? false;
+    return message;
+  },
+};
+
+function createBaseListSequencesRequest(): ListSequencesRequest {
+  return { group: "" };
+}
+
+export const ListSequencesRequest: MessageFns<ListSequencesRequest> = {
+  encode(message: ListSequencesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListSequencesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListSequencesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListSequencesRequest>): ListSequencesRequest {
+    return ListSequencesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListSequencesRequest>): ListSequencesRequest {
+    const message = createBaseListSequencesRequest();
+    message.group = object.group ?? "";
+    return message;
+  },
+};
+
+function createBaseListSequencesResponse(): ListSequencesResponse {
+  return { sequences: [] };
+}
+
+export const ListSequencesResponse: MessageFns<ListSequencesResponse> = {
+  encode(message: ListSequencesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.sequences) {
+      SequenceStatus.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListSequencesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListSequencesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.sequences.push(SequenceStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListSequencesResponse>): ListSequencesResponse {
+    return ListSequencesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListSequencesResponse>): ListSequencesResponse {
+    const message = createBaseListSequencesResponse();
+    message.sequences = object.sequences?.map((e) => SequenceStatus.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseGrantRangeRequest(): GrantRangeRequest {
+  return { group: "", keyspace: "", prefix: "", token: "", from: 0n, to: 0n, isRecorded: false };
+}
+
+export const GrantRangeRequest: MessageFns<GrantRangeRequest> = {
+  encode(message: GrantRangeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(18).string(message.keyspace);
+    }
+    if (message.prefix !== "") {
+      writer.uint32(26).string(message.prefix);
+    }
+    if (message.token !== "") {
+      writer.uint32(34).string(message.token);
+    }
+    if (message.from !== 0n) {
+      if (BigInt.asIntN(64, message.from) !== message.from) {
+        throw new globalThis.Error("value provided for field message.from of type int64 too large");
+      }
+      writer.uint32(40).int64(message.from);
+    }
+    if (message.to !== 0n) {
+      if (BigInt.asIntN(64, message.to) !== message.to) {
+        throw new globalThis.Error("value provided for field message.to of type int64 too large");
+      }
+      writer.uint32(48).int64(message.to);
+    }
+    if (message.isRecorded !== false) {
+      writer.uint32(56).bool(message.isRecorded);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GrantRangeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGrantRangeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.from = reader.int64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.to = reader.int64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isRecorded = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GrantRangeRequest>): GrantRangeRequest {
+    return GrantRangeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GrantRangeRequest>): GrantRangeRequest {
+    const message = createBaseGrantRangeRequest();
+    message.group = object.group ?? "";
+    message.keyspace = object.keyspace ?? "";
+    message.prefix = object.prefix ?? "";
+    message.token = object.token ?? "";
+    message.from = (object.from !== undefined && object.from !== null) ? BigInt(object.from) : 0n;
+    message.to = (object.to !== undefined && object.to !== null) ? BigInt(object.to) : 0n;
+    message.isRecorded = object.isRecorded ?? false;
+    return message;
+  },
+};
+
+function createBaseGrantRangeResponse(): GrantRangeResponse {
+  return { applied: false };
+}
+
+export const GrantRangeResponse: MessageFns<GrantRangeResponse> = {
+  encode(message: GrantRangeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== false) {
+      writer.uint32(8).bool(message.applied);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GrantRangeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGrantRangeResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GrantRangeResponse>): GrantRangeResponse {
+    return GrantRangeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GrantRangeResponse>): GrantRangeResponse {
+    const message = createBaseGrantRangeResponse();
+    message.applied = object.applied ?? false;
+    return message;
+  },
+};
+
+function createBaseCloseSequencesRequest(): CloseSequencesRequest {
+  return { group: "" };
+}
+
+export const CloseSequencesRequest: MessageFns<CloseSequencesRequest> = {
+  encode(message: CloseSequencesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CloseSequencesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCloseSequencesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CloseSequencesRequest>): CloseSequencesRequest {
+    return CloseSequencesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CloseSequencesRequest>): CloseSequencesRequest {
+    const message = createBaseCloseSequencesRequest();
+    message.group = object.group ?? "";
+    return message;
+  },
+};
+
+function createBaseCloseSequencesResponse(): CloseSequencesResponse {
+  return {};
+}
+
+export const CloseSequencesResponse: MessageFns<CloseSequencesResponse> = {
+  encode(_: CloseSequencesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CloseSequencesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCloseSequencesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CloseSequencesResponse>): CloseSequencesResponse {
+    return CloseSequencesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<CloseSequencesResponse>): CloseSequencesResponse {
+    const message = createBaseCloseSequencesResponse();
+    return message;
+  },
+};
+
+function createBaseDeleteSequenceRequest(): DeleteSequenceRequest {
+  return { group: "", keyspace: "", key: "" };
+}
+
+export const DeleteSequenceRequest: MessageFns<DeleteSequenceRequest> = {
+  encode(message: DeleteSequenceRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(18).string(message.keyspace);
+    }
+    if (message.key !== "") {
+      writer.uint32(26).string(message.key);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteSequenceRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteSequenceRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteSequenceRequest>): DeleteSequenceRequest {
+    return DeleteSequenceRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteSequenceRequest>): DeleteSequenceRequest {
+    const message = createBaseDeleteSequenceRequest();
+    message.group = object.group ?? "";
+    message.keyspace = object.keyspace ?? "";
+    message.key = object.key ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteSequenceResponse(): DeleteSequenceResponse {
+  return { existed: false };
+}
+
+export const DeleteSequenceResponse: MessageFns<DeleteSequenceResponse> = {
+  encode(message: DeleteSequenceResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.existed !== false) {
+      writer.uint32(8).bool(message.existed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteSequenceResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteSequenceResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteSequenceResponse>): DeleteSequenceResponse {
+    return DeleteSequenceResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteSequenceResponse>): DeleteSequenceResponse {
+    const message = createBaseDeleteSequenceResponse();
+    message.existed = object.existed ?? false;
+    return message;
+  },
+};
+
+function createBasePrepareReopeningRequest(): PrepareReopeningRequest {
+  return { group: "", lineage: "", raises: [] };
+}
+
+export const PrepareReopeningRequest: MessageFns<PrepareReopeningRequest> = {
+  encode(message: PrepareReopeningRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    if (message.lineage !== "") {
+      writer.uint32(18).string(message.lineage);
+    }
+    for (const v of message.raises) {
+      CounterRaise.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PrepareReopeningRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePrepareReopeningRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.lineage = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.raises.push(CounterRaise.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PrepareReopeningRequest>): PrepareReopeningRequest {
+    return PrepareReopeningRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PrepareReopeningRequest>): PrepareReopeningRequest {
+    const message = createBasePrepareReopeningRequest();
+    message.group = object.group ?? "";
+    message.lineage = object.lineage ?? "";
+    message.raises = object.raises?.map((e) => CounterRaise.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseCounterRaise(): CounterRaise {
+  return { keyspace: "", prefix: "", amount: 0n };
+}
+
+export const CounterRaise: MessageFns<CounterRaise> = {
+  encode(message: CounterRaise, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keyspace !== "") {
+      writer.uint32(10).string(message.keyspace);
+    }
+    if (message.prefix !== "") {
+      writer.uint32(18).string(message.prefix);
+    }
+    if (message.amount !== 0n) {
+      if (BigInt.asIntN(64, message.amount) !== message.amount) {
+        throw new globalThis.Error("value provided for field message.amount of type int64 too large");
+      }
+      writer.uint32(24).int64(message.amount);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CounterRaise {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCounterRaise();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.amount = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CounterRaise>): CounterRaise {
+    return CounterRaise.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CounterRaise>): CounterRaise {
+    const message = createBaseCounterRaise();
+    message.keyspace = object.keyspace ?? "";
+    message.prefix = object.prefix ?? "";
+    message.amount = (object.amount !== undefined && object.amount !== null) ? BigInt(object.amount) : 0n;
+    return message;
+  },
+};
+
+function createBasePrepareReopeningResponse(): PrepareReopeningResponse {
+  return {};
+}
+
+export const PrepareReopeningResponse: MessageFns<PrepareReopeningResponse> = {
+  encode(_: PrepareReopeningResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PrepareReopeningResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePrepareReopeningResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PrepareReopeningResponse>): PrepareReopeningResponse {
+    return PrepareReopeningResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<PrepareReopeningResponse>): PrepareReopeningResponse {
+    const message = createBasePrepareReopeningResponse();
     return message;
   },
 };
@@ -6201,6 +7310,69 @@ export const MaintenanceServiceService = {
       Buffer.from(DeleteKeyspaceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteKeyspaceResponse => DeleteKeyspaceResponse.decode(value),
   },
+  /**
+   * Returns the rules of sequences. As with the next three methods, a member that is not the leader
+   * fails with FAILED_PRECONDITION.
+   */
+  listSequences: {
+    path: "/atomic.v1.MaintenanceService/ListSequences" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListSequencesRequest): Buffer => Buffer.from(ListSequencesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListSequencesRequest => ListSequencesRequest.decode(value),
+    responseSerialize: (value: ListSequencesResponse): Buffer =>
+      Buffer.from(ListSequencesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListSequencesResponse => ListSequencesResponse.decode(value),
+  },
+  /** Lets a rule issue the numbers of a range. */
+  grantRange: {
+    path: "/atomic.v1.MaintenanceService/GrantRange" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GrantRangeRequest): Buffer => Buffer.from(GrantRangeRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GrantRangeRequest => GrantRangeRequest.decode(value),
+    responseSerialize: (value: GrantRangeResponse): Buffer => Buffer.from(GrantRangeResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GrantRangeResponse => GrantRangeResponse.decode(value),
+  },
+  /** Stops all rules until their next grants, after a loss that has not started a new lineage. */
+  closeSequences: {
+    path: "/atomic.v1.MaintenanceService/CloseSequences" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CloseSequencesRequest): Buffer =>
+      Buffer.from(CloseSequencesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CloseSequencesRequest => CloseSequencesRequest.decode(value),
+    responseSerialize: (value: CloseSequencesResponse): Buffer =>
+      Buffer.from(CloseSequencesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CloseSequencesResponse => CloseSequencesResponse.decode(value),
+  },
+  /** Deletes a key under a rule, which may then repeat its numbers. */
+  deleteSequence: {
+    path: "/atomic.v1.MaintenanceService/DeleteSequence" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeleteSequenceRequest): Buffer =>
+      Buffer.from(DeleteSequenceRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DeleteSequenceRequest => DeleteSequenceRequest.decode(value),
+    responseSerialize: (value: DeleteSequenceResponse): Buffer =>
+      Buffer.from(DeleteSequenceResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DeleteSequenceResponse => DeleteSequenceResponse.decode(value),
+  },
+  /**
+   * Stores at one survivor of a reset which counters to raise before the first write of the new
+   * lineage. Call it on every survivor between CommitReset and ReopenReset.
+   */
+  prepareReopening: {
+    path: "/atomic.v1.MaintenanceService/PrepareReopening" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: PrepareReopeningRequest): Buffer =>
+      Buffer.from(PrepareReopeningRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PrepareReopeningRequest => PrepareReopeningRequest.decode(value),
+    responseSerialize: (value: PrepareReopeningResponse): Buffer =>
+      Buffer.from(PrepareReopeningResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PrepareReopeningResponse => PrepareReopeningResponse.decode(value),
+  },
 } as const;
 
 export interface MaintenanceServiceServer extends UntypedServiceImplementation {
@@ -6227,6 +7399,22 @@ export interface MaintenanceServiceServer extends UntypedServiceImplementation {
    * leader fails with FAILED_PRECONDITION.
    */
   deleteKeyspace: handleUnaryCall<DeleteKeyspaceRequest, DeleteKeyspaceResponse>;
+  /**
+   * Returns the rules of sequences. As with the next three methods, a member that is not the leader
+   * fails with FAILED_PRECONDITION.
+   */
+  listSequences: handleUnaryCall<ListSequencesRequest, ListSequencesResponse>;
+  /** Lets a rule issue the numbers of a range. */
+  grantRange: handleUnaryCall<GrantRangeRequest, GrantRangeResponse>;
+  /** Stops all rules until their next grants, after a loss that has not started a new lineage. */
+  closeSequences: handleUnaryCall<CloseSequencesRequest, CloseSequencesResponse>;
+  /** Deletes a key under a rule, which may then repeat its numbers. */
+  deleteSequence: handleUnaryCall<DeleteSequenceRequest, DeleteSequenceResponse>;
+  /**
+   * Stores at one survivor of a reset which counters to raise before the first write of the new
+   * lineage. Call it on every survivor between CommitReset and ReopenReset.
+   */
+  prepareReopening: handleUnaryCall<PrepareReopeningRequest, PrepareReopeningResponse>;
 }
 
 export interface MaintenanceServiceClient extends Client {
@@ -6313,6 +7501,92 @@ export interface MaintenanceServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteKeyspaceResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Returns the rules of sequences. As with the next three methods, a member that is not the leader
+   * fails with FAILED_PRECONDITION.
+   */
+  listSequences(
+    request: ListSequencesRequest,
+    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
+  ): ClientUnaryCall;
+  listSequences(
+    request: ListSequencesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
+  ): ClientUnaryCall;
+  listSequences(
+    request: ListSequencesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListSequencesResponse) => void,
+  ): ClientUnaryCall;
+  /** Lets a rule issue the numbers of a range. */
+  grantRange(
+    request: GrantRangeRequest,
+    callback: (error: ServiceError | null, response: GrantRangeResponse) => void,
+  ): ClientUnaryCall;
+  grantRange(
+    request: GrantRangeRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GrantRangeResponse) => void,
+  ): ClientUnaryCall;
+  grantRange(
+    request: GrantRangeRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GrantRangeResponse) => void,
+  ): ClientUnaryCall;
+  /** Stops all rules until their next grants, after a loss that has not started a new lineage. */
+  closeSequences(
+    request: CloseSequencesRequest,
+    callback: (error: ServiceError | null, response: CloseSequencesResponse) => void,
+  ): ClientUnaryCall;
+  closeSequences(
+    request: CloseSequencesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CloseSequencesResponse) => void,
+  ): ClientUnaryCall;
+  closeSequences(
+    request: CloseSequencesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CloseSequencesResponse) => void,
+  ): ClientUnaryCall;
+  /** Deletes a key under a rule, which may then repeat its numbers. */
+  deleteSequence(
+    request: DeleteSequenceRequest,
+    callback: (error: ServiceError | null, response: DeleteSequenceResponse) => void,
+  ): ClientUnaryCall;
+  deleteSequence(
+    request: DeleteSequenceRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeleteSequenceResponse) => void,
+  ): ClientUnaryCall;
+  deleteSequence(
+    request: DeleteSequenceRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeleteSequenceResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Stores at one survivor of a reset which counters to raise before the first write of the new
+   * lineage. Call it on every survivor between CommitReset and ReopenReset.
+   */
+  prepareReopening(
+    request: PrepareReopeningRequest,
+    callback: (error: ServiceError | null, response: PrepareReopeningResponse) => void,
+  ): ClientUnaryCall;
+  prepareReopening(
+    request: PrepareReopeningRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: PrepareReopeningResponse) => void,
+  ): ClientUnaryCall;
+  prepareReopening(
+    request: PrepareReopeningRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: PrepareReopeningResponse) => void,
   ): ClientUnaryCall;
 }
 

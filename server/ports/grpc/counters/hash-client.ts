@@ -3,6 +3,7 @@ import type { PeerId } from '../../../raft/index.ts';
 import type { ClockSkews } from '../../../atomic/clock-skews.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import type { MemberChannels } from '../../../raft/transport/member-channels.ts';
+import type { SequenceRule } from '../../../../proto/counters/sequences.ts';
 
 const TIMEOUT_MS = 2_000;
 
@@ -36,7 +37,9 @@ export class HashClient {
    * Resolves to the settings that the member desires, and records the skew of its clock. Rejects if
    * it does not respond.
    */
-  async fetchSettings(peer: PeerId): Promise<MemberSettings> {
+  async fetchSettings(
+    peer: PeerId,
+  ): Promise<MemberSettings & { readonly sequences: readonly SequenceRule[] }> {
     const sentMs = Date.now();
     const request = { group: this.#group };
     const response = await this.#members.call(

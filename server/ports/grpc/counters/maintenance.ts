@@ -13,6 +13,7 @@ import type {
   GetStateHashRequest,
   GetStateHashResponse,
   MaintenanceServiceServer,
+  PrepareReopeningRequest,
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import {
   RaftError,
@@ -25,13 +26,17 @@ import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts'
 import type { AtomicStateMachine } from '../../../atomic/state-machine.ts';
 import type { MemberSettings } from '../../../atomic/state/settings.ts';
 import { messageOf } from '../../../../proto/model/error.ts';
+import { raisesSchema } from '../../../../proto/backup/raise.ts';
+import type { Preparation } from '../../../atomic/state/sequence-encoding.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
   readonly node: Pick<NodeApi<Proposal>, 'snapshot' | 'readIndex' | 'status'>;
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
   readonly desiredSettings: MemberSettings;
-  readonly service: Pick<AtomicServiceCore, 'listKeyspaces' | 'deleteKeyspace'>;
+  readonly service: Pick<AtomicServiceCore, 'listKeyspaces' | 'deleteKeyspace' | 'sequences'>;
+  /** Stores durably what the leader applies when it opens a lineage. */
+  readonly prepare: (preparation: Preparation) => Promise<void>;
   /** Opens the newest snapshot on disk. The service closes the reader. */
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
 };
@@ -94,7 +99,12 @@ export function createMaintenanceService(
     getDesiredSettings: ({ request }, done) => {
       const group = groups.get(request.group);
       if (group === undefined) done(unknownGroup(request.group));
-      else done(null, { ...group.desiredSettings, wallTimeMs: Date.now() });
+      else
+        done(null, {
+          ...group.desiredSettings,
+          sequences: [...group.service.sequences.rules],
+          wallTimeMs: Date.now(),
+        });
     },
     listKeyspaces: unary(async ({ service }) => {
       const keyspaces = await service.listKeyspaces();
@@ -105,6 +115,16 @@ export function createMaintenanceService(
     deleteKeyspace: unary(async ({ service }, { keyspace }) => ({
       existed: await service.deleteKeyspace(keyspace),
     })),
+    listSequences: unary(async ({ service }) => ({ sequences: await service.sequences.list() })),
+    grantRange: unary(async ({ service }, { keyspace, prefix, token, from, to, isRecorded }) => {
+      const grant = { keyspace, prefix, token, from, to, isRecorded };
+      return { applied: await service.sequences.change({ type: 'grant', ...grant }) };
+    }),
+    closeSequences: unary(({ service }) => service.sequences.close().then(() => ({}))),
+    deleteSequence: unary(async ({ service }, { keyspace, key }) => ({
+      existed: await service.sequences.change({ type: 'deleteKey', keyspace, key }),
+    })),
+    prepareReopening: unary(prepareReopening),
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);
       if (group === undefined) {
@@ -121,6 +141,23 @@ export function createMaintenanceService(
         .finally(() => backups--);
     },
   };
+}
+
+async function prepareReopening(
+  { node, prepare }: MaintainedGroup,
+  { lineage, raises }: PrepareReopeningRequest,
+): Promise<object> {
+  const { lineage: own = '' } = node.status().identity;
+  if (lineage !== own)
+    throw new RaftError('EINVAL', `lineage: this member has ${own}; commit the reset first`);
+  const parsed = raisesSchema.safeParse(
+    raises.map((raise) => ({ ...raise, amount: String(raise.amount) })),
+  );
+  if (raises.length > 0 && !parsed.success) {
+    throw new RaftError('EINVAL', `raises: ${parsed.error.issues[0]?.message ?? ''}`);
+  }
+  await prepare({ lineage, raises: parsed.data });
+  return {};
 }
 
 /** Waits until the member is up to date, takes a snapshot and streams its files. */

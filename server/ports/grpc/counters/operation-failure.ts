@@ -1,14 +1,8 @@
 // Operation statuses that unary calls report as gRPC errors.
 import { NOT_A_BUCKET_TEXT } from '../../../../proto/counters/operations/throttle.ts';
+import { MISMATCH, OVERFLOW, type Result } from '../../../../proto/counters/results.ts';
 import {
-  MEMORY_FULL,
-  MISMATCH,
-  OVERFLOW,
-  type Result,
-} from '../../../../proto/counters/results.ts';
-import {
-  MEMORY_FULL_TEXT,
-  exhausted,
+  REJECTIONS,
   invalid,
   notProposed,
   type Failure,
@@ -20,8 +14,9 @@ import {
  * @param path - the prefix of the operation's fields in the request.
  */
 export function failureOfResult(result: Result, path = ''): Failure | undefined {
-  if (result.status === MEMORY_FULL)
-    return exhausted('ENOSPC', `${path}name or id: ${MEMORY_FULL_TEXT}`);
+  const rejection = REJECTIONS.get(result.status);
+  if (rejection !== undefined)
+    return { ...rejection, message: `${path}name or id: ${rejection.message}` };
   if (result.status === MISMATCH) return invalid(`${path}name or id: ${NOT_A_BUCKET_TEXT}`);
   if (result.status !== OVERFLOW) return undefined;
   const message =

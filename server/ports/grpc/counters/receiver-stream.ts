@@ -10,7 +10,11 @@ import {
 } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { packParts } from '../../../../proto/counters/procedures.ts';
 import { RowError } from '../../../../proto/counters/row-reader.ts';
-import type { ResultColumns } from '../../../../proto/counters/results.ts';
+import {
+  MEMORY_FULL,
+  RANGE_EXHAUSTED,
+  type ResultColumns,
+} from '../../../../proto/counters/results.ts';
 import {
   laterPosition,
   parsePosition,
@@ -43,6 +47,9 @@ export type SessionCall = {
   resume(): unknown;
   end(): unknown;
 };
+
+const isOfSequence = (status: number): boolean => status >= RANGE_EXHAUSTED;
+const inFirstFormat = (status: number): number => (isOfSequence(status) ? MEMORY_FULL : status);
 
 const NO_BYTES = new Uint8Array(0);
 const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
@@ -184,8 +191,10 @@ export class ReceiverStream {
     const { rows } = parsed;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
-      const { statuses, values, ttls } = results;
-      this.#finish({ number, statuses, values, ttls, sessionId: 0 }, position);
+      const { values, ttls } = results;
+      const exactStatuses = results.statuses.some(isOfSequence) ? results.statuses : undefined;
+      const statuses = exactStatuses?.map(inFirstFormat) ?? results.statuses;
+      this.#finish({ number, statuses, exactStatuses, values, ttls, sessionId: 0 }, position);
     };
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);

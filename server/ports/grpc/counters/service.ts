@@ -6,7 +6,6 @@ import {
 } from '../../../../proto/counters/operations/table.ts';
 import {
   DONE,
-  MEMORY_FULL,
   resultAt,
   type Result,
   type ResultColumns,
@@ -17,12 +16,7 @@ import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { CounterService, KeyspaceService } from '../../../../proto/counters/service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import {
-  MEMORY_FULL_TEXT,
-  exhausted,
-  invalid,
-  type Failure,
-} from '../../../../proto/counters/failure.ts';
+import { REJECTIONS, invalid, type Failure } from '../../../../proto/counters/failure.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
   DIALECT,
@@ -142,8 +136,8 @@ function onReservation<Request extends { readonly requestId: string }>(
       const first = resultAt(columns, 0);
       const mismatch = operations[0] && mismatchOf(operations[0], first, DIALECT);
       if (mismatch !== undefined) return invalid(mismatch);
-      if (first.status === MEMORY_FULL) return exhausted('ENOSPC', MEMORY_FULL_TEXT);
-      return toResponse(operations.map((_, index) => resultAt(columns, index)));
+      const results = operations.map((_, index) => resultAt(columns, index));
+      return REJECTIONS.get(first.status) ?? toResponse(results);
     });
     service.write({ batch, deadline, seen, succeeded, failed });
   };

@@ -56,6 +56,11 @@ export const METHOD_RULES = {
   // Clients need GetLeader and ListPeers to find the leader.
   cli: rules(ADMIN, { getLeader: PUBLIC, listPeers: PUBLIC, getStatus: ADMIN_QUERY }),
   monitoring: rules(ADMIN_QUERY),
-  maintenance: rules(ADMIN_QUERY, { backup: ADMIN, deleteKeyspace: ADMIN }),
+  maintenance: rules(ADMIN, {
+    getStateHash: ADMIN_QUERY,
+    getDesiredSettings: ADMIN_QUERY,
+    listKeyspaces: ADMIN_QUERY,
+    listSequences: ADMIN_QUERY,
+  }),
   raft: rules(PEER, { streamFrames: PEER_STREAM }),
 } as const;

@@ -1,5 +1,5 @@
 import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
-import { MEMORY_FULL_TEXT } from '../../../../proto/counters/failure.ts';
+import { REJECTIONS } from '../../../../proto/counters/failure.ts';
 import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { ListQuery } from '../../../../proto/counters/service.ts';
 import type { Credentials } from '../../access/credentials.ts';
@@ -7,8 +7,14 @@ import type { Identity } from '../../access/identity.ts';
 import { bulk, nil, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ScriptCache } from './script-cache.ts';
+import { MEMORY_FULL, RANGE_EXHAUSTED } from '../../../../proto/counters/results.ts';
 
-export const OOM_MESSAGE = `OOM ${MEMORY_FULL_TEXT}`;
+/** Returns the error for a status for which `isRejection` holds. */
+export function rejectionMessage(status: number): string {
+  const { message = '' } = REJECTIONS.get(status) ?? {};
+  if (status === MEMORY_FULL) return `OOM ${message}`;
+  return status === RANGE_EXHAUSTED ? `ERR not applied: ${message}` : `ERR ${message}`;
+}
 
 /** The measurements that INFO reports. They describe one keyspace at this member, which may lag. */
 export type ServerUsage = {

@@ -48,7 +48,10 @@ export function readsKey(reply: RowsReply): DataCommand {
 
 function onEachKey(layout: Layout, reply: RowsReply): DataCommand['decode'] {
   return (request, { rows }) => {
+    const first = rows.count;
     for (let at = 1; at < request.length; at++) beginRow(rows, layout, request, at);
+    // A sequence rejects its deletion, and the error must then hold for all keys.
+    if (!layout.isRead) rows.linkAfter(first);
     return reply;
   };
 }

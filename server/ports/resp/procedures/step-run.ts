@@ -3,7 +3,7 @@ import { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
 import {
-  OOM_MESSAGE,
+  rejectionMessage,
   hasArity,
   type DataCommand,
   type Leader,
@@ -91,7 +91,8 @@ export class StepRun implements Leader {
     this.#count(count);
     const results = new ResultReader(buffer, this.#deps.draft.execute(rows), 0).next(count);
     rows.truncate(0);
-    if (results.isMemoryFull) throw new AbortError(OOM_MESSAGE);
+    const { rejection } = results;
+    if (rejection !== undefined) throw new AbortError(rejectionMessage(rejection));
     return results;
   }
 

@@ -110,7 +110,7 @@ describe('snapshot validation', () => {
 
   it.each([
     [4, /version 4: a development build wrote it/],
-    [6, /version 6: upgrade/],
+    [7, /version 7: upgrade/],
   ])('rejects format version %i', async (version, message) => {
     await using folder = await SnapshotFolder.create();
     const blocks = await blocksOf(configured());

@@ -23,7 +23,7 @@ it.each<[string, (counters: Counters) => void]>([
 ])('the counters report a violated invariant: %s', (message, call) => {
   const hashing = new KeyedHashing({ low: 1, high: 2 });
   const tables = { counters: new KeyTable(hashing), reservations: new KeyTable(hashing) };
-  expect(() => call(new Counters(tables, { timeMs: 0, quota: { keyBytesMax: Infinity } }))).toThrow(
-    message,
-  );
+  expect(() =>
+    call(new Counters(tables, { timeMs: 0, quota: { keyBytesMax: Infinity }, sequences: [] })),
+  ).toThrow(message);
 });

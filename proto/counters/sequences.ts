@@ -1,0 +1,71 @@
+// A sequence is a key under a rule. It issues only numbers of ranges that were first recorded in the
+// backup destination, so no loss makes it repeat one. See docs/design/sequences.md.
+import { INT64_MAX } from './operation.ts';
+
+/** The most rules of one group. */
+export const SEQUENCE_RULES_MAX = 32;
+/** The Redis port keeps this much of a long key in its name. */
+export const SEQUENCE_PREFIX_BYTES_MAX = 128;
+export const SEQUENCE_STEP_MIN = 2;
+export const SEQUENCE_STEP_MAX = 1_000_000_000_000;
+/** The largest value to which a user may set a sequence. It leaves the other keys of the rule their numbers. */
+export const SEQUENCE_SET_MAX = 2n ** 53n;
+
+/** Selects the keys of a keyspace that start with a prefix. A numeric ID counts as its decimal text. */
+export type KeyPrefix = { readonly keyspace: string; readonly prefix: string };
+
+/** `step` is the size of a range. */
+export type SequenceRule = KeyPrefix & { readonly step: number };
+
+export const SEQUENCE_STATES = [
+  'pending', // Added to a running group. Its keys issue numbers without protection until the first grant.
+  'open',
+  'closed', // Numbers may have been lost, so its keys issue none until the next grant.
+] as const;
+
+/** A rule with its replicated state. */
+export type SequenceStatus = SequenceRule & {
+  readonly state: (typeof SEQUENCE_STATES)[number];
+  /** Random, and new after each possible loss. A grant must have it. */
+  readonly token: string;
+  /** An add starts from the larger of the key's value and this. */
+  readonly floor: bigint;
+  /** The end of the last range. While the rule is open, no add returns more. */
+  readonly ceiling: bigint;
+  /** At least the floor and the value of each key. */
+  readonly highest: bigint;
+  /** False if the last range was granted by hand. */
+  readonly isRecorded: boolean;
+};
+
+/** The numbers above `from`, up to and including `to`, for one rule. */
+export type RangeGrant = KeyPrefix &
+  Pick<SequenceStatus, 'token' | 'isRecorded'> & { readonly from: bigint; readonly to: bigint };
+
+/** Whether a key can be under both prefixes. */
+export function overlaps(first: KeyPrefix, second: KeyPrefix): boolean {
+  if (first.keyspace !== second.keyspace) return false;
+  return first.prefix.startsWith(second.prefix) || second.prefix.startsWith(first.prefix);
+}
+
+/** Returns how many numbers the largest key can still issue, or undefined while there is no limit. */
+export function remainderOf({ state, ceiling, highest }: SequenceStatus): bigint | undefined {
+  if (state === 'pending') return undefined;
+  return state === 'open' && ceiling > highest ? ceiling - highest : 0n;
+}
+
+/** Whether `atomic admin take_ranges` should run. An add is at most half a step, so a rejected one implies it. */
+export function needsRange(status: SequenceStatus): boolean {
+  if (status.ceiling === INT64_MAX) return false;
+  return !status.isRecorded || 2n * (remainderOf(status) ?? 0n) <= status.step;
+}
+
+/** Returns the largest of some numbers, and at least 0. */
+export function largest(...numbers: readonly bigint[]): bigint {
+  return numbers.reduce((max, number) => (number > max ? number : max), 0n);
+}
+
+/** Names a rule in a message. */
+export function ruleText({ keyspace, prefix }: KeyPrefix): string {
+  return `the prefix ${JSON.stringify(prefix)} of keyspace ${keyspace}`;
+}

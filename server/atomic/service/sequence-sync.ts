@@ -1,0 +1,214 @@
+import { isDeepStrictEqual } from 'node:util';
+import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import {
+  overlaps,
+  type SequenceRule,
+  type SequenceStatus,
+} from '../../../proto/counters/sequences.ts';
+import { RaftError, asRaftError, messageOf } from '../../../proto/model/error.ts';
+import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
+import type { Proposal } from '../proposal.ts';
+import type { AtomicStateMachine } from '../state-machine.ts';
+import { encodeSequenceChange } from '../state/command.ts';
+import type { Preparation, SequenceChange } from '../state/sequence-encoding.ts';
+import type { ServiceNode } from './service-node.ts';
+
+/** What a member knows about sequences besides the replicated state. */
+export type SequenceOptions = {
+  /** This member's rules, sorted. */
+  readonly rules: readonly SequenceRule[];
+  /** Fetches the rules of another member. */
+  readonly fetchRules: (peer: PeerId) => Promise<readonly SequenceRule[]>;
+  /** Returns what was last stored for the start of a lineage. */
+  readonly preparation: () => Preparation | undefined;
+  /** Returns a text that no other history draws. */
+  readonly drawToken: () => string;
+};
+
+type Dependencies = SequenceOptions & {
+  readonly node: ServiceNode;
+  readonly stateMachine: AtomicStateMachine;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** See `SettingsSync.configuring`. */
+  readonly configuring: () => Promise<void> | undefined;
+  /** Proposes an entry that procedures wait for. */
+  readonly propose: (task: Parameters<ServiceNode['apply']>[0]) => Promise<void>;
+};
+
+const REFRESH_INTERVAL_MS = 1_000;
+/** A new leader raises the format well within this time, unless a member is old or down. */
+const FORMAT_WAIT_MS = 3_000;
+const FORMAT_POLL_MS = 25;
+
+/**
+ * Commits the opening of each lineage before any write, and then keeps the replicated rules in line
+ * with the members' flags. See docs/design/sequences.md.
+ */
+export class SequenceSync {
+  readonly #deps: Dependencies;
+  #opening: Promise<void> | undefined;
+  /** A term in which writes need not wait. */
+  #readyTerm: Term | undefined;
+  #dueAt = -Infinity;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Returns undefined if writes may be proposed. Otherwise the leader opens the lineage, and the promise
+   * resolves once that is applied. It rejects with a RaftError whose outcome is `notProposed`.
+   */
+  opening(): Promise<void> | undefined {
+    const { stateMachine, rules } = this.#deps;
+    const term = stateMachine.leaderTerm;
+    if (this.#opening !== undefined || term === undefined || term === this.#readyTerm)
+      return this.#opening;
+    const isNeeded =
+      rules.length + stateMachine.state.sequences.rules.length > 0 ||
+      this.#prepared() !== undefined;
+    if (this.#isOpen()) this.#readyTerm = term;
+    else if (isNeeded) {
+      this.#opening = this.#open(term)
+        .catch((cause: unknown) => {
+          const { code, message } = asRaftError(cause);
+          throw new RaftError(code, message, { cause });
+        })
+        .finally(() => (this.#opening = undefined));
+    }
+    return this.#opening;
+  }
+
+  /** Starts a refresh if this member is the leader and one is due. */
+  poll(): void {
+    const { stateMachine, clock, logger } = this.#deps;
+    const term = stateMachine.leaderTerm;
+    if (term === undefined || clock.now() < this.#dueAt) return;
+    this.#dueAt = Infinity;
+    this.#refresh(term)
+      .catch((error: unknown) => {
+        logger.debug('cannot replicate the sequences now', { reason: messageOf(error) });
+      })
+      .finally(() => (this.#dueAt = clock.now() + REFRESH_INTERVAL_MS));
+  }
+
+  /** This member's rules. */
+  get rules(): readonly SequenceRule[] {
+    return this.#deps.rules;
+  }
+
+  /**
+   * Returns the replicated rules, after the opening of the lineage and every acknowledged change.
+   *
+   * @throws RaftError EPERM at a follower, or that of a failed opening.
+   */
+  async list(): Promise<SequenceStatus[]> {
+    const { node, stateMachine } = this.#deps;
+    if (stateMachine.leaderTerm === undefined) throw new RaftError('EPERM', 'not the leader');
+    await this.opening();
+    await node.readIndex({ consistency: 'linearizable' });
+    return stateMachine.state.sequences.rules;
+  }
+
+  /**
+   * Applies an administrator's change, and resolves to whether it had an effect.
+   *
+   * @throws RaftError as `list`; EINVAL for an invalid change; that of a failed proposal.
+   */
+  async change(change: SequenceChange): Promise<boolean> {
+    const proposal: Proposal = { applied: false };
+    const data = checkedEntry(change);
+    // Without rules, the group may have a member that could not read the entry.
+    if ((await this.list()).length === 0) return false;
+    await this.#deps.propose({ data, context: proposal });
+    return proposal.existed === true;
+  }
+
+  /** Stops all rules until their next grants. @throws as `change`. */
+  async close(): Promise<void> {
+    await this.change({ type: 'close', token: this.#deps.drawToken() });
+  }
+
+  async #refresh(term: Term): Promise<void> {
+    const { node, stateMachine, logger, rules, fetchRules, drawToken, propose } = this.#deps;
+    await this.opening();
+    if (!this.#isOpen()) {
+      if (!this.#hasFormat()) return;
+      // This tells a later rule of this lineage from one that a later lineage has lost.
+      await this.#commitOpening(term, []);
+    }
+    const current = stateMachine.state.sequences.rules.map(({ keyspace, prefix, step }) => {
+      return { keyspace, prefix, step };
+    });
+    if (isDeepStrictEqual(current, rules)) return;
+    // Any member may be the survivor that has to close a rule which its state lacks.
+    const others = await Promise.all(node.formatStatus().others.map((peer) => fetchRules(peer)));
+    if (!others.every((other) => isDeepStrictEqual(other, rules))) return;
+    const data = encodeSequenceChange({ type: 'setRules', token: drawToken(), rules: [...rules] });
+    await propose({ data, expectedTerm: term });
+    const removed = current.filter((old) => !rules.some((rule) => overlaps(rule, old)));
+    logger.info('the group uses these rules of sequences', { rules: JSON.stringify(rules) });
+    if (removed.length > 0)
+      logger.warn('these sequences may repeat numbers from now on', {
+        rules: JSON.stringify(removed),
+      });
+  }
+
+  async #open(term: Term): Promise<void> {
+    const { node, clock, rules, configuring } = this.#deps;
+    await configuring();
+    const endsAt = clock.now() + FORMAT_WAIT_MS;
+    while (!this.#hasFormat() && node.formatStatus().older.length === 0 && clock.now() < endsAt) {
+      await new Promise<void>((resolve) => clock.after(FORMAT_POLL_MS, resolve));
+    }
+    if (this.#hasFormat()) return this.#commitOpening(term, rules);
+    if (this.#prepared() !== undefined) {
+      const cause = 'the restore or the recovery needs a format that not every member supports';
+      throw new RaftError('EAGAIN', `${cause}; upgrade and start all of them`);
+    }
+    // The group is being upgraded. It gets its rules as a running group does, after the last member.
+    this.#readyTerm = term;
+  }
+
+  async #commitOpening(term: Term, rules: readonly SequenceRule[]): Promise<void> {
+    const { node, stateMachine, drawToken, configuring } = this.#deps;
+    await configuring();
+    const { ends = [], raises } = this.#prepared() ?? {};
+    const all = [...rules, ...stateMachine.state.sequences.rules];
+    const data = encodeSequenceChange({
+      type: 'open',
+      lineage: node.origin().lineage,
+      token: drawToken(),
+      rules: [...rules],
+      raises,
+      ends: ends.filter((end) => all.some((rule) => overlaps(rule, end))),
+    });
+    await node.apply({ data, expectedTerm: term });
+  }
+
+  #isOpen(): boolean {
+    const { node, stateMachine } = this.#deps;
+    return stateMachine.state.sequences.lineage === node.origin().lineage;
+  }
+
+  /** Every member has loaded a state that was opened before, whatever a new configuration says. */
+  #hasFormat(): boolean {
+    const { node, stateMachine } = this.#deps;
+    const wasOpened = stateMachine.state.sequences.lineage !== undefined;
+    return wasOpened || node.formatStatus().version >= SECOND_FORMAT;
+  }
+
+  #prepared(): Preparation | undefined {
+    const preparation = this.#deps.preparation();
+    return preparation?.lineage === this.#deps.node.origin().lineage ? preparation : undefined;
+  }
+}
+
+function checkedEntry(change: SequenceChange): Uint8Array {
+  try {
+    return encodeSequenceChange(change);
+  } catch (cause) {
+    throw new RaftError('EINVAL', messageOf(cause), { cause });
+  }
+}

@@ -1,0 +1,118 @@
+// The ranges of sequences in a backup destination: one numbered series of files for each keyspace, as
+// `sequences/KEYSPACE/NUMBER.json`. Each has the ends of all prefixes, so only the last one is read.
+import * as z from 'zod';
+import {
+  RANGE_ENDS_MAX,
+  endFor,
+  rangeEndsSchema,
+  type RangeEnd,
+} from '../../../proto/backup/sequence-rules.ts';
+import { INT64_MAX } from '../../../proto/counters/operation.ts';
+import { largest, ruleText, type SequenceStatus } from '../../../proto/counters/sequences.ts';
+import { messageOf } from '../../../proto/model/error.ts';
+import { checkKeyspaceName } from '../../../proto/model/keyspace.ts';
+import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
+import { BackupError, isAccessFailure } from '../backup/backup-error.ts';
+
+import { readText, type BackupFolder } from '../backup/store.ts';
+
+const FOLDER = 'sequences';
+const DIGITS = 12;
+const NAME_PATTERN = /^\d{12}\.json$/;
+/** A record is deleted only once this many later ones exist. */
+const RECORDS_KEPT = 32;
+/** Each lost race means that another writer has succeeded. */
+const ATTEMPTS_MAX = 20;
+
+const recordSchema = z.object({ format: z.literal(1), ends: rangeEndsSchema });
+
+/** The numbers above `from`, up to and including `to`. */
+export type Range = { readonly from: bigint; readonly to: bigint };
+
+/** The records of one keyspace. Its methods reject with a `BackupError`. */
+export class RangeRecords {
+  readonly #folder: BackupFolder;
+
+  constructor(destination: BackupFolder, keyspace: string) {
+    this.#folder = destination.child(FOLDER).child(keyspace);
+  }
+
+  /** Returns the last record. It never falls back to an earlier one, which would repeat numbers. */
+  async last(): Promise<{ readonly number: number; readonly ends: readonly RangeEnd[] }> {
+    const number = (await this.#numbers()).at(-1);
+    if (number === undefined) return { number: 0, ends: [] };
+    try {
+      const text = await readText(this.#folder, nameOf(number));
+      return { number, ends: recordSchema.parse(unsealedJson(text)).ends };
+    } catch (cause) {
+      if (isAccessFailure(cause)) throw cause;
+      const problem = `cannot read ${this.#folder.location}/${nameOf(number)}: ${messageOf(cause)}`;
+      const remedy = 'restore that file; without it, numbers of its range could repeat';
+      throw new BackupError('Corrupt', `${problem}; ${remedy}`, { cause });
+    }
+  }
+
+  /** Records a range for a rule that no other writer gets. It also covers the rule's own ceiling. */
+  async take(status: SequenceStatus): Promise<Range> {
+    const { keyspace, prefix, ceiling, highest, step } = status;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const last = await this.last();
+      const from = largest(endFor(status, last.ends), ceiling);
+      const end = largest(from, highest) + BigInt(step);
+      const to = end > INT64_MAX ? INT64_MAX : end;
+      const others = last.ends.filter((other) => other.prefix !== prefix);
+      if (from === INT64_MAX || others.length >= RANGE_ENDS_MAX) {
+        const cause = from === INT64_MAX ? 'its numbers' : "the keyspace's prefixes";
+        const problem = `${ruleText(status)} gets no range, because ${cause} are used up`;
+        throw new BackupError('Failed', `${problem}; use another keyspace`);
+      }
+      const ends = [...others, { keyspace, prefix, to: String(to) }];
+      if (await this.#create(last.number + 1, sealedJson({ format: 1, ends }))) return { from, to };
+    }
+    const problem = `other writers keep taking the ranges in ${this.#folder.location}`;
+    throw new BackupError('StorageUnavailable', `${problem}; try again`);
+  }
+
+  /** Deletes old records. */
+  async prune(): Promise<void> {
+    for (const number of (await this.#numbers()).slice(0, -RECORDS_KEPT)) {
+      await this.#folder.deleteFile(nameOf(number));
+    }
+  }
+
+  /** Returns false if another writer has created the record first. */
+  async #create(number: number, content: Uint8Array): Promise<boolean> {
+    if (!(await this.#folder.createFile(nameOf(number), content))) return false;
+    const isOverwritten = await this.#folder.createFile(nameOf(number), content);
+    // A slow writer has created a record again that was deleted meanwhile.
+    if ((await this.#numbers()).some((other) => other >= number + RECORDS_KEPT)) return false;
+    if (!isOverwritten) return true;
+    throw new BackupError(
+      'ConditionalWritesIgnored',
+      `the storage of ${this.#folder.location} overwrites an object despite If-None-Match, so two ` +
+        'groups could take the same range; use a storage that supports conditional writes',
+    );
+  }
+
+  async #numbers(): Promise<number[]> {
+    const { files } = await this.#folder.list();
+    return files.filter((name) => NAME_PATTERN.test(name)).map((name) => parseInt(name, 10));
+  }
+}
+
+/** Returns the ends of the ranges of all keyspaces in a destination. @throws BackupError */
+export async function readRangeEnds(destination: BackupFolder): Promise<RangeEnd[]> {
+  const { folders } = await destination.child(FOLDER).list();
+  const ends: RangeEnd[] = [];
+  for (const keyspace of folders.filter((name) => checkKeyspaceName(name) === undefined)) {
+    ends.push(...(await new RangeRecords(destination, keyspace).last()).ends);
+    if (ends.length <= RANGE_ENDS_MAX) continue;
+    const problem = `${destination.location} has ranges of more than ${RANGE_ENDS_MAX} prefixes`;
+    throw new BackupError('Failed', `${problem}; move those of unused keyspaces out of ${FOLDER}/`);
+  }
+  return ends;
+}
+
+function nameOf(number: number): string {
+  return `${String(number).padStart(DIGITS, '0')}.json`;
+}

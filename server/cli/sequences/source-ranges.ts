@@ -1,0 +1,38 @@
+import type { RangeEnd } from '../../../proto/backup/sequence-rules.ts';
+import { messageOf } from '../../../proto/model/error.ts';
+import { reasonOf } from '../backup/backup-error.ts';
+import { timeInName } from '../backup/catalog.ts';
+import type { Location } from '../backup/location.ts';
+import type { BackupFolder } from '../backup/store.ts';
+import { readRangeEnds } from './range-records.ts';
+
+export type SourceRanges = { readonly ends: RangeEnd[]; readonly warnings: readonly string[] };
+
+/**
+ * Reads the ranges of the destination that holds the source of a restore. The new group continues above
+ * them, also if it has a destination of its own.
+ *
+ * @param source - a backup, the folder of a cluster, or a destination.
+ * @throws BackupError if the storage fails.
+ */
+export async function sourceRanges(
+  source: BackupFolder,
+  open: (location: string) => Promise<Location>,
+): Promise<SourceRanges> {
+  const isBackupName = (name: string): boolean => !Number.isNaN(timeInName(name));
+  const [scheme, , ...names] = source.location.split('/');
+  if (scheme !== 's3:') return { ends: [], warnings: [] };
+  let levels = 2;
+  if (!isBackupName(names.at(-1) ?? ''))
+    levels = Number((await source.list()).folders.some(isBackupName));
+  const location = `s3://${names.slice(0, Math.max(1, names.length - levels)).join('/')}`;
+  try {
+    using destination = await open(location);
+    return { ends: await readRangeEnds(destination.folder), warnings: [] };
+  } catch (error) {
+    // Credentials may cover only the backup, and its group may have no sequences.
+    if (reasonOf(error) !== 'AccessDenied') throw error;
+    const effect = 'sequences may repeat numbers if the new group has another destination';
+    return { ends: [], warnings: [`${effect}: ${messageOf(error)}`] };
+  }
+}

@@ -1,0 +1,199 @@
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { DONE } from '../../../proto/counters/results.ts';
+import { needsRange, type RangeGrant } from '../../../proto/counters/sequences.ts';
+import { Counters } from '../../../server/atomic/state/counters.ts';
+import { Keyspaces } from '../../../server/atomic/state/keyspaces.ts';
+import type { SequenceChange } from '../../../server/atomic/state/sequence-encoding.ts';
+import { Sequence } from '../../../server/atomic/state/sequence.ts';
+import { Sequences } from '../../../server/atomic/state/sequences.ts';
+import type { BackupFolder } from '../../../server/cli/backup/store.ts';
+import { RangeRecords } from '../../../server/cli/sequences/range-records.ts';
+import { World } from './world.ts';
+
+const SEEDS = 12;
+const MUTANT_SEEDS = 60;
+
+afterEach(() => {
+  jest.restoreAllMocks();
+});
+
+it('repeats no number', async () => {
+  let issued = 0;
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const world = new World(seed);
+    await world.run();
+    expect({ seed, repeated: world.repeated }).toEqual({ seed, repeated: undefined });
+    issued += world.issued.size;
+  }
+  expect(issued).toBeGreaterThan(SEEDS * 100);
+}, 120_000);
+
+type Method = (...parameters: never[]) => unknown;
+
+/** Replaces a method with what `mutate` makes of it. */
+function wrap<Target extends Record<Name, Method>, Name extends string>(
+  prototype: Target,
+  name: Name,
+  mutate: (target: Target, real: Target[Name]) => Target[Name],
+): void {
+  const real = prototype[name];
+  jest.spyOn(prototype as Record<string, Method>, name as string).mockImplementation(function (
+    this: Target,
+    ...parameters
+  ) {
+    return mutate(this, real.bind(this) as Target[Name])(...parameters);
+  });
+}
+
+function changeGrants(change: (grant: RangeGrant, sequence: Sequence) => RangeGrant): void {
+  wrap(Sequence.prototype, 'grant', (sequence, real) => (grant) => real(change(grant, sequence)));
+}
+
+function changeEntries(change: (entry: SequenceChange, all: Sequences) => SequenceChange): void {
+  wrap(Sequences.prototype, 'apply', (all, real) => (entry) => real(change(entry, all)));
+}
+
+/** Changes the folders of records that the commands use. */
+function changeFolders({ bucket }: World, change: (folder: BackupFolder) => BackupFolder): void {
+  const real = bucket.folder.bind(bucket);
+  bucket.folder = (gate, path) => change(real(gate, path));
+}
+
+/** Each skips one rule of docs/design/sequences.md. `all` changes the code, and `each` one world. */
+const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void }> = {
+  'issues beyond the ceiling': {
+    all: () =>
+      jest
+        .spyOn(Sequence.prototype, 'checkAdd')
+        .mockImplementation((_, delta) => (delta > 0n ? DONE : 0)),
+  },
+  'ignores the floor': {
+    all: () => jest.spyOn(Sequence.prototype, 'startOf').mockImplementation((value) => value),
+  },
+  'lets a user set any value': {
+    all: () => jest.spyOn(Sequence.prototype, 'checkSet').mockReturnValue(DONE),
+  },
+  'keeps the floor after a range of another group': {
+    all: () => {
+      changeGrants((grant, { image }) =>
+        image.state === 'open' && grant.from > image.ceiling
+          ? { ...grant, from: image.ceiling }
+          : grant,
+      );
+    },
+  },
+  'accepts a grant with another token': {
+    all: () => {
+      changeGrants((grant, { image }) => ({ ...grant, token: image.token }));
+    },
+  },
+  'accepts a grant below the ceiling': {
+    all: () => {
+      changeEntries((entry, all) => {
+        const rules = all.rules.map((rule) =>
+          entry.type === 'grant' && entry.token === rule.token && entry.from < rule.ceiling
+            ? { ...rule, ceiling: 0n }
+            : rule,
+        );
+        if (all.lineage !== undefined) all.restore({ lineage: all.lineage, rules });
+        return entry;
+      });
+    },
+  },
+  'does not close the rules in a new lineage': {
+    all: () => {
+      changeEntries((entry, all) => {
+        if (entry.type === 'open' && all.rules.length > 0) all.lineage = entry.lineage;
+        return entry;
+      });
+    },
+  },
+  'does not close the rules that the state lacks': {
+    all: () => {
+      changeEntries((entry) => (entry.type === 'open' ? { ...entry, rules: [] } : entry));
+    },
+  },
+  'does not close the rules of a deleted keyspace': {
+    all: () => {
+      wrap(Keyspaces.prototype, 'delete', (keyspaces) => (name) => {
+        keyspaces.get(name)?.clear();
+        return true;
+      });
+    },
+  },
+  'returns a stored result of a lost history': {
+    all: () => jest.spyOn(Counters.prototype, 'openingsOf').mockReturnValue(0),
+  },
+  'reads only the ranges of the same prefix': {
+    all: () => {
+      wrap(RangeRecords.prototype, 'take', (_, real) => (status) => {
+        // Neither prefix then starts with the other.
+        return real({ ...status, prefix: `${status.prefix.length}${status.prefix}` });
+      });
+    },
+  },
+  'grants a range that it has not recorded': {
+    each: (world) => {
+      changeFolders(world, (folder) => {
+        let calls = 0;
+        return { ...folder, createFile: () => Promise.resolve(calls++ % 2 === 0) };
+      });
+    },
+  },
+  'takes a record that another writer has created for its own': {
+    each: (world) => {
+      changeFolders(world, (folder) => {
+        let calls = 0;
+        const createFile: BackupFolder['createFile'] = async (name, bytes) =>
+          calls++ % 2 === 0 && ((await folder.createFile(name, bytes)) || true);
+        return { ...folder, createFile };
+      });
+    },
+  },
+  'does not look for later records': {
+    each: (world) => {
+      changeFolders(world, (folder) => {
+        let hasCreated = false;
+        return {
+          ...folder,
+          createFile: async (name, bytes) => {
+            const isCreated = await folder.createFile(name, bytes);
+            hasCreated ||= isCreated;
+            return isCreated;
+          },
+          list: () => {
+            if (!hasCreated) return folder.list();
+            hasCreated = false;
+            return Promise.resolve({ files: [], folders: [] });
+          },
+        };
+      });
+    },
+  },
+  'does not record a ceiling that the destination lacks': {
+    each: (world) => {
+      world.mutateGroup = (group) => ({
+        listSequences: async () => (await group.listSequences()).filter(needsRange),
+        grantRange: (grant) => group.grantRange(grant),
+      });
+    },
+  },
+};
+
+describe('finds a repeated number if the product', () => {
+  it.each(Object.entries(MUTANTS))(
+    '%s',
+    async (_, { all, each }) => {
+      all?.();
+      let repeated: string | undefined;
+      for (let seed = 1; seed <= MUTANT_SEEDS && repeated === undefined; seed++) {
+        const world = new World(seed);
+        each?.(world);
+        await world.run();
+        ({ repeated } = world);
+      }
+      expect(repeated).toBeDefined();
+    },
+    120_000,
+  );
+});

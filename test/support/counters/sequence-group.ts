@@ -1,0 +1,61 @@
+import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import type {
+  RangeGrant,
+  SequenceRule,
+  SequenceStatus,
+} from '../../../proto/counters/sequences.ts';
+import type { AtomicServiceOptions } from '../../../server/atomic/service/service-core.ts';
+import { ServiceRig } from './service-rig.ts';
+
+export type SequenceGroupOptions = Partial<AtomicServiceOptions> & {
+  readonly lineage: string;
+  readonly rules: readonly SequenceRule[];
+  /** The entries with which the group starts. */
+  readonly log?: readonly Uint8Array[];
+};
+
+/** A leader's real service and state machine in the second format, with the rules of its flag. */
+export class SequenceGroup extends ServiceRig {
+  readonly lineage: string;
+  readonly rules: readonly SequenceRule[];
+
+  private constructor({ lineage, rules, ...options }: SequenceGroupOptions) {
+    super({ ...options, sequences: { rules, ...options.sequences } });
+    this.lineage = lineage;
+    this.rules = rules;
+    this.node.currentOrigin = { ...this.node.currentOrigin, lineage };
+    this.node.formats = { ...this.node.formats, version: SECOND_FORMAT };
+  }
+
+  static async start(options: SequenceGroupOptions): Promise<SequenceGroup> {
+    const group = new SequenceGroup(options);
+    for (const data of options.log ?? []) await group.node.apply({ data });
+    return group;
+  }
+
+  get log(): Uint8Array[] {
+    return this.node.proposed.map(({ data }) => data);
+  }
+
+  /** Advances the clock until a call has ended. */
+  async finish<Result>(call: Promise<Result>): Promise<Result> {
+    const progress = { isDone: false };
+    const ended = call.finally(() => (progress.isDone = true));
+    ended.catch(() => undefined);
+    while (!progress.isDone) await this.clock.advance(5, 5);
+    return ended;
+  }
+
+  /** Lets the leader replicate its rules. */
+  refresh(): Promise<void> {
+    return this.clock.advance(1_500, 250);
+  }
+
+  listSequences(): Promise<SequenceStatus[]> {
+    return this.finish(this.core.sequences.list());
+  }
+
+  grantRange(grant: RangeGrant): Promise<boolean> {
+    return this.finish(this.core.sequences.change({ type: 'grant', ...grant }));
+  }
+}

@@ -1,0 +1,239 @@
+// Sequences outside Kubernetes: real servers, the command line and a real S3 server.
+import { afterAll, afterEach, expect } from '@jest/globals';
+import { credentials, status } from '@grpc/grpc-js';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { env } from 'node:process';
+import { MembershipClient, ReplicaClient, afterPlan, connect } from '../../client/index.ts';
+import { AddRequest, AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
+import { S3Server } from '../support/backup/s3-server.ts';
+import { called } from '../support/counters/atomic-grpc.ts';
+import { ClusterProcess } from '../support/processes/cluster-process.ts';
+import { UpgradingGroup } from '../support/processes/upgrading-group.ts';
+import { oldAndNewBuilds } from '../support/releases/builds.ts';
+import { requires } from '../support/requires.ts';
+import { RawClient } from '../support/resp/raw-client.ts';
+
+const S3_PORT = 30_300;
+const FIRST_PORT = 30_320;
+const SECOND_PORT = 30_340;
+const timeoutMs = 60_000;
+const RULES = '--sequences=[{"keyspace":"default","prefix":"orders","step":100}]';
+const EXHAUSTED = /^-ERR not applied: the sequence has no numbers left/;
+
+const builds = await oldAndNewBuilds();
+let starting: Promise<S3Server> | undefined;
+let resources = new AsyncDisposableStack();
+
+function it(name: string, test: () => Promise<void>): void {
+  requires('weed')(name, async () => {
+    Object.assign(env, (await (starting ??= S3Server.start({ port: S3_PORT }))).env);
+    await test();
+  });
+}
+
+afterEach(async () => {
+  await resources.disposeAsync();
+  resources = new AsyncDisposableStack();
+});
+
+afterAll(async () => (await starting)?.stop());
+
+function newCluster(size: number, firstPort: number, clusterId: string): ClusterProcess {
+  const flags = [RULES, `--cluster_id=${clusterId}`];
+  const cluster = new ClusterProcess({ size, firstPort, resp: true, flags });
+  resources.defer(() => cluster.stop());
+  return cluster;
+}
+
+async function admin(cluster: ClusterProcess, ...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await cluster.atomic('admin', ...args, `--conf=${cluster.conf}`);
+  return code === 0 ? stdout : `${String(code)}: ${stderr}`;
+}
+
+const take = (cluster: ClusterProcess, path: string): Promise<string> =>
+  admin(cluster, 'take_ranges', `--into=s3://backups/${path}`);
+
+async function redisAt(cluster: ClusterProcess, number: number): Promise<RawClient> {
+  return resources.use(await RawClient.connect(cluster.server(number).respPort));
+}
+
+it('rejects writes with their reasons on both ports, and leaves no trace of them', async () => {
+  const cluster = newCluster(3, FIRST_PORT, 'ports');
+  await cluster.start();
+  const redis = await redisAt(cluster, ((await cluster.leader()).number + 1) % 3);
+  expect(await redis.call('INCR', 'orders')).toMatch(EXHAUSTED);
+  expect(await redis.call('INCR', 'other')).toBe(':1\r\n');
+  expect(await admin(cluster, 'take_ranges', '--into=/backups')).toContain('give s3://');
+  expect(await take(cluster, 'ports')).toContain('Granted 1 to 100');
+  expect(await redis.call('INCRBY', 'orders', '51')).toContain('larger than half of its step');
+  expect(await redis.call('EVAL', "return redis.call('INCRBY', 'orders', 50)", '0')).toBe(
+    ':50\r\n',
+  );
+  expect(await redis.call('INCRBY', 'orders', '50')).toBe(':100\r\n');
+
+  const script = "redis.call('INCR', 'other') redis.pcall('INCR', 'orders') return 1";
+  expect(await redis.call('EVAL', script, '0')).toMatch(EXHAUSTED);
+  for (const command of ['MULTI', 'INCR other', 'INCR orders'])
+    await redis.call(...command.split(' '));
+  expect(await redis.call('EXEC')).toMatch(/^-EXECABORT .* no numbers left/);
+  const rejected = [
+    'DEL other orders',
+    'MSET other 5 orders 5',
+    'RENAME other orders',
+    'DECR orders',
+  ];
+  for (const command of [...rejected, 'EXPIRE orders 9', 'ATOMIC.RESERVE r 9 KEEP orders 1 999']) {
+    expect(await redis.call(...command.split(' '))).toMatch(/^-ERR the key is a sequence/);
+  }
+  expect(await redis.call('GET', 'other')).toBe('$1\r\n1\r\n');
+
+  const options = { servers: cluster.conf, timeoutMs };
+  const client = resources.use(connect(options));
+  await expect(client.add('orders')).rejects.toMatchObject({
+    code: 'rangeExhausted',
+    outcome: 'notProposed',
+  });
+  await expect(client.delete('orders')).rejects.toMatchObject({ reason: 'NOT_FOR_SEQUENCE' });
+  // It would otherwise resolve with the last number again.
+  const released = resources.use(builds.old.client.connect(options));
+  await expect(released.add('orders')).rejects.toMatchObject({ outcome: 'notProposed' });
+  const stock = new AtomicServiceClient(`127.0.0.1:${FIRST_PORT}`, credentials.createInsecure());
+  resources.defer(() => {
+    stock.close();
+  });
+  await expect(
+    called((done) => stock.add(AddRequest.create({ name: 'orders' }), done)),
+  ).rejects.toMatchObject({
+    code: status.RESOURCE_EXHAUSTED,
+  });
+
+  const rule = ['--keyspace=default', '--prefix=orders'];
+  expect(await admin(cluster, 'grant_range', ...rule, '--to=500')).toContain('Granted 101 to 500');
+  expect((await client.add('orders')).value).toBe(101n);
+  expect(await take(cluster, 'ports')).toContain('Granted 501 to 600');
+  expect(await take(cluster, 'ports')).toContain('No sequence needs a range');
+  const metrics = await (await cluster.http(await cluster.leader(), '/metrics'))?.text();
+  expect(metrics).toMatch(/^atomic_sequence_remaining\{.*prefix="orders".*\} 499$/m);
+  await admin(cluster, 'close_sequences');
+  expect(await admin(cluster, 'list_sequences')).toMatch(/orders +closed +100 +101 +600 +0/);
+  expect(await admin(cluster, 'grant_range', ...rule, '--to=900')).toContain('give --from');
+  expect(
+    await admin(cluster, 'delete_sequence', '--keyspace=default', '--key=orders', '--yes'),
+  ).toContain('Deleted');
+});
+
+it('continues above the ranges of its source when it is restored into another destination', async () => {
+  const first = newCluster(1, FIRST_PORT, 'first');
+  await first.start();
+  await take(first, 'source');
+  const [location] = (await admin(first, 'backup', '--into=s3://backups/source')).split(': ');
+  await (await redisAt(first, 0)).call('INCRBY', 'orders', '50');
+  expect(await take(first, 'source')).toContain('Granted 101 to 200');
+
+  const second = newCluster(1, SECOND_PORT, 'second');
+  const target = [`--data-path=${join(second.folder, '0')}`, '--restore-id=r'];
+  expect(await admin(second, 'restore', `--from=${location ?? ''}`, ...target)).toContain('ready');
+  await second.start();
+  const redis = await redisAt(second, 0);
+  expect(await redis.call('EVAL', "return redis.call('INCR', 'orders')", '0')).toMatch(EXHAUSTED);
+  const log = join(second.folder, 'result');
+  await admin(second, 'take_ranges', '--into=s3://backups/own', `--termination-log=${log}`);
+  expect(JSON.parse(readFileSync(log, 'utf8'))).toMatchObject({ ok: true, warnings: [] });
+  expect(await redis.call('INCR', 'orders')).toBe(':201\r\n');
+});
+
+it('closes its rules after a reset, and raises counters before the first write', async () => {
+  const cluster = newCluster(3, FIRST_PORT, 'reset');
+  await cluster.start();
+  await take(cluster, 'reset');
+  const survivor = await cluster.leader();
+  const redis = await redisAt(cluster, survivor.number);
+  const script = "return { redis.call('INCR', 'orders'), redis.call('INCR', 'tickets') }";
+  expect(await redis.call('EVAL', script, '0')).toBe('*2\r\n:1\r\n:1\r\n');
+  for (const server of cluster.servers) if (server !== survivor) await cluster.kill(server);
+
+  using replica = new ReplicaClient({
+    address: `127.0.0.1:${survivor.port}`,
+    group: 'Atomic',
+    authSecret: () => undefined,
+  });
+  await cluster.until('the survivor has stepped down', async () => {
+    return (await replica.status({ linearizable: false, timeoutMs })).state !== 'LEADER';
+  });
+  const { term, lastLog, incarnation, lineage, peerId } = await replica.replica({
+    verify: true,
+    timeoutMs,
+  });
+  const step = { peerId, planHash: 'c0ffee0123456789' };
+  const next = afterPlan(lineage, step.planHash);
+  const expected = {
+    expectedIncarnation: incarnation,
+    expectedLineage: lineage,
+    expectedLastLog: lastLog,
+  };
+  await replica.prepareReset(
+    { ...step, ...expected, lineage: next, newPeers: [peerId], term: term + 100, lastLog },
+    timeoutMs,
+  );
+  await replica.resetStep('commit', step, timeoutMs);
+  const members = resources.use(new MembershipClient({ group: 'Atomic', conf: peerId, timeoutMs }));
+  const raises = [{ keyspace: 'default', prefix: 'tickets', amount: '1000' }];
+  await expect(members.prepareReopening(peerId, { lineage, raises })).rejects.toMatchObject({
+    code: 'EINVAL',
+  });
+  await members.prepareReopening(peerId, { lineage: next, raises });
+  await cluster.kill(survivor);
+  cluster.restart(survivor);
+  await cluster.until('the survivor is reopened', () =>
+    replica.resetStep('reopen', step, timeoutMs).then(
+      () => true,
+      () => false,
+    ),
+  );
+  await cluster.serving(survivor);
+  const again = await redisAt(cluster, survivor.number);
+  expect(await again.call('EVAL', script, '0')).toMatch(EXHAUSTED);
+  await take(cluster, 'reset');
+  expect(await again.call('EVAL', script, '0')).toBe('*2\r\n:101\r\n:1002\r\n');
+});
+
+it('gives different ranges to commands that race', async () => {
+  const clusters = [newCluster(1, FIRST_PORT, 'one'), newCluster(1, SECOND_PORT, 'other')];
+  await Promise.all(clusters.map((cluster) => cluster.start()));
+  const outputs = await Promise.all(
+    [...clusters, ...clusters].map((cluster) => take(cluster, 'race')),
+  );
+  const ranges = outputs.flatMap((output) => output.match(/Granted \d+/g) ?? []);
+  expect(outputs.filter((output) => output.startsWith('255'))).toEqual([]);
+  expect(new Set(ranges).size).toBe(Math.max(2, ranges.length));
+});
+
+it('starts only after the last member of 0.2.0 is upgraded', async () => {
+  const programs = { old: builds.old.server, new: builds.new.server };
+  const upgraded = new Set<number>();
+  const flagsOf = (member: number): string[] => (upgraded.has(member) ? [RULES] : []);
+  const group = resources.use(
+    new UpgradingGroup({ programs, size: 3, firstPort: FIRST_PORT, flagsOf }),
+  );
+  const { cluster } = group;
+  await cluster.start();
+  const client = resources.use(connect({ servers: cluster.conf, timeoutMs }));
+  const members = resources.use(
+    new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs }),
+  );
+  for (const member of [0, 1, 2]) {
+    if (member > 0) expect(await members.listSequences()).toEqual([]);
+    await group.stop(member);
+    upgraded.add(member);
+    await group.start(member, 'new');
+    if (member === 0) await group.transferLeadership(0);
+    expect((await client.add('orders')).value).toBe(BigInt(member + 1));
+  }
+  await cluster.until(
+    'the group has the rule',
+    async () => (await members.listSequences()).length > 0,
+  );
+  expect(await take(cluster, 'upgrade')).toContain('Granted 1 to 103');
+  expect((await client.add('orders')).value).toBe(4n);
+});

@@ -1,0 +1,291 @@
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../../../../proto/counters/format.ts';
+import { INT64_MAX, type RowOperation } from '../../../../proto/counters/operation.ts';
+import * as status from '../../../../proto/counters/results.ts';
+import { needsRange, type SequenceRule } from '../../../../proto/counters/sequences.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
+import { takeRanges } from '../../../../server/cli/sequences/take-ranges.ts';
+import { MemoryBucket } from '../../../model/sequences/memory-bucket.ts';
+import { OTHER } from '../../../support/counters/atomic-node.ts';
+import {
+  SequenceGroup,
+  type SequenceGroupOptions,
+} from '../../../support/counters/sequence-group.ts';
+import { StateLog } from '../../../support/counters/state-log.ts';
+
+const keyspace = 'default';
+const ORDERS: SequenceRule = { keyspace, prefix: 'orders', step: 100 };
+const groups: SequenceGroup[] = [];
+
+afterEach(() => {
+  for (const group of groups.splice(0)) group.core.close();
+});
+
+async function start(options: Partial<SequenceGroupOptions> = {}): Promise<SequenceGroup> {
+  const group = await SequenceGroup.start({ lineage: 'first', rules: [ORDERS], ...options });
+  groups.push(group);
+  return group;
+}
+
+async function opened(options: Partial<SequenceGroupOptions> = {}, bucket = new MemoryBucket()) {
+  const group = await start(options);
+  await takeRanges(group, bucket.folder());
+  return group;
+}
+
+async function results(group: SequenceGroup, operations: RowOperation[], options = {}) {
+  const all = await group.finish(group.write(operations, options));
+  if ('reason' in all) throw new Error(all.reason);
+  return all;
+}
+
+/** Returns the value after an add, or its status if it has failed. */
+async function add(group: SequenceGroup, key: string | bigint, delta = 1n, options = {}) {
+  const [result] = await results(group, [{ type: 'add', key, delta }], options);
+  return result?.status === status.DONE ? result.value : result?.status;
+}
+
+async function set(group: SequenceGroup, key: string, value: bigint) {
+  return (await results(group, [{ type: 'exchange', key, value }]))[0]?.status;
+}
+
+async function get(group: SequenceGroup, key: string) {
+  return (await results(group, [{ type: 'get', key }]))[0];
+}
+
+describe('a sequence', () => {
+  it('waits for its first range, stops at its end, and leaves other keys alone', async () => {
+    const bucket = new MemoryBucket();
+    const group = await start();
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+    expect(await add(group, 'order')).toBe(1n);
+    await takeRanges(group, bucket.folder());
+    expect(await add(group, 'orders', 49n)).toBe(49n);
+    expect((await group.listSequences()).some(needsRange)).toBe(false);
+    expect(await add(group, 'orders')).toBe(50n);
+    expect((await group.listSequences()).some(needsRange)).toBe(true);
+    expect(await add(group, 'orders', 50n)).toBe(100n);
+    expect(await add(group, 'orders', 1n, { requestId: 'r' })).toBe(status.RANGE_EXHAUSTED);
+    await takeRanges(group, bucket.folder());
+    expect(await add(group, 'orders', 1n, { requestId: 'r' })).toBe(101n);
+    expect(await add(group, 'orders', 1n, { requestId: 'r' })).toBe(101n);
+    expect(await add(group, 'orders:2027')).toBe(1n);
+  });
+
+  it.each<[string, RowOperation[]]>([
+    ['an add of 0', [{ type: 'add', key: 'orders', delta: 0n }]],
+    ['a negative add', [{ type: 'add', key: 'orders', delta: -1n }]],
+    ['a saturating add', [{ type: 'add', key: 'orders', delta: 1n, saturate: true }]],
+    ['an add with a TTL', [{ type: 'add', key: 'orders', delta: 1n, ttlMs: 9 }]],
+    ['a value within its range', [{ type: 'exchange', key: 'orders', value: 100n }]],
+    ['a value above 2^53', [{ type: 'exchange', key: 'orders', value: 2n ** 53n + 1n }]],
+    ['a value with a TTL', [{ type: 'exchange', key: 'orders', value: 999n, ttlMs: 9 }]],
+    ['a comparison', [{ type: 'compareExchange', key: 'orders', expectedValue: 5n, newValue: 6n }]],
+    ['its deletion', [{ type: 'delete', key: 'orders' }]],
+    ['a TTL', [{ type: 'expire', key: 'orders', ttlMs: 9 }]],
+    ['a rate', [{ type: 'throttle', key: 'orders:new', cost: 1n, count: 1n, periodMs: 9 }]],
+  ])('rejects %s', async (_, operations) => {
+    const group = await opened();
+    await add(group, 'orders', 5n);
+    expect((await results(group, operations))[0]?.status).toBe(status.NOT_FOR_SEQUENCE);
+    expect(await get(group, 'orders')).toMatchObject({ value: 5n, ttlMs: undefined });
+  });
+
+  it('rejects an add that no range would be taken for', async () => {
+    expect(await add(await opened(), 'orders', 51n)).toBe(status.ADD_TOO_LARGE);
+  });
+
+  it('matches a numeric ID by its decimal text', async () => {
+    const group = await start({ rules: [{ ...ORDERS, prefix: '12' }] });
+    expect([await add(group, 123n), await add(group, 21n)]).toEqual([status.RANGE_EXHAUSTED, 1n]);
+  });
+
+  it('can be set above its range, and continues there after the next one', async () => {
+    const bucket = new MemoryBucket();
+    const group = await opened({}, bucket);
+    expect(await set(group, 'orders', 2n ** 53n)).toBe(status.DONE);
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+    await takeRanges(group, bucket.folder());
+    expect([await add(group, 'orders'), await add(group, 'orders:b')]).toEqual([
+      2n ** 53n + 1n,
+      1n,
+    ]);
+  });
+
+  it('keeps no trace of a transaction that has failed', async () => {
+    const group = await opened();
+    const before = await group.listSequences();
+    const operations: RowOperation[] = [
+      { type: 'exchange', key: 'orders', value: 5_000n },
+      { type: 'add', key: 'orders', delta: 1n },
+    ];
+    await results(group, operations, { transaction: true });
+    expect(await group.listSequences()).toEqual(before);
+  });
+
+  it('ends at the largest int64', async () => {
+    const bucket = new MemoryBucket();
+    const group = await start();
+    const [{ token } = { token: '' }] = await group.listSequences();
+    const range = { from: INT64_MAX - 3n, to: INT64_MAX - 2n, isRecorded: false };
+    await group.grantRange({ keyspace, prefix: 'orders', token, ...range });
+    await takeRanges(group, bucket.folder());
+    expect([await add(group, 'orders', 3n), await add(group, 'orders')]).toEqual([
+      INT64_MAX,
+      status.OVERFLOW,
+    ]);
+    expect((await group.listSequences()).some(needsRange)).toBe(false);
+  });
+
+  it('can be deleted by the administrator, unlike another key', async () => {
+    const group = await opened();
+    const remove = (key: string) =>
+      group.finish(group.core.sequences.change({ type: 'deleteKey', keyspace, key }));
+    for (const key of ['orders', 'other']) await add(group, key);
+    expect([await remove('orders'), await remove('orders'), await remove('other')]).toEqual([
+      true,
+      false,
+      false,
+    ]);
+    await expect(remove('')).rejects.toMatchObject({ code: 'EINVAL' });
+  });
+
+  it('is part of snapshots and of the state hash', async () => {
+    const group = await opened();
+    await add(group, 'orders');
+    const log = new StateLog(group.machine);
+    const hash = log.state.hash();
+    await log.restart();
+    expect(log.state.sequences.image()).toEqual(group.machine.state.sequences.image());
+    expect(log.state.hash()).toBe(hash);
+    await group.finish(group.core.sequences.close());
+    expect(group.machine.state.hash()).not.toBe(hash);
+  });
+});
+
+describe('a new lineage', () => {
+  it('continues above all ranges, also with a key that it has never seen', async () => {
+    const bucket = new MemoryBucket();
+    const lost = await opened({}, bucket);
+    await add(lost, 'orders', 5n);
+    const restored = await start({ lineage: 'second', log: lost.log });
+    expect(await set(restored, 'orders', 101n)).toBe(status.RANGE_EXHAUSTED);
+    await takeRanges(restored, bucket.folder());
+    expect((await get(restored, 'orders'))?.value).toBe(5n);
+    expect(await set(restored, 'orders', 6n)).toBe(status.NOT_FOR_SEQUENCE);
+    expect([await add(restored, 'orders'), await add(restored, 'orders:2027')]).toEqual([
+      101n,
+      101n,
+    ]);
+  });
+
+  it('raises counters once, before the first write', async () => {
+    const lost = await start({ rules: [] });
+    await add(lost, 'tickets', 7n);
+    await add(lost, 'tickets:last', INT64_MAX - 1n);
+    const raises = [{ keyspace, prefix: 'tickets', amount: '1000' }];
+    const options = {
+      lineage: 'second',
+      rules: [],
+      sequences: { preparation: () => ({ lineage: 'second', raises }) },
+    };
+    const reopened = await start({ ...options, log: lost.log });
+    expect(await add(reopened, 'tickets')).toBe(1_008n);
+    expect((await get(reopened, 'tickets:last'))?.value).toBe(INT64_MAX);
+    expect(await add(await start({ ...options, log: reopened.log }), 'tickets')).toBe(1_009n);
+  });
+
+  it('rejects writes with the cause while it cannot be opened', async () => {
+    const group = await start({ lineage: 'second', log: (await opened()).log });
+    group.node.applyError = new RaftError('EREADONLY', 'the group is read-only');
+    await expect(add(group, 'other')).rejects.toThrow('EREADONLY');
+    group.node.applyError = undefined;
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+  });
+});
+
+describe('a rule that is added to a running group', () => {
+  async function running(): Promise<SequenceGroup> {
+    const group = await start({ rules: [] });
+    await results(group, [
+      { type: 'add', key: 'orders', delta: 5_000n, ttlMs: 60_000 },
+      { type: 'reserve', key: 'r', parts: 1n, ttlMs: 60_000 },
+      { type: 'hold', key: 'orders', amount: 3n, max: 9_000n },
+    ]);
+    await group.refresh();
+    return group;
+  }
+
+  it('keeps its keys working, without their TTLs and holds', async () => {
+    const group = await start({ log: (await running()).log });
+    await group.refresh();
+    expect(await group.listSequences()).toMatchObject([{ state: 'pending', highest: 5_003n }]);
+    expect(await add(group, 'orders')).toBe(5_004n);
+    await group.clock.advance(120_000, 10_000);
+    await takeRanges(group, new MemoryBucket().folder());
+    expect(await add(group, 'orders')).toBe(5_005n);
+  });
+
+  it('waits until every member has it', async () => {
+    let theirs: readonly SequenceRule[] = [];
+    const sequences = { fetchRules: () => Promise.resolve(theirs) };
+    const group = await start({ log: (await running()).log, sequences });
+    await group.refresh();
+    expect(await group.listSequences()).toEqual([]);
+    theirs = [ORDERS];
+    await group.refresh();
+    expect(await group.listSequences()).toHaveLength(1);
+  });
+
+  it('waits for the last member of an upgrade, while writes continue', async () => {
+    const group = await start();
+    group.node.formats = { ...group.node.formats, version: FIRST_FORMAT, older: [OTHER] };
+    expect(await add(group, 'orders')).toBe(1n);
+    await group.refresh();
+    expect(group.machine.state.sequences.image()).toBeUndefined();
+    group.node.formats = { ...group.node.formats, version: SECOND_FORMAT, older: [] };
+    await group.refresh();
+    expect(await group.listSequences()).toMatchObject([{ state: 'pending' }]);
+    expect(await add(group, 'orders')).toBe(2n);
+  });
+});
+
+describe('takeRanges', () => {
+  it('reports a store that ignores conditions, and grants nothing', async () => {
+    const bucket = new MemoryBucket();
+    bucket.honoursConditions = false;
+    const group = await start();
+    await expect(takeRanges(group, bucket.folder())).rejects.toMatchObject({
+      reason: 'ConditionalWritesIgnored',
+    });
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+  });
+
+  it('records the ceiling in a destination that lacks it, and says so', async () => {
+    const bucket = new MemoryBucket();
+    const { warnings } = await takeRanges(await opened(), bucket.folder());
+    expect(warnings).toEqual([expect.stringContaining('lacked the last range')]);
+    expect(await add(await opened({ lineage: 'second' }, bucket), 'orders')).toBe(201n);
+  });
+
+  it('never falls back from a corrupt record, and serves the other keyspaces', async () => {
+    const bucket = new MemoryBucket();
+    await opened({}, bucket);
+    bucket.objects.set('sequences/default/000000000002.json', Buffer.from('{}'));
+    const group = await start({
+      lineage: 'second',
+      rules: [ORDERS, { ...ORDERS, keyspace: 'shop' }],
+    });
+    await expect(takeRanges(group, bucket.folder())).rejects.toMatchObject({ reason: 'Corrupt' });
+    expect((await group.listSequences()).map(({ state }) => state)).toEqual(['closed', 'open']);
+  });
+
+  it('deletes old records, and keeps the end of every prefix', async () => {
+    const bucket = new MemoryBucket();
+    await opened({}, bucket);
+    for (let count = 0; count < 40; count++)
+      await opened({ rules: [{ ...ORDERS, prefix: 'bills' }] }, bucket);
+    expect(bucket.objects.size).toBe(32);
+    expect(await add(await opened({}, bucket), 'orders')).toBe(101n);
+  });
+});
