@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 2
+          title: Schema revision 3
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1568,9 +1568,23 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                               description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                            encryption:
+                              description: "Server-side encryption that every write requests. Default: the bucket's."
+                              type: string
+                              enum:
+                                - AES256
+                                - aws:kms
+                            kmsKeyID:
+                              description: ID, ARN or alias of the key for aws:kms.
+                              type: string
+                              maxLength: 512
+                              pattern: ^[A-Za-z0-9:/_.-]+$
                           required:
                             - url
                           description: A location in S3-compatible storage.
+                          x-kubernetes-validations:
+                            - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                              message: "kmsKeyID requires encryption: aws:kms"
                         volume:
                           type: object
                           properties:
@@ -1591,8 +1605,13 @@ spec:
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
                           message: set exactly one of s3 and volume
+                    takeOverFrom:
+                      description: Takes over another cluster's destination, once. Copy its claim, NAMESPACE/NAME@ID, from the message of DestinationOwned. That cluster can then no longer write there.
+                      type: string
+                      maxLength: 128
+                      pattern: ^[A-Za-z0-9_./-]+@[0-9a-f]{8}$
                     schedule:
-                      description: "Schedule in the format of a CronJob. Default: only backups on demand."
+                      description: "Schedule in the format of a CronJob. Default: only a first backup."
                       type: string
                       minLength: 1
                       maxLength: 128
@@ -1604,7 +1623,7 @@ spec:
                       maxLength: 64
                     suspend:
                       default: false
-                      description: Start no scheduled backups.
+                      description: Start only backups on demand.
                       type: boolean
                     retention:
                       description: Deletion of old backups, after a new one is complete.
@@ -1614,10 +1633,20 @@ spec:
                       properties:
                         count:
                           default: 7
-                          description: Number of complete backups of this cluster to keep in the destination.
+                          description: Number of the newest complete backups of this cluster to keep.
                           type: integer
                           minimum: 1
                           maximum: 10000
+                        hourly:
+                          description: Also keep the last backup of this many hours that have one.
+                          type: integer
+                          minimum: 0
+                          maximum: 72
+                        daily:
+                          description: Also keep the last backup of this many days (UTC) that have one.
+                          type: integer
+                          minimum: 0
+                          maximum: 180
                   required:
                     - destination
                   description: Destination, schedule and retention of backups.
@@ -1658,7 +1687,7 @@ spec:
                           - prefix
                           - amount
                     ignoreBackupsFor:
-                      description: The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.
+                      description: The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.
                       type: string
                       maxLength: 64
                     restoreFrom:
@@ -1695,9 +1724,23 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                                   description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                                encryption:
+                                  description: "Server-side encryption that every write requests. Default: the bucket's."
+                                  type: string
+                                  enum:
+                                    - AES256
+                                    - aws:kms
+                                kmsKeyID:
+                                  description: ID, ARN or alias of the key for aws:kms.
+                                  type: string
+                                  maxLength: 512
+                                  pattern: ^[A-Za-z0-9:/_.-]+$
                               required:
                                 - url
                               description: A location in S3-compatible storage.
+                              x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                                  message: "kmsKeyID requires encryption: aws:kms"
                             volume:
                               type: object
                               properties:
@@ -2030,9 +2073,23 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                                   description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                                encryption:
+                                  description: "Server-side encryption that every write requests. Default: the bucket's."
+                                  type: string
+                                  enum:
+                                    - AES256
+                                    - aws:kms
+                                kmsKeyID:
+                                  description: ID, ARN or alias of the key for aws:kms.
+                                  type: string
+                                  maxLength: 512
+                                  pattern: ^[A-Za-z0-9:/_.-]+$
                               required:
                                 - url
                               description: A location in S3-compatible storage.
+                              x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                                  message: "kmsKeyID requires encryption: aws:kms"
                             volume:
                               type: object
                               properties:
@@ -2063,6 +2120,13 @@ spec:
                           type: string
                           description: The backup holds every write that was acknowledged before this time.
                           format: date-time
+                        lineage:
+                          description: The active lineage of the cluster when the backup started.
+                          type: string
+                          maxLength: 1024
+                        destinationShared:
+                          description: Another cluster with this namespace and name had written to the destination.
+                          type: boolean
                       required:
                         - name
                         - location
@@ -2070,7 +2134,7 @@ spec:
                         - counters
                         - startedAt
                     lastScheduleTime:
-                      description: The last scheduled time for which an AtomicBackup was created.
+                      description: The last time for which the operator created an AtomicBackup.
                       format: date-time
                       type: string
                     nextScheduleTime:
@@ -2369,7 +2433,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 2
+          title: Schema revision 3
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2783,7 +2847,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 2
+          title: Schema revision 3
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -2831,9 +2895,23 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                        encryption:
+                          description: "Server-side encryption that every write requests. Default: the bucket's."
+                          type: string
+                          enum:
+                            - AES256
+                            - aws:kms
+                        kmsKeyID:
+                          description: ID, ARN or alias of the key for aws:kms.
+                          type: string
+                          maxLength: 512
+                          pattern: ^[A-Za-z0-9:/_.-]+$
                       required:
                         - url
                       description: A location in S3-compatible storage.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                          message: "kmsKeyID requires encryption: aws:kms"
                     volume:
                       type: object
                       properties:
@@ -2879,6 +2957,13 @@ spec:
                   description: ID of the cluster.
                   type: string
                   maxLength: 64
+                lineage:
+                  description: The active lineage of the cluster when the backup started.
+                  type: string
+                  maxLength: 1024
+                destinationShared:
+                  description: Another cluster with this namespace and name had written to the destination.
+                  type: boolean
                 destination:
                   type: object
                   properties:
@@ -2905,9 +2990,23 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                        encryption:
+                          description: "Server-side encryption that every write requests. Default: the bucket's."
+                          type: string
+                          enum:
+                            - AES256
+                            - aws:kms
+                        kmsKeyID:
+                          description: ID, ARN or alias of the key for aws:kms.
+                          type: string
+                          maxLength: 512
+                          pattern: ^[A-Za-z0-9:/_.-]+$
                       required:
                         - url
                       description: A location in S3-compatible storage.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                          message: "kmsKeyID requires encryption: aws:kms"
                     volume:
                       type: object
                       properties:
@@ -2958,9 +3057,23 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                           description: "Secret in this namespace with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, with the cluster's service account."
+                        encryption:
+                          description: "Server-side encryption that every write requests. Default: the bucket's."
+                          type: string
+                          enum:
+                            - AES256
+                            - aws:kms
+                        kmsKeyID:
+                          description: ID, ARN or alias of the key for aws:kms.
+                          type: string
+                          maxLength: 512
+                          pattern: ^[A-Za-z0-9:/_.-]+$
                       required:
                         - url
                       description: A location in S3-compatible storage.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')"
+                          message: "kmsKeyID requires encryption: aws:kms"
                     volume:
                       type: object
                       properties:
@@ -3002,6 +3115,25 @@ spec:
                   description: Name of the oldest backup in the same folder that retention kept afterwards.
                   type: string
                   maxLength: 255
+                kept:
+                  description: The oldest backups in the same folder that retention kept afterwards.
+                  type: object
+                  properties:
+                    ids:
+                      maxItems: 256
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 255
+                      description: The part of each name after the time.
+                      x-kubernetes-list-type: atomic
+                    until:
+                      type: string
+                      maxLength: 255
+                      description: Name of the last backup in the list.
+                  required:
+                    - ids
+                    - until
                 conditions:
                   description: Standard Kubernetes conditions.
                   x-kubernetes-list-type: map

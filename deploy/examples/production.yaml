@@ -34,9 +34,9 @@ spec:
       access: ReadOnly
       limits: { connections: 20 }
   backup:
-    schedule: '0 */6 * * *'
-    retention:
-      count: 28
+    schedule: '*/5 * * * *'
+    # Every backup of the last hour, one per hour for a day, and one per day for a month.
+    retention: { count: 12, hourly: 24, daily: 32 }
     destination:
       s3:
         url: s3://backups/counters

@@ -15,8 +15,8 @@
 # Scheduled backups; see docs/guides/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 #
 # backup:
-#   schedule: '0 */6 * * *'
-#   retention: { count: 28 }
+#   schedule: '*/5 * * * *'
+#   retention: { count: 12, hourly: 24, daily: 32 }
 #   destination:
 #     s3: { url: 's3://backups/counters', secretName: s3-credentials }
 #

@@ -410,7 +410,7 @@ groups:
           runbook_url: docs/runbooks/alerts.md#atomicclusternotmonitored
       # It omits the reason, whose changes would restart the timer.
       - alert: AtomicBackupFailing
-        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid"}) == 1
+        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid|DestinationOwned|DestinationShared"}) == 1
         for: 15m
         labels:
           severity: warning

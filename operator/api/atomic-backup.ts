@@ -1,7 +1,8 @@
 import { z } from 'zod';
+import { keptSchema } from '../../proto/backup/retention.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import { conditionSchema } from './atomic-cluster.ts';
-import { backupLocationSchema } from './backup-spec.ts';
+import { backupLocationSchema, backupOriginFields } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
 
 /** API group, version and names of the AtomicBackup resource. */
@@ -46,6 +47,7 @@ export const backupStatusSchema = z
         'Complete: the backup was read back and verified. Expired: retention has deleted it.',
     }),
     clusterID: z.string().max(64).optional().meta({ description: 'ID of the cluster.' }),
+    ...backupOriginFields,
     destination: backupLocationSchema('The destination when the backup started.').optional(),
     jobName: z.string().max(63).optional().meta({
       description: 'The Job that takes the backup. It is kept for an hour after it ends.',
@@ -60,6 +62,9 @@ export const backupStatusSchema = z
     completedAt: time('Time at which the backup was verified.'),
     oldestKept: z.string().max(255).optional().meta({
       description: 'Name of the oldest backup in the same folder that retention kept afterwards.',
+    }),
+    kept: keptSchema.optional().meta({
+      description: 'The oldest backups in the same folder that retention kept afterwards.',
     }),
     conditions: z
       .array(conditionSchema)

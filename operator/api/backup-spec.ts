@@ -1,6 +1,7 @@
 // The parts of an AtomicCluster and an AtomicBackup that describe backups and restores.
 import { z } from 'zod';
 import { RAISE_PREFIX_LENGTH_MAX, RAISES_MAX } from '../../proto/backup/raise.ts';
+import { DAILY_MAX, HOURLY_MAX } from '../../proto/backup/retention.ts';
 import { KEYSPACE_NAME_BYTES_MAX, KEYSPACE_NAME_PATTERN } from '../../proto/model/keyspace.ts';
 import { rule } from './validation-rule.ts';
 
@@ -37,8 +38,25 @@ const s3Schema = z
         "AWS_SESSION_TOKEN and the endpoint's ca.crt. Default: the AWS SDK's credential chain, " +
         "with the cluster's service account.",
     ).optional(),
+    encryption: z.enum(['AES256', 'aws:kms']).optional().meta({
+      description: "Server-side encryption that every write requests. Default: the bucket's.",
+    }),
+    kmsKeyID: z
+      .string()
+      .max(512)
+      .regex(/^[A-Za-z0-9:/_.-]+$/)
+      .optional()
+      .meta({ description: 'ID, ARN or alias of the key for aws:kms.' }),
   })
-  .meta({ description: 'A location in S3-compatible storage.' });
+  .meta({
+    description: 'A location in S3-compatible storage.',
+    'x-kubernetes-validations': [
+      rule(
+        "!has(self.kmsKeyID) || (has(self.encryption) && self.encryption == 'aws:kms')",
+        'kmsKeyID requires encryption: aws:kms',
+      ),
+    ],
+  });
 
 const volumeSchema = z
   .object({
@@ -67,8 +85,18 @@ export const backupPolicySchema = z
     destination: backupLocationSchema(
       'Where backups are stored, in a folder that is named after the cluster ID.',
     ),
+    takeOverFrom: z
+      .string()
+      .max(128)
+      .regex(/^[A-Za-z0-9_./-]+@[0-9a-f]{8}$/)
+      .optional()
+      .meta({
+        description:
+          "Takes over another cluster's destination, once. Copy its claim, NAMESPACE/NAME@ID, " +
+          'from the message of DestinationOwned. That cluster can then no longer write there.',
+      }),
     schedule: z.string().min(1).max(128).optional().meta({
-      description: 'Schedule in the format of a CronJob. Default: only backups on demand.',
+      description: 'Schedule in the format of a CronJob. Default: only a first backup.',
     }),
     timeZone: z
       .string()
@@ -76,17 +104,33 @@ export const backupPolicySchema = z
       .max(64)
       .default('UTC')
       .meta({ description: 'Time zone of the schedule, such as Europe/Berlin.' }),
-    suspend: z.boolean().default(false).meta({ description: 'Start no scheduled backups.' }),
+    suspend: z.boolean().default(false).meta({ description: 'Start only backups on demand.' }),
     retention: z
       .object({
         count: z.int().min(1).max(10_000).default(7).meta({
-          description: 'Number of complete backups of this cluster to keep in the destination.',
+          description: 'Number of the newest complete backups of this cluster to keep.',
+        }),
+        hourly: z.int().min(0).max(HOURLY_MAX).optional().meta({
+          description: 'Also keep the last backup of this many hours that have one.',
+        }),
+        daily: z.int().min(0).max(DAILY_MAX).optional().meta({
+          description: 'Also keep the last backup of this many days (UTC) that have one.',
         }),
       })
       .prefault({})
       .meta({ description: 'Deletion of old backups, after a new one is complete.' }),
   })
   .meta({ description: 'Destination, schedule and retention of backups.' });
+
+/** The fields of an AtomicBackup's status that the status of its cluster repeats. */
+export const backupOriginFields = {
+  lineage: z.string().max(1024).optional().meta({
+    description: 'The active lineage of the cluster when the backup started.',
+  }),
+  destinationShared: z.boolean().optional().meta({
+    description: 'Another cluster with this namespace and name had written to the destination.',
+  }),
+};
 
 /** Schema of `status.backup` of an AtomicCluster. */
 export const backupSummarySchema = z
@@ -101,11 +145,12 @@ export const backupSummarySchema = z
           description: 'The backup holds every write that was acknowledged before this time.',
           format: 'date-time',
         }),
+        ...backupOriginFields,
       })
       .optional()
       .meta({ description: 'The newest complete backup, even if its AtomicBackup was deleted.' }),
     lastScheduleTime: z.string().optional().meta({
-      description: 'The last scheduled time for which an AtomicBackup was created.',
+      description: 'The last time for which the operator created an AtomicBackup.',
       format: 'date-time',
     }),
     nextScheduleTime: z
@@ -195,7 +240,7 @@ export const bootstrapSchema = z
       .meta({
         description:
           'The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever ' +
-          'spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.',
+          'backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.',
       }),
     restoreFrom: restoreFromSchema.optional(),
   })

@@ -89,6 +89,9 @@ export const CONDITIONS = {
       DestinationCheckFailed:
         'The cluster is new, and spec.backup.destination holds backups or cannot be read; the ' +
         'message names the choices.',
+      DestinationOwned:
+        'The cluster is new, and spec.backup.destination belongs to a cluster with another ' +
+        'namespace or name; the message names the choices.',
       RestoreFailed: 'The restore cannot continue; see the Restored condition.',
       LineageInconsistent: 'Members belong to different clusters or lineages.',
       HistoryConflict:
@@ -290,6 +293,8 @@ export const CONDITIONS = {
       DestinationEmpty: 'spec.backup.destination held no backups, so the cluster starts empty.',
       BackupsExist:
         'spec.backup.destination holds backups that the new cluster would not continue.',
+      DestinationOwned:
+        'spec.backup.destination belongs to a cluster with another namespace or name.',
       Restoring:
         'The check of the destination or the restore is in progress; the message gives the step.',
       Adopted: 'The cluster continues with existing volumes, so nothing was restored.',
@@ -317,6 +322,10 @@ export const CONDITIONS = {
       Suspended: 'spec.backup.suspend or spec.hibernate suspends the schedule.',
       ScheduleInvalid: 'The schedule or its time zone cannot be used; the message gives the cause.',
       DestinationInvalid: 'The destination cannot be used; the message gives the cause.',
+      DestinationOwned:
+        'spec.backup.destination belongs to a cluster with another namespace or name.',
+      DestinationShared:
+        'Another running cluster with this namespace and name writes to the destination.',
       Failed: 'The last backup to spec.backup.destination failed; the message gives the cause.',
       Overdue: 'No backup has completed within an hour of a scheduled time.',
       Unknown: 'The operator could not observe the cluster.',
@@ -418,6 +427,7 @@ export const BACKUP_CONDITIONS = {
         'Kubernetes rejects the Job or cannot start its pod, for example without its Secret, ' +
         'claim, image or quota. The backup fails if the pod does not start within ten minutes.',
       DestinationInvalid: 'There is no destination, or it cannot be used.',
+      DestinationOwned: 'The destination belongs to a cluster with another namespace or name.',
       Superseded: 'A later scheduled backup was created before this one started.',
       AccessDenied: 'The credentials are missing or wrong, or lack a permission.',
       NotFound: 'The bucket does not exist.',

@@ -81,7 +81,7 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
-  /** On the AtomicBackups that a schedule created: the scheduled time. */
+  /** On the AtomicBackups that the operator created: the time at which they were due. */
   scheduledAt: 'atomicraft.dev/scheduled-at',
 } as const;
 

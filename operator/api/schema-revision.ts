@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 2,
-  hash: 'a7a1b58892de0074c53b1f3988151d72e8aecaa630018c0853e3ae5cdf3d0ce9',
+  revision: 3,
+  hash: '96bae49f2e31640e4bbea2e73a883c9bf708d480358fcd7ce0e6981b46997130',
 };

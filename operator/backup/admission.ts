@@ -1,10 +1,11 @@
 // Decides when a pending backup starts.
 import { isDeepStrictEqual } from 'node:util';
+import type { Retention } from '../../proto/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { conditionOf } from '../api/condition.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
-import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
+import { isFirst, isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
 
@@ -39,7 +40,11 @@ function admitTo(backup: AtomicBackupObject, { cluster, backups }: ClusterBackup
     phase: 'Running',
     reason: 'Running',
     message: `backing up to ${locationText(destination)}`,
-    fields: { clusterID: cluster.status.clusterID, destination },
+    fields: {
+      clusterID: cluster.status.clusterID,
+      lineage: cluster.status.lineage?.id,
+      destination,
+    },
   };
 }
 
@@ -52,18 +57,17 @@ export function obstacleOf({ metadata, spec, status }: ValidCluster): string | u
 }
 
 /**
- * Returns how many backups the Job of a running backup keeps, or undefined if it deletes none.
- * While the cluster may have lost data, an old backup can be the only intact copy.
+ * Returns which backups the Job of a running backup keeps, or undefined if it deletes none.
+ * While the cluster may have lost data, an old backup can be the only intact copy. The same holds
+ * just after a recovery, when the operator takes the first backup by itself.
  */
-export function keepOf(
-  { spec, status }: AtomicBackupObject,
-  cluster: ValidCluster,
-): number | undefined {
+export function keepOf(backup: AtomicBackupObject, cluster: ValidCluster): Retention | undefined {
+  const { spec, status } = backup;
   const policy = cluster.spec.backup;
   const followsPolicy =
     spec?.destination === undefined && isDeepStrictEqual(status?.destination, policy?.destination);
   const isIntact = integrityProblemOf(cluster) === undefined;
-  return followsPolicy && isIntact ? policy?.retention.count : undefined;
+  return followsPolicy && isIntact && !isFirst(backup) ? policy?.retention : undefined;
 }
 
 /** Returns the reason of the DataIntact condition if it is False. */

@@ -37,8 +37,7 @@ export function completionOf({ status }: AtomicBackupObject): Condition | undefi
 
 /** Returns the name of a backup's Job. It is the same for every operator process. */
 export function jobNameOf({ metadata, spec }: AtomicBackupObject): string {
-  const hash = createHash('sha256').update(metadata.uid ?? '');
-  return `${spec?.clusterName ?? ''}-backup-${hash.digest('hex').slice(0, NAME_HASH_LENGTH)}`;
+  return `${spec?.clusterName ?? ''}-backup-${hashOf(metadata.uid ?? '')}`;
 }
 
 /** Returns the scheduled time in milliseconds since the epoch; undefined for a backup on demand. */
@@ -51,20 +50,38 @@ export function scheduledTimeOf({ metadata }: AtomicBackupObject): number | unde
  * Returns the backup for a scheduled time, named CLUSTER-YYYYMMDD-HHMM in UTC, so that it cannot be
  * created twice. It has no owner, because a new cluster may restore from it after this one is gone.
  */
-export function scheduledBackup(
-  { metadata }: KubernetesObject,
-  timeMs: number,
-): AtomicBackupObject {
-  const { namespace = '', name } = metadata;
+export function scheduledBackup(cluster: KubernetesObject, timeMs: number): AtomicBackupObject {
   const time = timestamp(new Date(timeMs));
   const minute = time.slice(0, -':00Z'.length).replaceAll(/[-:]/g, '').replace('T', '-');
+  return dueAt(cluster, timeMs, minute);
+}
+
+/** As `scheduledBackup`, but named CLUSTER-first-HASH after `attempt`, which may be any JSON. */
+export function firstBackup(
+  cluster: KubernetesObject,
+  timeMs: number,
+  attempt: unknown,
+): AtomicBackupObject {
+  return dueAt(cluster, timeMs, `first-${hashOf(JSON.stringify(attempt))}`);
+}
+
+export function isFirst({ metadata }: AtomicBackupObject): boolean {
+  return metadata.name.startsWith(`${metadata.labels?.[LABELS.cluster] ?? ''}-first-`);
+}
+
+function dueAt({ metadata }: KubernetesObject, timeMs: number, suffix: string): AtomicBackupObject {
+  const { namespace = '', name } = metadata;
   return {
     metadata: {
       namespace,
-      name: `${name}-${minute}`,
+      name: `${name}-${suffix}`,
       labels: { [LABELS.managedBy]: OPERATOR, [LABELS.cluster]: name },
-      annotations: { [ANNOTATIONS.scheduledAt]: time },
+      annotations: { [ANNOTATIONS.scheduledAt]: timestamp(new Date(timeMs)) },
     },
     spec: { clusterName: name },
   };
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, NAME_HASH_LENGTH);
 }

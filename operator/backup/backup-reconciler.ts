@@ -174,7 +174,7 @@ export class BackupReconciler {
     if (other !== undefined) throw new StaleObservation(`${other.metadata.name} is running`);
   }
 
-  /** Creates the due backup and deletes obsolete ones. Returns the next scheduled time, if any. */
+  /** Creates the due backup and deletes obsolete ones. Returns when the next one may be due. */
   async #schedule(view: ClusterBackups, context: ReconcileContext): Promise<number | undefined> {
     if (view.cluster.spec.paused) return undefined;
     const { backup, nextMs } = dueBackup(view);
@@ -267,6 +267,7 @@ function jobFor(
       tls: currentTls(members),
       clusterId,
       destination,
+      writerId: cluster.metadata.uid,
       keep: keepOf(backup, cluster),
     },
   );

@@ -7,7 +7,7 @@ import type { BackupReport } from '../observation/observed.ts';
 import { locationRejection } from '../resources/backup-location.ts';
 import { obstacleOf } from './admission.ts';
 import { belongsTo, completionOf, isUnfinished } from './backup-object.ts';
-import type { ClusterBackups } from './backup-view.ts';
+import { completeBackups, lastInDestination, type ClusterBackups } from './backup-view.ts';
 import { lastScheduleTime, scheduleOf } from './due-backup.ts';
 import type { ParsedSchedule, Schedule } from './schedule.ts';
 
@@ -15,6 +15,10 @@ import type { ParsedSchedule, Schedule } from './schedule.ts';
 const OVERDUE_MS = 60 * 60_000;
 /** A Job's clock may be behind, so that its backup seems to precede the time that it is for. */
 const CLOCK_SKEW_MS = 60_000;
+
+const SHARED =
+  'another cluster with this namespace and name writes to spec.backup.destination, so a rebuild ' +
+  'may stall or restore its data: delete one of them, or give it a destination of its own';
 
 type LastComplete = BackupSummary['lastComplete'];
 type Verdict = Pick<BackupReport, 'reason' | 'message'>;
@@ -24,7 +28,7 @@ export function backupReport(all: ClusterBackups): BackupReport {
   const backups = all.backups.filter((one) => belongsTo(one, status.clusterID)).toSorted(byAge);
   const view = { ...all, backups };
   const schedule = scheduleOf(spec.backup);
-  const lastComplete = lastCompleteOf(view);
+  const lastComplete = completeBackups(view).at(-1);
   const lastMs = lastScheduleTime(view);
   const isActive = schedule?.ok === true && !isSuspended(view) && !spec.paused;
   const summary = {
@@ -36,18 +40,6 @@ export function backupReport(all: ClusterBackups): BackupReport {
     ...verdictOf(view, schedule, lastComplete),
     summary: Object.keys(summary).length === 0 ? undefined : summary,
   };
-}
-
-function lastCompleteOf({ cluster, backups }: ClusterBackups): LastComplete {
-  const recorded = cluster.status.backup?.lastComplete;
-  const complete = backups.flatMap(({ metadata: { name }, status = {} }) => {
-    const { phase, location, index = 0, counters = 0, startedAt } = status;
-    const isComplete = phase === 'Complete' && location !== undefined && startedAt !== undefined;
-    return isComplete ? [{ name, location, index, counters, startedAt }] : [];
-  });
-  return [...(recorded === undefined ? [] : [recorded]), ...complete]
-    .toSorted((a, b) => a.startedAt.localeCompare(b.startedAt))
-    .at(-1);
 }
 
 function verdictOf(
@@ -77,16 +69,24 @@ function problemOf(
   schedule: Schedule | undefined,
   last: LastComplete,
 ): Verdict | undefined {
+  const failure = failureOf(view, last);
+  if (failure?.reason === 'DestinationOwned') return failure;
+  if (failure === undefined && lastInDestination(view)?.destinationShared === true) {
+    return { reason: 'DestinationShared', message: SHARED };
+  }
   if (schedule !== undefined && isSuspended(view)) {
     const field = view.cluster.spec.hibernate ? 'spec.hibernate' : 'spec.backup.suspend';
     return { reason: 'Suspended', message: `${field} suspends the schedule` };
   }
-  const failure = failureOf(view, last);
-  if (failure !== undefined) {
-    const message = `the backup ${failure.metadata.name} failed: ${completionOf(failure)?.message ?? ''}`;
-    return { reason: 'Failed', message };
-  }
-  const dueMs = schedule?.next(coveredUntilMs(view, last)) ?? Infinity;
+  return failure ?? (schedule && overdueOf(view, schedule, last));
+}
+
+function overdueOf(
+  view: ClusterBackups,
+  schedule: Schedule,
+  last: LastComplete,
+): Verdict | undefined {
+  const dueMs = schedule.next(coveredUntilMs(view, last));
   if (view.nowMs < dueMs + OVERDUE_MS) return undefined;
   const due = timestamp(new Date(dueMs));
   return { reason: 'Overdue', message: `a backup was due at ${due}: ${delayOf(view)}` };
@@ -96,8 +96,8 @@ function isSuspended({ cluster: { spec } }: ClusterBackups): boolean {
   return spec.hibernate || spec.backup?.suspend === true;
 }
 
-/** Returns the last backup to the cluster's destination that has ended, if it failed. */
-function failureOf(view: ClusterBackups, last: LastComplete): AtomicBackupObject | undefined {
+/** Describes the last backup to the cluster's destination that has ended, if it failed. */
+function failureOf(view: ClusterBackups, last: LastComplete): Verdict | undefined {
   const ended = view.backups
     .filter((backup) => !isUnfinished(backup) && backup.spec?.destination === undefined)
     .at(-1);
@@ -105,7 +105,13 @@ function failureOf(view: ClusterBackups, last: LastComplete): AtomicBackupObject
   // A later backup may have succeeded whose AtomicBackup was deleted.
   const failedAt = ended.status.conditions?.find(({ type }) => type === 'Stalled');
   const isLatest = (failedAt?.lastTransitionTime ?? '') >= (last?.startedAt ?? '');
-  return isLatest ? ended : undefined;
+  return isLatest ? failedVerdict(ended) : undefined;
+}
+
+function failedVerdict(backup: AtomicBackupObject): Verdict {
+  const { reason, message: cause = '' } = completionOf(backup) ?? {};
+  const message = `the backup ${backup.metadata.name} failed: ${cause}`;
+  return { reason: reason === 'DestinationOwned' ? reason : 'Failed', message };
 }
 
 function coveredUntilMs({ cluster }: ClusterBackups, last: LastComplete): number {

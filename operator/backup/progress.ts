@@ -101,7 +101,7 @@ function completed(
   { job, result }: { readonly job: JobObject; readonly result: JobResult & { readonly ok: true } },
   nowMs: number,
 ): Transition {
-  const { sizeBytes, index, counters, oldestKept, warnings } = result;
+  const { sizeBytes, index, counters, oldestKept, kept, destinationShared, warnings } = result;
   const location = status?.destination && reportedLocation(status.destination, result.location);
   if (location === undefined) {
     const cause = `the Job reported the location ${result.location}`;
@@ -119,6 +119,16 @@ function completed(
     phase: 'Complete',
     reason: 'Verified',
     message: [summary, ...warnings.map((warning) => `warning: ${warning}`)].join('; '),
-    fields: { location, sizeBytes, index, counters, startedAt, completedAt, oldestKept },
+    fields: {
+      location,
+      sizeBytes,
+      index,
+      counters,
+      startedAt,
+      completedAt,
+      oldestKept,
+      kept,
+      destinationShared,
+    },
   };
 }

@@ -1,13 +1,18 @@
 // Keeps the AtomicBackups in line with the storage. Only Jobs delete stored backups.
 import { posix } from 'node:path';
+import { isMissingFrom } from '../../proto/backup/retention.ts';
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
+import type { BackupPolicy } from '../api/backup-spec.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
+import { isStoredIn } from '../resources/backup-location.ts';
 import { belongsTo, scheduledTimeOf } from './backup-object.ts';
 import type { Transition } from './backup-status.ts';
 import type { ClusterBackups } from './backup-view.ts';
 
 /** Number of failed scheduled backups that are kept for diagnosis. */
 const FAILED_KEPT = 3;
+/** Number of complete AtomicBackups beyond the retention, while that is paused or fails. */
+const SURPLUS_KEPT = 24;
 
 /** A complete backup, with its folder and its name in the storage. Names sort by time. */
 type Stored = {
@@ -31,26 +36,45 @@ export function expiredBackups(
   return stored.flatMap(({ backup, folder, name }) => {
     const last = lastByFolder.get(folder);
     if (last === undefined || byCompletion(backup, last) >= 0) return [];
-    if (name >= (last.status?.oldestKept ?? '')) return [];
-    const message = `retention deleted it after the backup ${last.metadata.name} was complete`;
+    const { oldestKept = '', kept } = last.status ?? {};
+    if (name >= oldestKept && (kept === undefined || !isMissingFrom(kept, name))) return [];
+    const message = `the storage no longer held it after the retention of the backup ${last.metadata.name}`;
     return [{ backup, transition: { phase: 'Expired', reason: 'Expired', message } }];
   });
 }
 
-/** Returns the scheduled AtomicBackups to delete: the expired ones and all but the last failures. */
+/**
+ * Returns those of the operator's AtomicBackups to delete: the expired ones, all but the last
+ * failures, and a surplus of complete ones, whose data stays in the storage.
+ */
 export function obsoleteBackups({
-  cluster: { status },
+  cluster: { spec, status },
   backups,
 }: ClusterBackups): readonly AtomicBackupObject[] {
   // A time that the cluster's status has not recorded would be scheduled again.
   const recordedMs = Date.parse(status.backup?.lastScheduleTime ?? '');
   const scheduled = backups
     .filter((backup) => (scheduledTimeOf(backup) ?? Infinity) <= recordedMs)
-    .filter((backup) => belongsTo(backup, status.clusterID))
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
     .toSorted(byAge);
   const inPhase = (phase: string) => scheduled.filter((one) => one.status?.phase === phase);
-  return [...inPhase('Expired'), ...inPhase('Failed').slice(0, -FAILED_KEPT)];
+  const surplus = surplusOf(
+    inPhase('Complete').filter((one) => belongsTo(one, status.clusterID)),
+    spec.backup,
+  );
+  return [...inPhase('Expired'), ...inPhase('Failed').slice(0, -FAILED_KEPT), ...surplus];
+}
+
+/** The oldest ones stay, because they precede whatever has stopped the retention. */
+function surplusOf(
+  complete: readonly AtomicBackupObject[],
+  policy: BackupPolicy | undefined,
+): readonly AtomicBackupObject[] {
+  if (policy === undefined) return [];
+  const { count, hourly = 0, daily = 0 } = policy.retention;
+  return complete
+    .filter(({ status }) => status?.location && isStoredIn(status.location, policy.destination))
+    .slice(count + hourly + daily, -SURPLUS_KEPT);
 }
 
 function storedOf(backup: AtomicBackupObject): Stored | undefined {

@@ -8,6 +8,7 @@ type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict' | 'users'>
 };
 
 const action = 'Observe';
+const RESTORE_STALLS = ['RestoreFailed', 'DestinationCheckFailed', 'DestinationOwned'];
 
 /** Returns an event for each termination, problem and conflict that the previous status lacked. */
 export function statusEvents(before: Status, after: Status): readonly StatusEvent[] {
@@ -19,6 +20,7 @@ export function statusEvents(before: Status, after: Status): readonly StatusEven
     ...ofMembers,
     ...conflictEvents(before.historyConflict, after.historyConflict),
     ...restoreEvents(before, after),
+    ...destinationEvents(before, after),
     ...userEvents(before, after),
   ];
 }
@@ -49,9 +51,18 @@ function restoreEvents(before: Status, after: Status): readonly StatusEvent[] {
     return old?.status === 'False' ? [{ type: 'Normal', reason: 'Restored', action, note }] : [];
   }
   const stalled = after.conditions?.find(({ type }) => type === 'Stalled');
-  const reason = stalled?.reason;
-  if (reason !== 'RestoreFailed' && reason !== 'DestinationCheckFailed') return [];
-  return [{ type: 'Warning', reason, action, note }];
+  const reason = stalled?.reason ?? '';
+  return RESTORE_STALLS.includes(reason) ? [{ type: 'Warning', reason, action, note }] : [];
+}
+
+/** Reports that another cluster owns or shares the destination of a running one. */
+function destinationEvents(before: Status, after: Status): readonly StatusEvent[] {
+  const [old, now] = [before, after].map((status) =>
+    status.conditions?.find(({ type }) => type === 'BackedUp'),
+  );
+  const { reason, message: note = '' } = now ?? {};
+  if (reason !== 'DestinationOwned' && reason !== 'DestinationShared') return [];
+  return reason === old?.reason ? [] : [{ type: 'Warning', reason, action, note }];
 }
 
 function terminationEvents(

@@ -1,7 +1,8 @@
+import type { Retention } from '../../proto/backup/retention.ts';
 import type { BackupLocation } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { locationAccess } from './backup-location.ts';
-import { jobPodTemplate, type JobSource } from './job-pod.ts';
+import { destinationAccess } from './backup-location.ts';
+import { jobPodTemplate, variablesOf, type JobSource, type PodAccess } from './job-pod.ts';
 import { CONTAINERS, jobLabels } from '../api/names.ts';
 import { clientAccess } from './stateful-set.ts';
 import type { PodTls } from './tls.ts';
@@ -24,26 +25,27 @@ export type BackupTask = {
   readonly tls: PodTls | undefined;
   readonly clusterId: string;
   readonly destination: BackupLocation;
-  /** Number of complete backups to keep. If undefined, the Job deletes none. */
-  readonly keep: number | undefined;
+  /** UID of the AtomicCluster. */
+  readonly writerId: string | undefined;
+  /** If undefined, the Job deletes no backups. */
+  readonly keep: Retention | undefined;
 };
 
 /** Returns a Job that streams a backup from the members to the destination and verifies it. */
 export function backupJob(
   source: JobSource,
-  { job, owner, image, tls, clusterId, destination, keep }: BackupTask,
+  { job, owner, image, tls, clusterId, destination, writerId, keep }: BackupTask,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   const labels = jobLabels(source.name, 'backup', job);
-  const storage = locationAccess(destination, { readOnly: false });
+  const storage = destinationAccess(source, destination, writerId);
   const command = [
     'backup',
     `--into=${storage.argument}`,
     `--cluster-id=${clusterId}`,
-    ...(keep === undefined ? [] : [`--keep=${keep}`]),
     `--mib-per-second=${MIB_PER_SECOND}`,
     `--timeout-ms=${DEADLINE_SECONDS * 1_000}`,
   ];
-  const access = [clientAccess(source, tls), storage];
+  const access = [clientAccess(source, tls), storage, retentionSettings(keep)];
   return {
     metadata: { namespace: source.namespace, name: job, labels, ownerReferences: [owner] },
     spec: {
@@ -61,4 +63,13 @@ export function backupJob(
       }),
     },
   };
+}
+
+/** Version 0.2.0 would apply only the count. It ignores the variables, and so deletes nothing. */
+function retentionSettings(keep: Retention | undefined): PodAccess {
+  if (keep === undefined) return {};
+  const { count, hourly = 0, daily = 0 } = keep;
+  if (hourly + daily === 0) return { flags: [`--keep=${count}`] };
+  const values = { ATOMIC_KEEP: count, ATOMIC_KEEP_HOURLY: hourly, ATOMIC_KEEP_DAILY: daily };
+  return { env: variablesOf(values) };
 }

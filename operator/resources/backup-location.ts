@@ -1,7 +1,12 @@
 // Converts between a location in the API and the location that a Job's command sees.
 import { backupLocationSchema, type BackupLocation } from '../api/backup-spec.ts';
 import { MEMBER_CLAIM } from '../api/pod-template/limits.ts';
-import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
+import {
+  variablesOf,
+  type EnvironmentVariable,
+  type JobSource,
+  type PodAccess,
+} from './job-pod.ts';
 
 const BACKUP_VOLUME = 'backup';
 const BACKUP_FOLDER = '/backup';
@@ -40,6 +45,46 @@ export function locationAccess(
   throw new RangeError('the location has neither s3 nor volume');
 }
 
+/**
+ * Returns what a Job needs in order to write to a destination as its owner. The Jobs that show that
+ * the cluster is running pass its UID as `writerId`.
+ */
+export function destinationAccess(
+  { namespace, name, spec }: JobSource,
+  destination: BackupLocation,
+  writerId?: string,
+): LocationAccess {
+  const access = locationAccess(destination, { readOnly: false });
+  const { encryption, kmsKeyID } = destination.s3 ?? {};
+  const owner = variablesOf({
+    ATOMIC_OWNER: `${namespace}/${name}`,
+    ATOMIC_WRITER_ID: writerId,
+    ATOMIC_TAKE_OVER_FROM: spec.backup?.takeOverFrom,
+  });
+  const flags = [
+    ...(encryption === undefined ? [] : [`--s3-encryption=${encryption}`]),
+    ...(kmsKeyID === undefined ? [] : [`--s3-kms-key-id=${kmsKeyID}`]),
+  ];
+  return { ...access, flags, env: [...(access.env ?? []), ...owner] };
+}
+
+/** Returns whether a location is the same as another, or lies below it. */
+export function isWithin(inner: BackupLocation, outer: BackupLocation): boolean {
+  if (inner.s3?.endpoint !== outer.s3?.endpoint) return false;
+  if (inner.volume?.claimName !== outer.volume?.claimName) return false;
+  return reportedLocation(outer, argumentOf(inner)) !== undefined;
+}
+
+/** Returns whether the location of a backup is `DESTINATION/CLUSTER_ID/NAME`. */
+export function isStoredIn(backup: BackupLocation, destination: BackupLocation): boolean {
+  const parent = argumentOf(backup).split('/').slice(0, -2).join('/');
+  return parent === argumentOf(destination) && isWithin(backup, destination);
+}
+
+function argumentOf(location: BackupLocation): string {
+  return locationAccess(location, { readOnly: true }).argument;
+}
+
 /** Returns whether a pod that can use one location can also use the other. */
 export function hasSameAccess(a: BackupLocation, b: BackupLocation): boolean {
   const settingsOf = ({ s3, volume }: BackupLocation): string =>
@@ -55,9 +100,8 @@ export function reportedLocation(
   parent: BackupLocation,
   reported: string,
 ): BackupLocation | undefined {
-  const { argument } = locationAccess(parent, { readOnly: true });
   const url = withoutTrailingSlash(reported);
-  if (!`${url}/`.startsWith(`${argument}/`)) return undefined;
+  if (!`${url}/`.startsWith(`${argumentOf(parent)}/`)) return undefined;
   const path = url.slice(BACKUP_FOLDER.length + 1);
   const location =
     parent.s3 === undefined
@@ -79,8 +123,7 @@ function s3Access({ url, endpoint, region, secretName }: S3Location): LocationAc
     ...credentials,
     argument: withoutTrailingSlash(url),
     env: [
-      ...(endpoint === undefined ? [] : [{ name: 'AWS_ENDPOINT_URL', value: endpoint }]),
-      ...(region === undefined ? [] : [{ name: 'AWS_REGION', value: region }]),
+      ...variablesOf({ AWS_ENDPOINT_URL: endpoint, AWS_REGION: region }),
       ...(credentials.env ?? []),
     ],
   };

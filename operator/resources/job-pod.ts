@@ -53,7 +53,7 @@ export type MemberPodSpec = {
 
 /** The cluster that a Job works for, with the pod template of its members. */
 export type JobSource = ClusterName & {
-  readonly spec: Pick<AtomicClusterSpec, 'image' | 'pod'>;
+  readonly spec: Pick<AtomicClusterSpec, 'image' | 'pod' | 'backup'>;
   readonly template: {
     readonly metadata: { readonly labels?: StringMap; readonly annotations?: StringMap };
     readonly spec: MemberPodSpec;
@@ -64,8 +64,19 @@ export type EnvironmentVariable =
   | { readonly name: string; readonly value: string }
   | { readonly name: string; readonly valueFrom: object };
 
+/** Returns a variable for each value that is defined. */
+export function variablesOf(
+  values: Readonly<Record<string, string | number | undefined>>,
+): readonly EnvironmentVariable[] {
+  return Object.entries(values).flatMap(([name, value]) =>
+    value === undefined ? [] : [{ name, value: String(value) }],
+  );
+}
+
 /** What a pod needs in order to reach something: a volume, a bucket or the members. */
 export type PodAccess = {
+  /** Added to the command. An image that does not know them fails, whereas it ignores variables. */
+  readonly flags?: readonly string[];
   readonly env?: readonly EnvironmentVariable[];
   readonly volumes?: readonly object[];
   readonly mounts?: readonly object[];
@@ -126,11 +137,12 @@ function jobContainer(
     ...inheritedVariables(server, isReader),
     ...access.flatMap((one) => one.env ?? []).map(withLiteralValue),
   ];
+  const args = [...command, ...access.flatMap((one) => one.flags ?? [])];
   return {
     name: container,
     image,
     imagePullPolicy: spec.image.pullPolicy,
-    args: ['client', 'admin', ...command.map(literal), `--termination-log=${MESSAGE_FILE}`],
+    args: ['client', 'admin', ...args.map(literal), `--termination-log=${MESSAGE_FILE}`],
     ...(env.length > 0 && { env }),
     terminationMessagePath: MESSAGE_FILE,
     terminationMessagePolicy: 'FallbackToLogsOnError',

@@ -1,7 +1,12 @@
 // The Jobs that check the backup destination of a new cluster and prepare its volumes.
 import type { BackupLocation, RaiseSpec } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { hasSameAccess, locationAccess } from './backup-location.ts';
+import {
+  destinationAccess,
+  hasSameAccess,
+  locationAccess,
+  type LocationAccess,
+} from './backup-location.ts';
 import { jobPodTemplate, type JobSource, type JobTask, type PodAccess } from './job-pod.ts';
 import { claimName, CONTAINERS, GROUP, jobLabels, peerAddress } from '../api/names.ts';
 
@@ -13,8 +18,8 @@ const SOURCE_PATH = '/source/atomic';
 
 /** What a Job does. Every task can be repeated. */
 export type RestoreTask =
-  /** Succeeds only if the destination is readable and holds no backups. */
-  | { readonly type: 'check'; readonly destination: BackupLocation }
+  /** Succeeds only if it can claim an empty destination. With `claimsInUse`, it also claims others. */
+  | { readonly type: 'check'; readonly destination: BackupLocation; readonly claimsInUse?: boolean }
   /** Reports the contents of a copied volume without changing it. */
   | { readonly type: 'inspect'; readonly claim: string }
   /** Renames the data directory on a copied volume that a member is going to use. */
@@ -31,7 +36,7 @@ export type StagingTask = {
 };
 
 export type StagingSource =
-  /** With `ifPresent`, a location without backups is reported as empty instead of as an error. */
+  /** With `ifPresent`, the location is the cluster's destination: the Job claims it, and it may be empty. */
   | { readonly location: BackupLocation; readonly ifPresent?: true }
   | { readonly claim: string; readonly allowStale: boolean };
 
@@ -63,14 +68,17 @@ export function restoreJob(
   };
 }
 
+type AsOwner = (destination: BackupLocation) => LocationAccess;
 type Command = Pick<JobTask, 'command' | 'access'>;
 
 function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
+  const asOwner = (destination: BackupLocation) => destinationAccess(cluster, destination, id);
   switch (task.type) {
     case 'check': {
-      // Kubernetes cannot format a new volume that is mounted read-only.
-      const access = locationAccess(task.destination, { readOnly: false });
-      return { command: ['check_destination', `--from=${access.argument}`], access: [access] };
+      const storage = asOwner(task.destination);
+      const env = task.claimsInUse === true ? [{ name: 'ATOMIC_CLAIM_IN_USE', value: '1' }] : [];
+      const access = [storage, { env }];
+      return { command: ['check_destination', `--from=${storage.argument}`], access };
     }
     case 'inspect':
       return { command: ['inspect', SOURCE_PATH, '--json'], access: [sourceVolume(task.claim)] };
@@ -81,7 +89,11 @@ function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
       };
     case 'restore': {
       const claim = claimName(cluster.name, task.ordinal);
-      const { command, access } = withRaise(sourceOf(task.from, claim, id), task);
+      const { command, access } = withRaise(
+        sourceOf(task.from, { claim, id }, asOwner),
+        task,
+        asOwner,
+      );
       const target = [
         `--data-path=${DATA_PATH}`,
         `--group=${GROUP}`,
@@ -97,13 +109,18 @@ function commandOf(cluster: JobSource, task: RestoreTask, id: string): Command {
   }
 }
 
-function sourceOf(from: StagingSource, targetClaim: string, id: string): Command {
+function sourceOf(
+  from: StagingSource,
+  { claim, id }: { readonly claim: string; readonly id: string },
+  asOwner: AsOwner,
+): Command {
   if ('location' in from) {
-    const access = locationAccess(from.location, { readOnly: true });
-    const flags = from.ifPresent === true ? ['--if-present'] : [];
+    const { location, ifPresent = false } = from;
+    const access = ifPresent ? asOwner(location) : locationAccess(location, { readOnly: true });
+    const flags = ifPresent ? ['--if-present'] : [];
     return { command: [`--from=${access.argument}`, ...flags], access: [access] };
   }
-  const isInPlace = from.claim === targetClaim;
+  const isInPlace = from.claim === claim;
   const path = isInPlace ? previousDataPath(id) : SOURCE_PATH;
   return {
     command: [`--from-data-path=${path}`, ...(from.allowStale ? ['--allow-stale'] : [])],
@@ -111,9 +128,9 @@ function sourceOf(from: StagingSource, targetClaim: string, id: string): Command
   };
 }
 
-function withRaise(source: Command, { from, raise }: StagingTask): Command {
+function withRaise(source: Command, { from, raise }: StagingTask, asOwner: AsOwner): Command {
   if (raise === undefined) return source;
-  const into = locationAccess(raise.into, { readOnly: false });
+  const into = asOwner(raise.into);
   const isShared = 'location' in from && hasSameAccess(from.location, raise.into);
   return {
     command: [

@@ -215,7 +215,10 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
 }
 
 /** Returns what `atomic` needs in a pod to administer the cluster, with a member's identity. */
-export function clientAccess(cluster: ClusterName, tls: PodTls | undefined): Required<PodAccess> {
+export function clientAccess(
+  cluster: ClusterName,
+  tls: PodTls | undefined,
+): Required<Omit<PodAccess, 'flags'>> {
   return {
     env: [
       { name: 'ATOMIC_CONF', value: clientAddress(cluster) },

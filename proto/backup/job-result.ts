@@ -1,5 +1,6 @@
 // What `atomic admin backup`, `restore` and `check_destination` write to `--termination-log`.
 import * as z from 'zod';
+import { keptSchema } from './retention.ts';
 
 /** Why a backup or a restore failed. The operator uses these as the reasons of conditions. */
 export const FAILURE_REASONS = [
@@ -19,6 +20,8 @@ export const FAILURE_REASONS = [
   'Ambiguous',
   /** The storage overwrites an object despite `If-None-Match`, so it cannot protect sequences. */
   'ConditionalWritesIgnored',
+  /** The destination belongs to a cluster with another name. */
+  'DestinationOwned',
   'Failed',
 ] as const;
 
@@ -37,6 +40,10 @@ export const jobResultSchema = z.discriminatedUnion('ok', [
     startedAt: z.string().optional(),
     /** With `--keep`: the name of the oldest backup that was kept. Older ones were deleted. */
     oldestKept: z.string().optional(),
+    /** With `--keep`: which backups remain. Version 0.2.0 omits it. */
+    kept: keptSchema.optional(),
+    /** Another cluster with the same owner name has recently written to the destination. */
+    destinationShared: z.literal(true).optional(),
     /** The destination at `location` holds no backups. Nothing was written, and the numbers are 0. */
     empty: z.literal(true).optional(),
     /** With `--raise`: how many counters were raised, and the backup of the raised state. */

@@ -27,7 +27,7 @@ describe('after the loss of a namespace with its volumes, the operator', () => {
     async () => {
       const destination = s3Location('drill');
       await Promise.all([source, restored].map(createNamespace));
-      // A time that is missed while the schedule is suspended is run when it resumes.
+      // A backup is due as soon as the suspension ends.
       const backup = { destination, schedule: '* * * * *', suspend: true };
       await source.apply({ replicas: 3, backup });
       await source.ready(3);

@@ -210,6 +210,7 @@ describe('bootstrap', () => {
     [{ bootstrap: { policy } }, 'set backup.destination.s3'],
     [{ bootstrap: { policy }, backup: toVolume }, 'set backup.destination.s3'],
     [{ bootstrap: { raises: raisesBy(1) } }, 'must be backed up'],
+    [{ backup: { destination: { s3: { ...backup.destination.s3, kmsKeyID: 'a' } } } }, 'aws:kms'],
   ])('is rejected in %j', async (spec, message) => {
     await expect(admit(spec)).rejects.toThrow(message);
   });

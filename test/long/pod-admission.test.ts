@@ -138,7 +138,13 @@ describe('a policy that requires labels, placement, resources and a proxy', () =
 
   it('admits the pod of every Job, which is neither selected nor scraped as a member', async () => {
     const task = { type: 'restore', ordinal: 0, from: { location } } as const;
-    const backup = { tls: undefined, clusterId: 'id', destination: location, keep: 1 };
+    const backup = {
+      tls: undefined,
+      clusterId: 'id',
+      destination: location,
+      writerId: 'uid',
+      keep: { count: 1 },
+    };
     const jobs = [
       backupJob(source, { job: 'backup', image, owner, ...backup }),
       restoreJob(source, { job: 'restore', image, owner, task, id: 'id' }),

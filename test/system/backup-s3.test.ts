@@ -15,6 +15,7 @@ import { env } from 'node:process';
 import { saveBackup, verifyBackup } from '../../server/cli/backup/backup.ts';
 import { listEntries } from '../../server/cli/backup/catalog.ts';
 import { openLocation } from '../../server/cli/backup/location.ts';
+import { claimDestination } from '../../server/cli/backup/owner.ts';
 import { applyRetention } from '../../server/cli/backup/retention.ts';
 import { findBackup } from '../../server/cli/backup/selection.ts';
 import type { S3Options } from '../../server/cli/backup/s3-connection.ts';
@@ -136,6 +137,30 @@ describe('a backup in S3', () => {
     expect(manifest.files).toMatchObject([{ size: 33 * MIB }]);
     expect(aheadMax).toBeLessThan(24);
     expect(await keysIn('large')).toEqual(['data', 'manifest.json']);
+  });
+
+  it('requests its encryption for every object', async () => {
+    const requested: string[] = [];
+    const endpoint = await proxy((call, _from, { req: { headers } }) => {
+      const header = 'x-amz-server-side-encryption';
+      const values = [headers[header], headers[`${header}-aws-kms-key-id`]];
+      if (/^PUT (?!.*partNumber)|^POST .*\?uploads/.test(call)) requested.push(values.join(' '));
+      return false;
+    });
+    const folder = await open('encrypted', { endpoint, encryption: 'AES256' });
+    const writer = await folder.openWriter();
+    await saveBackup(sampleSource(mebibytes(9)), writer, () => Promise.resolve(0));
+    await folder.createFile('small', Buffer.from('1'));
+    expect(requested.splice(0)).toEqual(['AES256 ', 'AES256 ', 'AES256 ']);
+    // This server has no key service.
+    const withKey = await open('encrypted', { endpoint, encryption: 'aws:kms', kmsKeyId: 'key' });
+    await withKey
+      .child('kms')
+      .openWriter()
+      .then((one) => one.write('data', bytesOf('1')))
+      .catch(() => undefined);
+    expect(requested[0]).toBe('aws:kms key');
+    await expect(open('encrypted', { kmsKeyId: 'key' })).rejects.toThrow('requires');
   });
 
   it('does not create a mistyped bucket', async () => {
@@ -312,10 +337,10 @@ describe('a destination in S3', () => {
       await s3.createMultipartUpload({ Bucket, Key });
 
     Object.assign(env, server.readOnlyCredentials);
-    const denied = await applyRetention(await open('retained/a'), { name, keep: 1 });
+    const denied = await applyRetention(await open('retained/a'), { name, count: 1 });
     expect(denied.warnings).toEqual([expect.stringContaining('cannot delete')]);
 
-    expect(await applyRetention(cluster, { name, keep: 1 })).toEqual({
+    expect(await applyRetention(cluster, { name, count: 1 })).toMatchObject({
       oldestKept: name,
       warnings: [],
     });
@@ -367,7 +392,8 @@ describe('the commands', () => {
     await client.exchange(1n, 2n);
     const saved = await startJob(cluster, ...into, '--cluster-id=first').result;
     if (!saved.ok) throw new Error(saved.message);
-    const { oldestKept: name = '', ...backup } = saved;
+    const { oldestKept: name = '', kept, ...backup } = saved;
+    expect(kept?.until).toBe(name);
     expect(backup).toMatchObject({
       location: `s3://backups/jobs/first/${name}`,
       counters: 2,
@@ -465,6 +491,66 @@ describe('the commands', () => {
     });
     const mistyped = await rebuild(first, 'e', '--from=s3://typo/rebuilt', '--if-present');
     expect(mistyped).toMatchObject({ reason: 'NotFound' });
+  });
+
+  it('keep other clusters out of a destination until they take it over', async () => {
+    const destination = 's3://backups/owned';
+    const cluster = newCluster(CLUSTER_PORT, 'first');
+    await cluster.start();
+    const run = (...args: string[]) => startJob(cluster, ...args).result;
+    const backup = ['backup', `--conf=${cluster.conf}`, `--into=${destination}`];
+    const check = ['check_destination', `--from=${destination}`];
+    const restore = (id: string) => [
+      'restore',
+      `--from=${destination}`,
+      `--data-path=${join(cluster.folder, id)}`,
+      `--restore-id=${id}`,
+      `--cluster-id=${id}`,
+    ];
+    const raise = ['--raise=[{"keyspace":"a","prefix":"","amount":1}]', `--into=${destination}`];
+    const owned = { reason: 'DestinationOwned' };
+
+    // As version 0.2.0 leaves it. A check that fails claims nothing.
+    expect(await run(...backup)).toMatchObject({ ok: true });
+    env['ATOMIC_OWNER'] = 'staging/c';
+    cleanups.push(() => Reflect.deleteProperty(env, 'ATOMIC_OWNER'));
+    expect(await run(...check)).toMatchObject({ reason: 'TargetNotEmpty' });
+    await run(...check, '--owner=shop/c', '--writer-id=1', '--claim-in-use');
+
+    const keys = await keysIn('owned');
+    const rejected = await run(...restore('a'), '--if-present');
+    expect(rejected).toMatchObject(owned);
+    const ranges = ['take_ranges', ...backup.slice(1)];
+    for (const args of [check, backup, ranges, [...restore('b'), ...raise]]) {
+      expect(await run(...args)).toMatchObject(owned);
+    }
+    expect(await run(...restore('c'))).toMatchObject({ ok: true });
+    expect(await keysIn('owned')).toEqual(keys);
+
+    const asShop = [...backup, '--owner=shop/c', '--keep=1', '--keep-daily=2'];
+    expect(await run(...asShop, '--writer-id=2')).toMatchObject({ ok: true, warnings: [] });
+    expect(await run(...asShop, '--writer-id=1')).toMatchObject({ destinationShared: true });
+
+    const [claim = ''] = /shop\/c@\w+/.exec(JSON.stringify(rejected)) ?? [];
+    const takeover = await run(...restore('d'), '--if-present', `--take-over-from=${claim}`);
+    expect(takeover).toMatchObject({ ok: true });
+    expect(await run(...asShop)).toMatchObject(owned);
+  });
+
+  it('discard a backup whose destination gets another owner during the transfer', async () => {
+    const cluster = newCluster(CLUSTER_PORT, 'first');
+    await cluster.start();
+    const destination = await open('late');
+    const endpoint = await proxy((call, from, to) => {
+      if (!/^GET \S+counters\.bin/.test(call)) return false;
+      const forward = () => from.pipe(to.writeHead(200, from.headers));
+      void claimDestination(destination, { owner: 'other' }).then(forward);
+      return true;
+    });
+    const flags = [`--conf=${cluster.conf}`, `--s3-endpoint=${endpoint}`, '--owner=shop/c'];
+    const job = startJob(cluster, 'backup', '--into=s3://backups/late', ...flags);
+    expect(await job.result).toMatchObject({ reason: 'DestinationOwned' });
+    expect(await keysIn('late')).toEqual(['owner/1.json']);
   });
 
   it('explain a line break in the credentials, as `echo | base64` leaves in a Secret', async () => {

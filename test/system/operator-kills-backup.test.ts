@@ -95,7 +95,16 @@ describe.each([
       lastComplete: 'c0-20260101-0002',
     },
   ],
-  ['abandoned', abandoned, { backups: ['Failed/CannotStart'], jobsCreated: 1, jobsActive: 0 }],
+  [
+    'abandoned',
+    abandoned,
+    {
+      backups: ['Failed/CannotStart'],
+      jobsCreated: 1,
+      jobsActive: 0,
+      lastComplete: expect.stringMatching(/^c0-first-/),
+    },
+  ],
 ])('backups that are %s', (_, scenario, expected) => {
   it('reach the same state with the operator killed after each of its writes', async () => {
     let fatal = 0;

@@ -122,6 +122,7 @@ export type Plan = {
       | 'ForeignDisks'
       | 'CopiedVolumes'
       | 'DestinationCheckFailed'
+      | 'DestinationOwned'
       | 'RestoreFailed'
       | 'LineageInconsistent'
       | 'HistoryConflict'
@@ -136,7 +137,7 @@ export type Plan = {
       | 'Rejected';
     readonly message: string;
   };
-  /** The cause, if the cluster is stalled with DestinationCheckFailed or RestoreFailed. */
+  /** The cause, if the cluster is stalled by the check of its destination or by a restore. */
   readonly restoreFailure?: RestoreFailure;
   /** True if a template from an operator upgrade waits for other clusters to finish rolling. */
   readonly awaitsRollSlot?: boolean;

@@ -37,6 +37,8 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .description('Take a backup of a cluster, and wait until it has been verified.')
     .option('--to <url>', 's3://BUCKET/PREFIX (default: spec.backup.destination)');
   withLocationOptions(backup)
+    .option('--s3-encryption <kind>', 'server-side encryption: AES256 or aws:kms')
+    .option('--s3-kms-key-id <id>', 'with aws:kms: the ID, ARN or alias of the key')
     .option('--no-wait', 'exit as soon as the backup is requested')
     .addOption(timeoutOption('how long to wait for the backup', '1h'))
     .addOption(outputOption())

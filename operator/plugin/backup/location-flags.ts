@@ -10,6 +10,8 @@ export type LocationFlags = {
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
   readonly s3Secret?: string;
+  readonly s3Encryption?: string;
+  readonly s3KmsKeyId?: string;
   readonly claim?: string;
   readonly path?: string;
 };
@@ -20,6 +22,8 @@ const EXPECTED: Readonly<Record<string, string>> = {
   endpoint: '--s3-endpoint must be an http:// or https:// URL without credentials',
   region: '--s3-region must be the name of a region, such as eu-central-1',
   secretName: '--s3-secret must be the name of a Secret in the same namespace',
+  encryption: '--s3-encryption must be AES256 or aws:kms',
+  kmsKeyID: '--s3-kms-key-id must be the ID, ARN or alias of a key',
   claimName: '--claim must be the name of a PersistentVolumeClaim in the same namespace',
   path: '--path must be a relative path, such as daily/counters',
 };
@@ -39,11 +43,20 @@ export function withLocationOptions(command: Command): Command {
  */
 export function locationOf(
   [urlFlag, url]: readonly [flag: '--to' | '--from', url: string | undefined],
-  { s3Endpoint, s3Region, s3Secret, claim, path }: LocationFlags,
+  { s3Endpoint, s3Region, s3Secret, s3Encryption, s3KmsKeyId, claim, path }: LocationFlags,
 ): BackupLocation | undefined {
-  const settings = omitUndefined({ endpoint: s3Endpoint, region: s3Region, secretName: s3Secret });
+  const settings = omitUndefined({
+    endpoint: s3Endpoint,
+    region: s3Region,
+    secretName: s3Secret,
+    encryption: s3Encryption,
+    kmsKeyID: s3KmsKeyId,
+  });
   if (url === undefined && Object.keys(settings).length > 0) {
-    throw new UsageError(`--s3-endpoint, --s3-region and --s3-secret require ${urlFlag}`);
+    throw new UsageError(`the --s3- flags require ${urlFlag}`);
+  }
+  if (s3KmsKeyId !== undefined && s3Encryption !== 'aws:kms') {
+    throw new UsageError('--s3-kms-key-id requires --s3-encryption=aws:kms');
   }
   if (claim === undefined && path !== undefined) throw new UsageError('--path requires --claim');
   if (claim === undefined) {
@@ -53,8 +66,9 @@ export function locationOf(
   return validated({ volume: { claimName: claim, ...omitUndefined({ path }) } });
 }
 
-function validated(location: BackupLocation): BackupLocation {
-  const [issue] = backupLocationSchema('').safeParse(location).error?.issues ?? [];
+function validated(fields: object): BackupLocation {
+  const { data: location = {}, error } = backupLocationSchema('').safeParse(fields);
+  const [issue] = error?.issues ?? [];
   const problem =
     issue === undefined
       ? locationRejection(location)

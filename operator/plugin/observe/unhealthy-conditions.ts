@@ -35,6 +35,8 @@ const BACKUP_ADVICE: Readonly<
 > = {
   ScheduleInvalid: editBackupSpec,
   DestinationInvalid: editBackupSpec,
+  DestinationOwned: editBackupSpec,
+  DestinationShared: editBackupSpec,
   Failed: (name, namespace) =>
     `fix the cause of the failed backup, then take one: kubectl atomic backup ${name} -n ${namespace}`,
   Overdue: (_, namespace) =>

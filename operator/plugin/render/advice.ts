@@ -18,6 +18,8 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
   DestinationCheckFailed: () =>
     'make the destination readable, or take one of the choices shown above; a cluster that starts ' +
     'empty repeats the numbers of an earlier one',
+  DestinationOwned: () =>
+    'change spec.backup.destination; take the destination over only if its owner is abandoned',
   RestoreFailed: () =>
     'fix the cause shown above; for another source, delete the AtomicCluster and create it again',
   LineageInconsistent: () =>

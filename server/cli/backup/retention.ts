@@ -1,35 +1,40 @@
 import { MANIFEST_FILE, type BackupManifest } from '../../../proto/backup/manifest.ts';
+import { keptOf, type Kept, type Retention } from '../../../proto/backup/retention.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { clusterEntries, isComplete, timeInName, type CompleteEntry } from './catalog.ts';
 import { precedes } from './order.ts';
 import type { BackupFolder } from './store.ts';
 
+const HOUR_MS = 60 * 60 * 1_000;
+const DAY_MS = 24 * HOUR_MS;
 /** An attempt without a manifest counts as killed if it began this long before the new backup. */
-const ABANDONED_AFTER_MS = 24 * 60 * 60 * 1_000;
+const ABANDONED_AFTER_MS = DAY_MS;
 
 export type RetentionResult = {
   /** The earliest name among the complete backups that remain. Absent if the folder cannot be listed. */
   readonly oldestKept?: string;
+  /** Absent in the same case. */
+  readonly kept?: Kept;
   readonly warnings: readonly string[];
 };
 
 /**
- * Deletes all but `keep - 1` of the backups that precede the complete backup `name` and have its
- * cluster ID and group, and what killed attempts left behind. Newer backups are not touched, so
+ * Applies a retention to the complete backup `name` and its predecessors with the same cluster ID
+ * and group, and deletes what killed attempts left behind. Newer backups are not touched, so
  * concurrent commands cannot delete each other's. Never rejects: a failure is a warning.
  */
 export async function applyRetention(
   clusterFolder: BackupFolder,
-  { name, keep }: { readonly name: string; readonly keep: number },
+  { name, ...retention }: Retention & { readonly name: string },
 ): Promise<RetentionResult> {
   const warnings: string[] = [];
   const isAbandoned = (other: string): boolean =>
     timeInName(other) < timeInName(name) - ABANDONED_AFTER_MS;
-  let kept: CompleteEntry[] = [];
-  let others: CompleteEntry[] = [];
+  let remaining = new Set<string>();
   try {
     const entries = await clusterEntries(clusterFolder);
-    ({ kept, others } = partition(name, entries.filter(isComplete)));
+    const { history, others } = partition(name, entries.filter(isComplete));
+    remaining = new Set([...history, ...others].map((backup) => backup.name));
     for (const entry of entries) {
       if (entry.state === 'unreadable') warnings.push(`retention skips a backup: ${entry.problem}`);
     }
@@ -38,10 +43,10 @@ export async function applyRetention(
       const found = `retention keeps ${other.folder.location}, which does not precede this backup`;
       warnings.push(`${found}; unless it is newer, move it away, so that no restore selects it`);
     }
-    for (const { folder } of kept.slice(0, -keep)) {
+    for (const { folder, name: expired } of expiredAmong(history, retention)) {
       // The manifest goes first, so that a partly deleted backup never looks complete.
       await folder.deleteFile(MANIFEST_FILE);
-      kept.shift();
+      remaining.delete(expired);
       await deleteFolder(folder);
     }
     for (const entry of entries) {
@@ -51,15 +56,31 @@ export async function applyRetention(
   } catch (error) {
     warnings.unshift(`the backup is complete, but the cleanup failed: ${messageOf(error)}`);
   }
-  const [oldestKept] = [...kept, ...others].map((backup) => backup.name).sort();
-  return { warnings, ...(oldestKept !== undefined && { oldestKept }) };
+  const [oldestKept] = [...remaining].sort();
+  return {
+    warnings,
+    ...(oldestKept !== undefined && { oldestKept, kept: keptOf([...remaining]) }),
+  };
+}
+
+/** Only periods with a backup count, so that an outage does not use up the history. */
+function expiredAmong(
+  history: readonly CompleteEntry[],
+  { count, hourly = 0, daily = 0 }: Retention,
+): CompleteEntry[] {
+  const lastOfEach = (periodMs: number, periods: number): CompleteEntry[] => {
+    const last = new Map(history.map((one) => [Math.floor(timeInName(one.name) / periodMs), one]));
+    return [...last.values()].reverse().slice(0, periods);
+  };
+  const selected = new Set([...lastOfEach(HOUR_MS, hourly), ...lastOfEach(DAY_MS, daily)]);
+  return history.slice(0, -count).filter((backup) => !selected.has(backup));
 }
 
 /** Splits the backups of one source into `name` with its predecessors, oldest first, and the rest. */
 function partition(
   name: string,
   backups: readonly CompleteEntry[],
-): { readonly kept: CompleteEntry[]; readonly others: CompleteEntry[] } {
+): { readonly history: CompleteEntry[]; readonly others: CompleteEntry[] } {
   const newest = backups.find((backup) => backup.name === name);
   if (newest === undefined) {
     throw new Error(`the storage does not list ${name} yet, so nothing was deleted`);
@@ -69,7 +90,7 @@ function partition(
   );
   const older = siblings.filter((backup) => precedes(backup, newest));
   return {
-    kept: [...older.sort((a, b) => (precedes(a, b) ? -1 : 1)), newest],
+    history: [...older.sort((a, b) => (precedes(a, b) ? -1 : 1)), newest],
     others: siblings.filter((backup) => !precedes(backup, newest)),
   };
 }

@@ -1,7 +1,7 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { env } from 'node:process';
-import type { S3 } from '@aws-sdk/client-s3';
+import type { PutObjectRequest, S3 } from '@aws-sdk/client-s3';
 import type { FailureReason } from '../../../proto/backup/job-result.ts';
 import { messageOf, systemErrorCode } from '../../../proto/model/error.ts';
 import { BackupError } from './backup-error.ts';
@@ -11,6 +11,10 @@ export type S3Options = {
   readonly endpoint?: string | undefined;
   /** Default: AWS_REGION, or us-east-1. */
   readonly region?: string | undefined;
+  /** The server-side encryption that every write requests. Default: that of the bucket. */
+  readonly encryption?: 'AES256' | 'aws:kms' | undefined;
+  /** The ID, ARN or alias of the key for `aws:kms`. Default: the key that the service manages. */
+  readonly kmsKeyId?: string | undefined;
   /** Fails an attempt of a request after this many milliseconds without traffic. */
   readonly idleTimeoutMs?: number;
   /** Maximum keys in one page of a listing. Default: 1,000. */
@@ -25,6 +29,8 @@ export type S3Connection = {
   readonly bucket: string;
   /** Identifies the service in messages. */
   readonly service: string;
+  /** The parameters of every request that creates an object. */
+  readonly encryption: Pick<PutObjectRequest, 'ServerSideEncryption' | 'SSEKMSKeyId'>;
   readonly pageKeys: number | undefined;
   readonly signal: AbortSignal | undefined;
 };
@@ -57,13 +63,14 @@ const DIAGNOSES: Readonly<Record<string, Diagnosis>> = {
 /**
  * Creates a client with the SDK's credential chain. The caller destroys `s3`.
  *
- * @throws Error if the endpoint is not an HTTP URL.
+ * @throws Error if the endpoint is not an HTTP URL, or a key is given without `aws:kms`.
  */
 export async function connectToS3(bucket: string, options: S3Options): Promise<S3Connection> {
   const { idleTimeoutMs = IDLE_TIMEOUT_MS, pageKeys, signal } = options;
   const endpoint = firstSet(options.endpoint, env['AWS_ENDPOINT_URL_S3'], env['AWS_ENDPOINT_URL']);
   const region = firstSet(options.region, env['AWS_REGION'], env['AWS_DEFAULT_REGION']);
   if (endpoint !== undefined) checkEndpoint(endpoint);
+  const encryption = encryptionOf(options);
   // Loaded on demand, because the SDK would slow down the start of every other command.
   const { S3 } = await import('@aws-sdk/client-s3');
   const s3 = new S3({
@@ -82,7 +89,14 @@ export async function connectToS3(bucket: string, options: S3Options): Promise<S
       requestChecksumCalculation: 'WHEN_REQUIRED',
     }),
   });
-  return { s3, bucket, service: endpoint ?? 'Amazon S3', pageKeys, signal };
+  return { s3, bucket, service: endpoint ?? 'Amazon S3', encryption, pageKeys, signal };
+}
+
+function encryptionOf({ encryption, kmsKeyId }: S3Options): S3Connection['encryption'] {
+  if (kmsKeyId !== undefined && encryption !== 'aws:kms') {
+    throw new Error('--s3-kms-key-id requires --s3-encryption=aws:kms');
+  }
+  return { ServerSideEncryption: encryption, SSEKMSKeyId: kmsKeyId };
 }
 
 /** Returns agents that follow HTTP_PROXY, HTTPS_PROXY and NO_PROXY, which the SDK's own ignore. */
@@ -112,7 +126,8 @@ export function s3ErrorCode(error: unknown): string {
 function diagnosisOf(error: unknown): Diagnosis {
   const status = httpStatusOf(error);
   if (status === 401 || status === 403) {
-    return ['AccessDenied', 'check the credentials and their permissions for this bucket'];
+    const remedy = 'check the credentials and their permissions for this bucket';
+    return ['AccessDenied', `${remedy}, and whether its policy requires an encryption or a key`];
   }
   if (systemErrorCode(error) === 'ERR_INVALID_CHAR') {
     return ['AccessDenied', 'remove the line break from the credentials'];

@@ -200,7 +200,7 @@ class S3Writer implements BackupWriter {
         const code = s3ErrorCode(error instanceof BackupError ? error.cause : undefined);
         if (code === 'PreconditionFailed') return false;
         if (!RACE_ERRORS.includes(code) || attempts === RACE_ATTEMPTS_MAX) throw error;
-        await setTimeout(backoffMs(attempts, Math.random()));
+        await setTimeout(10 * backoffMs(attempts, Math.random()));
       }
     }
   }
@@ -215,7 +215,7 @@ class S3Writer implements BackupWriter {
    * while parts are still being sent, and the process would exit before they are removed.
    */
   async #upload(name: string, bytes: ByteStream | readonly Uint8Array[]): Promise<void> {
-    const { s3, bucket: Bucket, signal } = this.#connection;
+    const { s3, bucket: Bucket, encryption, signal } = this.#connection;
     const { Upload } = await import('@aws-sdk/lib-storage');
     const Key = this.#prefix + name;
     let bodyError: unknown;
@@ -231,9 +231,10 @@ class S3Writer implements BackupWriter {
       }
     }
     const Body = Readable.from(chunks(), { highWaterMark: 1 });
+    const Metadata = { [WRITER_METADATA]: this.#id };
     const upload = new Upload({
       client: s3,
-      params: { Bucket, Key, Body, IfNoneMatch: '*', Metadata: { [WRITER_METADATA]: this.#id } },
+      params: { Bucket, Key, Body, IfNoneMatch: '*', Metadata, ...encryption },
       partSize: PART_BYTES,
       queueSize: PARTS_IN_FLIGHT_MAX,
       // The library would report a failure to remove the parts instead of the cause.

@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { isPlainName, type BackupSource } from '../../../proto/backup/manifest.ts';
+import { DAILY_MAX, HOURLY_MAX } from '../../../proto/backup/retention.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { peerAddress, toPeerId } from '../../../proto/model/peer-id.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
@@ -7,6 +8,7 @@ import { findAncestors } from '../backup/ancestry.ts';
 import { saveBackup, sizeOf, warningsOf, validateContent } from '../backup/backup.ts';
 import { newBackupName } from '../backup/catalog.ts';
 import { startDownload } from '../backup/download.ts';
+import { checkOwner, claimDestination, type Writer } from '../backup/owner.ts';
 import { paceAt, pacedFiles, pacedValidation, type Pace } from '../backup/pacing.ts';
 import { applyRetention } from '../backup/retention.ts';
 import type { BackupFolder, BackupWriter } from '../backup/store.ts';
@@ -14,15 +16,23 @@ import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { accessOptionsOf } from './access-flags.ts';
 import { wholeNumber, withGroupFlags, type GroupFlags } from './arguments.ts';
-import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
+import {
+  locationOf,
+  withOwnerFlags,
+  withStorageFlags,
+  type StorageFlags,
+} from './storage-flags.ts';
 import { terminationLogOption, withTerminationLog, type BackupOutcome } from './termination-log.ts';
 
 type BackupFlags = GroupFlags &
-  StorageFlags & {
+  StorageFlags &
+  Writer & {
     readonly to?: string;
     readonly into?: string;
     readonly clusterId?: string;
     readonly keep?: number;
+    readonly keepHourly?: number;
+    readonly keepDaily?: number;
     readonly peer?: string;
     readonly dataPath?: string;
     readonly allowStale?: boolean;
@@ -45,6 +55,10 @@ type SavedBackup = BackupOutcome & { readonly source: string };
 
 /** Limits each attempt to find the leader, because --timeout-ms is sized for the transfer. */
 const DISCOVERY_TIMEOUT_MS = 10_000;
+
+const SHARED =
+  'another cluster with the same name writes to this destination, so a restore may fail or select ' +
+  'its data: stop one of them, or give it a destination of its own';
 
 /** Creates `atomic admin backup`, which saves the state of a group or of a stopped member. */
 export function backupCommand(terminal: Terminal): Command {
@@ -78,15 +92,21 @@ function withBackupFlags(command: Command): Command {
   const keep = new Option(
     '--keep <n>',
     "with --into: then delete all but n of the cluster's backups",
-  );
+  ).env('ATOMIC_KEEP');
+  const periods = (flag: string, unit: string, max: number): Option =>
+    new Option(flag, `with --keep: also keep the last backup of n ${unit}`).argParser(
+      wholeNumber(0, max),
+    );
   const offline = new Option('--data-path <folder>', 'back up the directory of a stopped server');
   return (
-    withStorageFlags(withGroupFlags(command, 600_000))
+    withOwnerFlags(withStorageFlags(withGroupFlags(command, 600_000)))
       .option('--to <location>', 'a new or empty directory, or s3://BUCKET/PREFIX')
       .addOption(into.conflicts('to'))
       .addOption(clusterId.conflicts('to'))
       // A backup that may lack acknowledged writes must not displace those that have them.
       .addOption(keep.argParser(wholeNumber(1)).conflicts(['to', 'allowStale', 'dataPath']))
+      .addOption(periods('--keep-hourly <n>', 'hours', HOURLY_MAX).env('ATOMIC_KEEP_HOURLY'))
+      .addOption(periods('--keep-daily <n>', 'days (UTC)', DAILY_MAX).env('ATOMIC_KEEP_DAILY'))
       .option('--peer <peer>', 'the member to back up; default: the leader')
       .addOption(offline.conflicts('peer'))
       .option('--allow-stale', 'accept a backup that may lack acknowledged writes, and mark it')
@@ -102,6 +122,9 @@ async function backUp(run: BackupRun): Promise<SavedBackup> {
   if (target === undefined) {
     throw new Error('give --to with the location of the backup, or --into with a destination');
   }
+  if (flags.keep === undefined && (flags.keepHourly ?? flags.keepDaily) !== undefined) {
+    throw new Error('--keep-hourly and --keep-daily require --keep');
+  }
   using location = await locationOf(target, flags, signal);
   return await (flags.to === undefined ? saveInto : saveTo)(location.folder, run);
 }
@@ -116,25 +139,27 @@ async function saveTo(folder: BackupFolder, run: BackupRun): Promise<SavedBackup
 }
 
 async function saveInto(destination: BackupFolder, run: BackupRun): Promise<SavedBackup> {
-  const { keep, clusterId: expectedId } = run.flags;
+  const { keep: count, keepHourly: hourly, keepDaily: daily, clusterId: expectedId } = run.flags;
+  await checkOwner(destination, run.flags);
   const started = new Date();
   await using source = await openSource(run);
   const clusterFolder = destination.child(checkedClusterId(source, expectedId));
   const name = newBackupName(started);
   const writer = await clusterFolder.child(name).openWriter();
   const saved = await save(source, writer, run.flags, { started, destination });
-  if (keep === undefined) return saved;
-  const retention = await applyRetention(clusterFolder, { name, keep });
+  if (count === undefined) return saved;
+  const retention = await applyRetention(clusterFolder, { name, count, hourly, daily });
   return { ...saved, ...retention, warnings: [...saved.warnings, ...retention.warnings] };
 }
 
-/** `mibPerSecond` limits the download and the reading back. `destination` has the ancestors. */
+/** `mibPerSecond` limits the download and the reading back. `destination` is claimed, and has the ancestors. */
 async function save(
   source: OpenSource,
   writer: BackupWriter,
-  { mibPerSecond }: BackupFlags,
+  flags: BackupFlags,
   { started, destination }: { readonly started: Date; readonly destination?: BackupFolder },
 ): Promise<SavedBackup> {
+  const { mibPerSecond } = flags;
   const pace: Pace = mibPerSecond === undefined ? (bytes) => bytes : paceAt(mibPerSecond);
   const description = { ...source.description, startedAt: started.toISOString() };
   const paced = { description, files: pacedFiles(source.files, pace) };
@@ -150,12 +175,18 @@ async function save(
     }
   };
   const validate = pacedValidation(validateContent, pace);
-  const manifest = await saveBackup(paced, writer, validate, ancestry);
+  const manifest = await saveBackup(paced, writer, validate, async () => {
+    const fields = await ancestry();
+    // As late as possible, so that a takeover during the transfer discards the backup.
+    if (destination && (await claimDestination(destination, flags)).isShared) warnings.push(SHARED);
+    return fields;
+  });
   return {
     location: writer.location,
     source: source.name,
     manifest,
     warnings: [...warningsOf(manifest), ...warnings],
+    ...(warnings.includes(SHARED) && { destinationShared: true }),
   };
 }
 

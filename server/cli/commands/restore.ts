@@ -20,6 +20,7 @@ import { unsealedJson } from '../../../proto/model/sealed-json.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import { warningsOf } from '../backup/backup.ts';
 import { discardUnfinishedStaging } from '../backup/directory-store.ts';
+import { claimDestination, type Writer } from '../backup/owner.ts';
 import { describeContent } from '../backup/selection.ts';
 import {
   stageDataPath,
@@ -29,7 +30,12 @@ import {
 } from '../backup/staging.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
+import {
+  locationOf,
+  withOwnerFlags,
+  withStorageFlags,
+  type StorageFlags,
+} from './storage-flags.ts';
 import {
   terminationLogOption,
   withTerminationLog,
@@ -39,21 +45,22 @@ import {
 import { parseJson } from '../../../proto/model/parse-json.ts';
 import { sourceRanges } from '../sequences/source-ranges.ts';
 
-type RestoreFlags = StorageFlags & {
-  readonly from?: string;
-  readonly fromDataPath?: string;
-  readonly allowStale?: boolean;
-  readonly ifPresent?: boolean;
-  readonly raise?: string;
-  readonly into?: string;
-  readonly dataPath: string;
-  readonly restoreId?: string;
-  readonly conf?: string;
-  readonly clusterId?: string;
-  readonly group?: string;
-  readonly json?: boolean;
-  readonly terminationLog?: string;
-};
+type RestoreFlags = StorageFlags &
+  Writer & {
+    readonly from?: string;
+    readonly fromDataPath?: string;
+    readonly allowStale?: boolean;
+    readonly ifPresent?: boolean;
+    readonly raise?: string;
+    readonly into?: string;
+    readonly dataPath: string;
+    readonly restoreId?: string;
+    readonly conf?: string;
+    readonly clusterId?: string;
+    readonly group?: string;
+    readonly json?: boolean;
+    readonly terminationLog?: string;
+  };
 
 /** `into` is the destination for the backup of the raised state. */
 type Raising = {
@@ -91,7 +98,7 @@ export function restoreCommand(terminal: Terminal): Command {
     '--if-present',
     'succeed without restoring if --from holds no backups',
   );
-  const command = withStorageFlags(new Command('restore'))
+  const command = withOwnerFlags(withStorageFlags(new Command('restore')))
     .description(
       'Verify a backup and copy it into an empty data directory, offline. A server started ' +
         'on that directory begins a new lineage with the values of the backup. Repeating the ' +
@@ -208,6 +215,7 @@ async function stage(run: RestoreRun): Promise<RestoreRequest | EmptyOutcome> {
     return stageSource(run, { dataPath, newGroup, group, raise: undefined });
   const { rules, into, clusterId } = raising;
   using location = await locationOf(into, flags, signal);
+  await claimDestination(location.folder, flags);
   const { restoreId } = newGroup;
   const raise = { destination: location.folder, restoreId, clusterId, group, rules };
   return await stageSource(run, { dataPath, newGroup, group, raise });
@@ -221,6 +229,8 @@ async function stageSource(
   if (fromDataPath !== undefined) return stageDataPath(fromDataPath, allowStale, target);
   if (from === undefined) throw new Error('give the source with --from or --from-data-path');
   using source = await locationOf(from, flags, signal);
+  // Before the newest backup is selected, so that a former owner cannot add a later one.
+  if (ifPresent && flags.into === undefined) await claimDestination(source.folder, flags);
   if (ifPresent && (await describeContent(source.folder)) === undefined) {
     await discardUnfinishedStaging(flags.dataPath);
     return { location: source.folder.location, empty: true };

@@ -8,17 +8,24 @@ import {
   type RangeGrant,
   type SequenceStatus,
 } from '../../../proto/counters/sequences.ts';
+import { claimDestination, type Writer } from '../backup/owner.ts';
 import { fromGroup, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, tableText, type Terminal } from '../terminal.ts';
 import { keyspaceName } from './access-flags.ts';
 import { int64, withGroupFlags, type GroupFlags } from './arguments.ts';
 import { groupClientOf } from './keyspaces.ts';
-import { locationOf, withStorageFlags, type StorageFlags } from './storage-flags.ts';
+import {
+  locationOf,
+  withOwnerFlags,
+  withStorageFlags,
+  type StorageFlags,
+} from './storage-flags.ts';
 import { terminationLogOption, withTerminationLog } from './termination-log.ts';
 
 type TakeFlags = GroupFlags &
-  StorageFlags & {
+  StorageFlags &
+  Writer & {
     readonly into: string;
     readonly clusterId?: string;
     readonly terminationLog?: string;
@@ -69,7 +76,7 @@ function takeCommand(terminal: Terminal): Command {
   const description =
     'Record the next range of each sequence that needs one in the backup destination, and grant ' +
     'it. Run it regularly. It is safe to run several at once.';
-  const command = withStorageFlags(commandOf('take_ranges', description))
+  const command = withOwnerFlags(withStorageFlags(commandOf('take_ranges', description)))
     .requiredOption('--into <location>', "the group's backup destination, as s3://BUCKET/PREFIX")
     .option('--cluster-id <id>', 'fail for any other cluster')
     .addOption(terminationLogOption());
@@ -104,6 +111,7 @@ async function take(
   }
   using destination = await locationOf(flags.into, flags, signal);
   const { folder } = destination;
+  await claimDestination(folder, flags);
   return { ...(await takeRanges(client, folder)), location: folder.location };
 }
 

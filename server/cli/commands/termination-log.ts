@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { Option } from 'commander';
 import type { JobResult } from '../../../proto/backup/job-result.ts';
 import type { BackupManifest } from '../../../proto/backup/manifest.ts';
+import type { Kept } from '../../../proto/backup/retention.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { shortened } from '../../../proto/model/shortened.ts';
 import { DestinationInUseError, reasonOf } from '../backup/backup-error.ts';
@@ -18,6 +19,8 @@ export type BackupOutcome = {
   readonly manifest: BackupManifest;
   readonly warnings: readonly string[];
   readonly oldestKept?: string;
+  readonly kept?: Kept;
+  readonly destinationShared?: true;
   readonly raised?: { readonly counters: number; readonly location: string } | undefined;
 };
 
@@ -61,7 +64,7 @@ function successOf(outcome: Outcome): JobResult {
   if ('empty' in outcome) {
     return { ok: true, ...outcome, sizeBytes: 0, index: 0, counters: 0, warnings: [] };
   }
-  const { location, manifest, warnings, oldestKept, raised } = outcome;
+  const { location, manifest, warnings, oldestKept, kept, destinationShared, raised } = outcome;
   const { lastIncludedIndex: index, counters, startedAt } = manifest;
   return {
     ok: true,
@@ -71,6 +74,8 @@ function successOf(outcome: Outcome): JobResult {
     counters,
     startedAt,
     oldestKept,
+    kept,
+    destinationShared,
     raised,
     warnings: warnings.slice(0, WARNINGS_MAX),
   };

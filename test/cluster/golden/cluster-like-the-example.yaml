@@ -21,8 +21,10 @@ spec:
         secretName: s3-credentials
         url: s3://backups/counters
     retention:
-      count: 28
-    schedule: 0 */6 * * *
+      count: 12
+      daily: 32
+      hourly: 24
+    schedule: '*/5 * * * *'
   bootstrap:
     policy: RestoreIfPresent
     raises:

@@ -153,7 +153,7 @@ data:
           "gridPos": {
             "x": 0,
             "y": 0,
-            "w": 4,
+            "w": 3,
             "h": 4
           },
           "fieldConfig": {
@@ -210,9 +210,9 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 4,
+            "x": 3,
             "y": 0,
-            "w": 4,
+            "w": 3,
             "h": 4
           },
           "fieldConfig": {
@@ -269,7 +269,7 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 8,
+            "x": 6,
             "y": 0,
             "w": 3,
             "h": 4
@@ -332,7 +332,7 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 11,
+            "x": 9,
             "y": 0,
             "w": 3,
             "h": 4
@@ -391,7 +391,7 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 14,
+            "x": 12,
             "y": 0,
             "w": 3,
             "h": 4
@@ -455,7 +455,7 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 17,
+            "x": 15,
             "y": 0,
             "w": 3,
             "h": 4
@@ -511,9 +511,9 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 20,
+            "x": 18,
             "y": 0,
-            "w": 4,
+            "w": 3,
             "h": 4
           },
           "fieldConfig": {
@@ -562,6 +562,62 @@ data:
             {
               "refId": "A",
               "expr": "histogram_quantile(0.99, sum by (le) (rate(atomic_write_latency_seconds_bucket{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval]))) >= 0",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 40,
+          "title": "Backup age",
+          "description": "Time since the newest complete backup began. A restore loses the writes since then.",
+          "type": "stat",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 21,
+            "y": 0,
+            "w": 3,
+            "h": 4
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "thresholds": {
+                "mode": "absolute",
+                "steps": [
+                  {
+                    "value": null,
+                    "color": "blue"
+                  }
+                ]
+              },
+              "color": {
+                "mode": "thresholds"
+              },
+              "decimals": 0,
+              "noValue": "none"
+            },
+            "overrides": []
+          },
+          "options": {
+            "colorMode": "background",
+            "graphMode": "none",
+            "textMode": "auto",
+            "justifyMode": "center",
+            "reduceOptions": {
+              "calcs": ["last"],
+              "fields": "",
+              "values": false
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "time() - max(atomic_cluster_backup_timestamp_seconds{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"})",
               "legendFormat": "",
               "instant": true,
               "range": false
@@ -3372,7 +3428,7 @@ spec:
             runbook_url: docs/runbooks/alerts.md#atomicclusternotmonitored
         # It omits the reason, whose changes would restart the timer.
         - alert: AtomicBackupFailing
-          expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid"}) == 1
+          expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="BackedUp", status="False", reason=~"Failed|Overdue|ScheduleInvalid|DestinationInvalid|DestinationOwned|DestinationShared"}) == 1
           for: 15m
           labels:
             severity: warning

@@ -69,7 +69,11 @@ describe('after the loss of a namespace under load, the operator', () => {
     async () => {
       const destination = s3Location('shop');
       await Promise.all([source, restored].map(createNamespace));
-      await source.apply({ replicas: 3, pod: { resources }, backup: { destination } });
+      await source.apply({
+        replicas: 3,
+        pod: { resources },
+        backup: { destination, suspend: true },
+      });
       await source.ready(3);
       await timed('write the counters', () => workload.fill(source, COUNTERS));
       const load = { first: COUNTERS, callers: CALLERS };

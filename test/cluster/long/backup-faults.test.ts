@@ -162,7 +162,8 @@ describe('an invalid schedule', () => {
   it(
     'is reported in a condition, and the cluster stays ready',
     async () => {
-      await cluster.patch({ backup: { destination: s3Location('never'), schedule: '61 * * * *' } });
+      const backup = { destination: s3Location('never'), schedule: '61 * * * *', suspend: true };
+      await cluster.patch({ backup });
       await cluster.conditionIs('BackedUp', 'False/ScheduleInvalid');
       expect(await cluster.message('BackedUp')).toContain('61');
       await cluster.ready(3);

@@ -27,7 +27,9 @@ const add = (key: string, amount = '1') => cluster.operation('counters-0', 'add'
 
 async function create(spec: object): Promise<void> {
   await createNamespace(cluster);
-  await cluster.apply({ replicas: 1, backup: { destination: s3Location(PREFIX) }, ...spec });
+  // A first backup would race with the writes of the test.
+  const backup = { destination: s3Location(PREFIX), suspend: true };
+  await cluster.apply({ replicas: 1, backup, ...spec });
 }
 
 async function rebuild(spec: object): Promise<void> {

@@ -47,7 +47,7 @@ describe('a claim as the destination', () => {
         },
       });
       const destination = { volume: { claimName: 'backups', path: 'daily' } };
-      await source.patch({ backup: { destination, retention: { count: 1 } } });
+      await source.patch({ backup: { destination, retention: { count: 1 }, suspend: true } });
       await backups.take('first');
       await source.operation('counters-0', 'add', 'total', '7');
       const { location, counters } = await backups.take('second');
@@ -122,7 +122,7 @@ describe('kubectl atomic', () => {
         metadata: { name: 'members', namespace },
         stringData: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert },
       });
-      const backup = { destination: s3Location('plugin') };
+      const backup = { destination: s3Location('plugin'), suspend: true };
       await source.apply({ replicas: 1, tls: { secretName: 'members' }, backup });
       await source.ready(1);
       await source.operation('counters-0', 'add', 'orders', '7');

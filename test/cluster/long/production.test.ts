@@ -75,7 +75,7 @@ describe('the production example', () => {
       expect(output).toMatch(/Phase:\s+Succeeded/);
       expect(await plugin(cluster, 'status', cluster.name)).toContain('counters-2');
       await plugin(cluster, 'backup', cluster.name);
-      expect(await storedKeys('production')).not.toEqual([]);
+      expect(await storedKeys('production')).toContainEqual(expect.stringContaining('manifest'));
     },
     10 * MINUTES,
   );

@@ -33,8 +33,20 @@ export class BackupRig {
     await this.#operator?.stop();
   }
 
-  /** Creates the cluster and waits until it is ready. */
+  /** Creates the cluster, completes its first backup, and removes that except from the status. */
   async create(policy: Partial<Spec['backup']> = {}, spec: Spec = {}): Promise<void> {
+    await this.createReady(policy, spec);
+    await this.poll();
+    this.jobs.succeed();
+    await this.poll();
+    for (const { metadata } of this.api.peekAll(ATOMIC_BACKUP)) {
+      this.api.remove(ATOMIC_BACKUP, metadata);
+    }
+    this.jobs.stored = [];
+  }
+
+  /** Creates the cluster and waits until it is ready. */
+  async createReady(policy: Partial<Spec['backup']> = {}, spec: Spec = {}): Promise<void> {
     this.configure(policy, spec);
     if ((await stepUntilSettled(this.kubernetes, this.clock)) !== 1) {
       throw new Error(

@@ -15,7 +15,12 @@ export type BackupJob = JobObject & {
   readonly spec: {
     readonly template: {
       readonly metadata: Pick<KubernetesObject['metadata'], 'labels'>;
-      readonly spec: { readonly containers: readonly { readonly args: readonly string[] }[] };
+      readonly spec: {
+        readonly containers: readonly {
+          readonly args: readonly string[];
+          readonly env?: readonly { readonly name: string; readonly value?: string }[];
+        }[];
+      };
     };
   };
 };
@@ -24,6 +29,11 @@ export type BackupJob = JobObject & {
 export function flagOf({ spec }: BackupJob, flag: string): string | undefined {
   const found = spec.template.spec.containers[0]?.args.find((one) => one.startsWith(`${flag}=`));
   return found?.slice(flag.length + 1);
+}
+
+/** Returns the value of a variable of a Job. */
+export function variableOf({ spec }: BackupJob, name: string): string | undefined {
+  return spec.template.spec.containers[0]?.env?.find((one) => one.name === name)?.value;
 }
 
 /** Plays the Job controller, the kubelet and `atomic admin backup`, one step per call. */
@@ -56,7 +66,7 @@ export class FakeBackupJobs {
     const job = this.only;
     const folder = `${flagOf(job, '--into') ?? ''}/${flagOf(job, '--cluster-id') ?? ''}/`;
     const startedAt = this.#clock.wallTime().toISOString();
-    const location = `${folder}${startedAt.replaceAll(/[-:]|\.\d+/g, '')}-abcd`;
+    const location = `${folder}${startedAt.replaceAll(/[-:]|\.\d+/g, '')}-${String(this.#pods)}`;
     const keep = flagOf(job, '--keep');
     const inFolder = [...this.stored.filter((one) => one.startsWith(folder)), location];
     const deleted = keep === undefined ? [] : inFolder.slice(0, -Number(keep));

@@ -1,8 +1,9 @@
 // Keeps a new cluster from counting from the start while its destination holds a later state.
+import type { JobResult } from '../../../../proto/backup/job-result.ts';
 import type { BackupLocation, DestinationCheck } from '../../../api/backup-spec.ts';
 import type { Observed } from '../../../observation/observed.ts';
 import {
-  locationAccess,
+  isWithin,
   locationRejection,
   locationText,
   reportedLocation,
@@ -22,7 +23,7 @@ import {
 
 const FINDINGS: Readonly<Record<DestinationCheck['result'], string>> = {
   Empty: 'holds no backups',
-  Ignored: 'is not checked, because spec.bootstrap.ignoreBackupsFor names this cluster',
+  Ignored: 'is not checked for backups, because spec.bootstrap.ignoreBackupsFor names this cluster',
   Source: 'holds no newer backup than that of spec.bootstrap.restoreFrom',
 };
 
@@ -47,32 +48,45 @@ export function ignoresBackups({ spec, uid, statefulSet }: Observed): boolean {
   return statefulSet === undefined && uid !== undefined && spec.bootstrap?.ignoreBackupsFor === uid;
 }
 
-/** Plans the check until its result is recorded. A failed check is repeated. */
+/**
+ * Plans the check until its result is recorded. A failed check is repeated. After a waiver only
+ * another owner stalls the cluster, so that it can start while the storage is down.
+ */
 export function planDestinationCheck(observed: Restoring, destination: BackupLocation): Plan {
-  if (ignoresBackups(observed)) return recordCheck(destination, 'Ignored');
+  const plan = planCheckJob(observed, destination);
+  const isWaived = ignoresBackups(observed) && plan.restoreFailure !== 'DestinationOwned';
+  return isWaived && plan.stalled !== undefined ? recordCheck(destination, 'Ignored') : plan;
+}
+
+function planCheckJob(observed: Restoring, destination: BackupLocation): Plan {
   const choices = choicesOf(observed, destination);
   const rejection = locationRejection(destination);
   if (rejection !== undefined) {
     return failure('Failed', `spec.backup.destination: ${rejection}`, 'check');
   }
+  const source = sourceWithin(observed, destination);
+  const claimsInUse = source !== undefined || ignoresBackups(observed);
   const job = desiredJob(observed, {
-    task: { type: 'check', destination },
+    task: { type: 'check', destination, claimsInUse },
     claimUid: '',
     doing: `checking ${locationText(destination)} for backups of an earlier cluster`,
   });
   const outcome = job.view?.outcome;
-  if (outcome?.type === 'finished') {
-    const { result } = outcome;
-    if (result.ok && result.empty === true) return recordCheck(destination, 'Empty');
-    if (!result.ok && isRestoreSource(observed, destination, result.newest)) {
-      return recordCheck(destination, 'Source');
-    }
-  }
+  const finding = outcome?.type === 'finished' ? findingOf(outcome.result, source) : undefined;
+  if (finding !== undefined) return recordCheck(destination, finding);
   return (
     planOtherJobs(observed, [job]) ??
     planJobs(observed, [{ ...job, choices }]) ??
     reportedStep(observed)
   );
+}
+
+function findingOf(
+  result: JobResult,
+  source: BackupLocation | undefined,
+): DestinationCheck['result'] | undefined {
+  if (result.ok) return result.empty && 'Empty';
+  return source && reportedLocation(source, result.newest ?? '') && 'Source';
 }
 
 /** Plans what must precede the creation of an empty group on pods that already run. */
@@ -119,21 +133,12 @@ function choicesOf(observed: Restoring, { s3 }: BackupLocation): readonly string
  * A `restoreFrom` that was left in a manifest may select an older state than the destination has. So
  * may a location above the destination, because a restore searches only two levels of folders.
  */
-function isRestoreSource(
+function sourceWithin(
   { spec, restore }: Restoring,
   destination: BackupLocation,
-  newest: string | undefined,
-): boolean {
+): BackupLocation | undefined {
   const source = spec.bootstrap?.restoreFrom?.location ?? restore.backup?.location;
-  if (source === undefined || newest === undefined) return false;
-  return isWithin(source, destination) && reportedLocation(source, newest) !== undefined;
-}
-
-function isWithin(inner: BackupLocation, outer: BackupLocation): boolean {
-  if (inner.s3?.endpoint !== outer.s3?.endpoint) return false;
-  if (inner.volume?.claimName !== outer.volume?.claimName) return false;
-  const { argument } = locationAccess(inner, { readOnly: true });
-  return reportedLocation(outer, argument) !== undefined;
+  return source !== undefined && isWithin(source, destination) ? source : undefined;
 }
 
 /** The same bucket name at another endpoint is another destination. */

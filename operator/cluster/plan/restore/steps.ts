@@ -24,6 +24,7 @@ const JOB_FAILURES: readonly RestoreFailure[] = [
   'Corrupt',
   'Ambiguous',
   'BackupsExist',
+  'DestinationOwned',
   'TargetNotEmpty',
   'Failed',
 ];
@@ -65,7 +66,8 @@ export function failure(
   message: string,
   task: RestoreTask['type'] = 'restore',
 ): Plan {
-  const reason = task === 'check' ? 'DestinationCheckFailed' : 'RestoreFailed';
+  const ofTask = task === 'check' ? 'DestinationCheckFailed' : 'RestoreFailed';
+  const reason = restoreFailure === 'DestinationOwned' ? restoreFailure : ofTask;
   return { stalled: { reason, message }, restoreFailure, requeueAfterMs: REQUEUE_IDLE_MS };
 }
 
@@ -116,7 +118,7 @@ export function planJobs(observed: Restoring, jobs: readonly DesiredJob[]): Plan
     case 'finished': {
       const { reason, message } = failureOf(task, outcome);
       const subject = task.type === 'check' ? 'the check of the destination' : `the Job ${name}`;
-      const remedies = [...remediesOf(observed, task, { reason, message }), ...choices, RETRIES];
+      const remedies = [...remediesOf(observed, job, { reason, message }), RETRIES];
       const text = `${subject} failed: ${message}; ${remedies.join('; ')}`;
       const plan = failure(reason, text, task.type);
       return isDue ? { ...plan, action: deletion(view), requeueAfterMs: REQUEUE_LATER_MS } : plan;
@@ -129,14 +131,19 @@ type JobFailure = { readonly reason: RestoreFailure; readonly message: string };
 /** The command advises another directory, which the spec cannot select. */
 function remediesOf(
   { name }: Restoring,
-  task: RestoreTask,
+  { task, choices = [] }: DesiredJob,
   { reason, message }: JobFailure,
 ): readonly string[] {
-  if (task.type !== 'restore') return [];
-  if (VOLUME_FULL.test(message)) return ['increase spec.storage.size'];
-  if (reason !== 'TargetNotEmpty') return [];
+  // None of the usual choices gets past another owner.
+  if (reason === 'DestinationOwned') return [`to add restoreFrom, ${RECREATE}`];
+  if (task.type !== 'restore') return choices;
+  if (VOLUME_FULL.test(message)) return ['increase spec.storage.size', ...choices];
+  if (reason !== 'TargetNotEmpty') return choices;
   const claim = claimName(name, task.ordinal);
-  return [`restore under another name, or delete the claim ${claim} if its data is not needed`];
+  return [
+    `restore under another name, or delete the claim ${claim} if its data is not needed`,
+    ...choices,
+  ];
 }
 
 function failureOf(

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isMissingFrom } from '../../../../proto/backup/retention.ts';
 import { BackupError } from '../../../../server/cli/backup/backup-error.ts';
 import { listEntries } from '../../../../server/cli/backup/catalog.ts';
 import { directoryFolder } from '../../../../server/cli/backup/directory-store.ts';
@@ -117,15 +118,27 @@ describe('retention', () => {
     const names: string[] = [];
     for (const number of [1, 2, 3]) names.push(await saveSample(cluster, day(number)));
     const name = await saveSample(cluster, day(4));
-    expect(await applyRetention(cluster, { name, keep: 9 })).toEqual({
+    expect(await applyRetention(cluster, { name, count: 9 })).toMatchObject({
       oldestKept: names[0],
       warnings: [],
     });
-    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+    expect(await applyRetention(cluster, { name, count: 2 })).toMatchObject({
       oldestKept: names[2],
       warnings: [],
     });
     expect(await remaining()).toEqual([names[2], name]);
+  });
+
+  it('keeps the last backup of each hour and day that has one, and says which remain', async () => {
+    const times = ['01T09:00', '02T09:00', '02T23:55', '07T08:55', '08T09:55', '08T10:00'];
+    const names: string[] = [];
+    for (const time of [...times, '08T10:55', '08T11:00', '08T11:05', '08T11:10']) {
+      names.push(await saveSample(cluster, `2026-03-${time}:00Z`));
+    }
+    const retention = { name: names.at(-1) ?? '', count: 2, hourly: 2, daily: 3 };
+    const { kept = { ids: [], until: '' } } = await applyRetention(cluster, retention);
+    expect(await remaining()).toEqual([2, 3, 6, 8, 9].map((index) => names[index]));
+    expect(names.filter((name) => !isMissingFrom(kept, name))).toEqual(await remaining());
   });
 
   it('deletes nothing of another cluster or group, nothing unreadable and nothing unknown', async () => {
@@ -139,7 +152,7 @@ describe('retention', () => {
     await symlink(join(destination.location, 'elsewhere', linked), pathOf(linked));
     const name = await saveSample(cluster, day(9));
     const before = await readdir(destination.location, { recursive: true });
-    expect(await applyRetention(cluster, { name, keep: 1 })).toEqual({
+    expect(await applyRetention(cluster, { name, count: 1 })).toMatchObject({
       oldestKept: name,
       warnings: [expect.stringContaining(unreadable)],
     });
@@ -148,7 +161,7 @@ describe('retention', () => {
 
   it('leaves a backup when two commands run at the same time', async () => {
     const names = [await saveSample(cluster, day(1)), await saveSample(cluster, day(2))];
-    await Promise.all(names.map((name) => applyRetention(cluster, { name, keep: 1 })));
+    await Promise.all(names.map((name) => applyRetention(cluster, { name, count: 1 })));
     expect(await remaining()).toEqual([names[1]]);
   });
 
@@ -156,7 +169,7 @@ describe('retention', () => {
     await saveSample(cluster, day(9), { lastIncludedIndex: 10 });
     const second = await saveSample(cluster, day(3), { lastIncludedIndex: 20 });
     const name = await saveSample(cluster, day(1), { lastIncludedIndex: 30 });
-    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+    expect(await applyRetention(cluster, { name, count: 2 })).toMatchObject({
       oldestKept: name,
       warnings: [],
     });
@@ -168,7 +181,7 @@ describe('retention', () => {
     const foreign = await saveSample(cluster, day(2), { lineage: 'y' });
     const recovered = await saveSample(cluster, day(3), { lineage: 'x.1' });
     const name = await saveSample(cluster, day(4), { lineage: 'x.1' });
-    expect(await applyRetention(cluster, { name, keep: 2 })).toEqual({
+    expect(await applyRetention(cluster, { name, count: 2 })).toMatchObject({
       oldestKept: foreign,
       warnings: [expect.stringContaining(foreign)],
     });
@@ -179,13 +192,13 @@ describe('retention', () => {
     await saveLeftover(cluster, '2026-03-01T11:59:00Z');
     const recent = await saveLeftover(cluster, '2026-03-01T12:01:00Z');
     const name = await saveSample(cluster, day(2));
-    await applyRetention(cluster, { name, keep: 1 });
+    await applyRetention(cluster, { name, count: 1 });
     expect(await remaining()).toEqual([recent, name]);
   });
 
   it('deletes nothing if the listing lacks the new backup', async () => {
     const names = [await saveSample(cluster, day(1)), await saveSample(cluster, day(2))];
-    const { warnings } = await applyRetention(cluster, { name: '20260309T120000Z-0', keep: 1 });
+    const { warnings } = await applyRetention(cluster, { name: '20260309T120000Z-0', count: 1 });
     expect(warnings).toEqual([expect.stringContaining('nothing was deleted')]);
     expect(await remaining()).toEqual(names);
   });
@@ -200,7 +213,7 @@ describe('retention', () => {
       deleteFile: (one) =>
         one === file ? Promise.reject(new Error('denied')) : child.deleteFile(one),
     }));
-    expect(await applyRetention(failing, { name, keep: 1 })).toEqual({
+    expect(await applyRetention(failing, { name, count: 1 })).toMatchObject({
       oldestKept: [older, name][oldest],
       warnings: [expect.stringContaining('denied')],
     });

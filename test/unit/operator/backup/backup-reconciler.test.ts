@@ -42,7 +42,6 @@ describe('a backup on demand', () => {
     rig.jobs.addPod({ running: {} });
     await rig.poll();
     expect(rig.state('first')).toBe('Running/Running: backing up to s3://bucket/daily');
-    expect(rig.backedUp()).toMatch(/^False\/NoBackup: .*first is not finished/);
     const { clusterID } = rig.kubernetes.cluster(0)?.status ?? {};
     expect(flagOf(rig.jobs.only, '--cluster-id')).toBe(clusterID);
 
@@ -56,7 +55,9 @@ describe('a backup on demand', () => {
     expect(rig.state('first')).toContain('warning: an old backup could not be deleted');
     expect(rig.kubernetes.cluster(0)?.status?.backup?.lastComplete).toMatchObject(result);
     expect(rig.backedUp()).toMatch(/^True\/Complete: .*first/);
-    expect(rig.kubernetes.events('BackupComplete')).toHaveLength(1);
+    expect(rig.kubernetes.events('BackupComplete').at(-1)).toMatchObject({
+      regarding: { name: 'first' },
+    });
   });
 
   it('outlives its cluster, and causes no further requests', async () => {
@@ -255,19 +256,19 @@ describe('a backup that cannot start', () => {
 describe('a backup whose Job fails', () => {
   beforeEach(() => rig.request('first'));
 
-  // Only a restore chooses among backups.
-  it.each(FAILURE_REASONS.filter((reason) => reason !== 'Ambiguous'))(
-    'reports %s, without affecting Ready',
-    async (reason) => {
-      rig.jobs.fail({ reason, message: 'cause: remedy' });
-      await rig.poll();
-      expect(rig.state('first')).toBe(`Failed/${reason}: cause: remedy`);
-      expect(rig.backup('first')?.status?.location).toBeUndefined();
-      expect(rig.backedUp()).toMatch(/^False\/Failed: the backup first failed: cause: remedy/);
-      expect(rig.kubernetes.events('BackupFailed')).toMatchObject([{ type: 'Warning' }]);
-      expect(rig.kubernetes.settled()).toBe(1);
-    },
-  );
+  // Only a restore chooses among backups, and only take_ranges probes the storage.
+  it.each(
+    FAILURE_REASONS.filter((reason) => !['Ambiguous', 'ConditionalWritesIgnored'].includes(reason)),
+  )('reports %s, without affecting Ready', async (reason) => {
+    rig.jobs.fail({ reason, message: 'cause: remedy' });
+    await rig.poll();
+    expect(rig.state('first')).toBe(`Failed/${reason}: cause: remedy`);
+    expect(rig.backup('first')?.status?.location).toBeUndefined();
+    const ofCluster = reason === 'DestinationOwned' ? reason : 'Failed';
+    expect(rig.backedUp()).toContain(`False/${ofCluster}: the backup first failed: cause: remedy`);
+    expect(rig.kubernetes.events('BackupFailed')).toMatchObject([{ type: 'Warning' }]);
+    expect(rig.kubernetes.settled()).toBe(1);
+  });
 
   it('succeeds in a later attempt after the leader was lost', async () => {
     rig.jobs.failAttempt({ reason: 'ClusterUnavailable', message: 'the leader stepped down' });

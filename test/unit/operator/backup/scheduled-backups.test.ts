@@ -1,4 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { basename } from 'node:path';
+import { keptOf } from '../../../../proto/backup/retention.ts';
 import { ATOMIC_BACKUP } from '../../../../operator/api/atomic-backup.ts';
 import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
 import { keepOf } from '../../../../operator/backup/admission.ts';
@@ -146,6 +148,29 @@ describe('retention', () => {
     expect(urls).toEqual(rig.jobs.stored);
   });
 
+  it('drops a backup between two that the hourly or daily retention has kept', async () => {
+    rig.configure({ schedule, retention: { count: 1, daily: 2 } });
+    await endAt(['00:02', '00:04']);
+    await rig.until('00:06');
+    const [oldest = ''] = rig.jobs.stored.map((location) => basename(location));
+    rig.jobs.succeed({ oldestKept: oldest, kept: keptOf([oldest, '20260101T000600Z-new']) });
+    await rig.poll();
+    expect(Object.keys(rig.phases())).toEqual([at('0002'), at('0006')]);
+  });
+
+  it('limits the AtomicBackups while the Jobs delete nothing', async () => {
+    const minutes = Array.from({ length: 28 }, (_, index) =>
+      String(2 * index + 2).padStart(2, '0'),
+    );
+    for (const minute of minutes) {
+      await rig.until(`00:${minute}`);
+      rig.jobs.succeed({ oldestKept: '2025' });
+    }
+    await rig.poll();
+    const kept = minutes.filter((minute) => minute !== '06' && minute !== '08');
+    expect(Object.keys(rig.phases())).toEqual(kept.map((minute) => at(`00${minute}`)));
+  });
+
   it('keeps the last complete backup and the last three failures', async () => {
     await endAt(['00:02']);
     await endAt(['00:04', '00:06', '00:08', '00:10'], 'fail');
@@ -191,6 +216,6 @@ describe('retention', () => {
       };
       return keepOf(backup, { metadata: C0, spec, status: { conditions: [intact] } });
     };
-    expect([keep('True'), keep('False')]).toEqual([7, undefined]);
+    expect([keep('True'), keep('False')]).toEqual([{ count: 7 }, undefined]);
   });
 });

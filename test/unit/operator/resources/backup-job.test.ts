@@ -33,7 +33,8 @@ function templateOf(task: Partial<BackupTask> = {}, clusterSpec: object = {}): T
     image: 'servers:1',
     tls: undefined,
     clusterId: 'id',
-    keep: 3,
+    writerId: 'uid',
+    keep: { count: 3 },
   };
   const job = backupJob(
     { ...cluster, template },
@@ -46,8 +47,8 @@ describe('the pod of a backup Job', () => {
   it('runs the backup command as restricted as a member, but is not selected as one', () => {
     const { metadata, spec } = templateOf();
     expect(spec.containers[0].args.join(' ')).toBe(
-      'client admin backup --into=s3://bucket/daily --cluster-id=id --keep=3 ' +
-        '--mib-per-second=4 --timeout-ms=7200000 --termination-log=/dev/termination-log',
+      'client admin backup --into=s3://bucket/daily --cluster-id=id ' +
+        '--mib-per-second=4 --timeout-ms=7200000 --keep=3 --termination-log=/dev/termination-log',
     );
     expect(spec).toMatchObject({
       serviceAccountName: 'c',
@@ -92,6 +93,19 @@ describe('the pod of a backup Job', () => {
     const names = container.env.map(({ name }) => name);
     expect(names.slice(0, 3)).toEqual(['POD_NAME', 'HTTPS_PROXY', 'ATOMIC_CONF']);
     expect(names).toEqual([...new Set(names)]);
+  });
+
+  it('gives version 0.2.0 no count that would delete the hourly and daily backups', () => {
+    const [{ args, env }] = templateOf({ keep: { count: 3, daily: 31 } }).spec.containers;
+    expect(args.join(' ')).not.toContain('--keep');
+    expect(env).toContainEqual({ name: 'ATOMIC_KEEP', value: '3' });
+    expect(env).toContainEqual({ name: 'ATOMIC_KEEP_DAILY', value: '31' });
+  });
+
+  it('requests the encryption with flags, which no version ignores', () => {
+    const destination = { s3: { ...S3, encryption: 'aws:kms', kmsKeyID: 'alias/a' } } as const;
+    const [{ args }] = templateOf({ destination }).spec.containers;
+    expect(args.join(' ')).toContain('--s3-encryption=aws:kms --s3-kms-key-id=alias/a');
   });
 
   it('escapes references to variables', () => {

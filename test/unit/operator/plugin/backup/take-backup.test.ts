@@ -41,7 +41,7 @@ function complete(): Promise<void> {
 
 describe('backup', () => {
   it('follows the operator until the backup is complete', async () => {
-    await run.settle(1, { backup: { destination: DESTINATION } });
+    await run.settle(1, { backup: { destination: DESTINATION, suspend: true } });
     const { ended } = run.start(['backup', 'c0']);
     await run.clock.advance(6 * SECOND_MS);
     new FakeBackupJobs(run.kubernetes.api, run.clock).succeed();

@@ -14,7 +14,8 @@ import { RestoreRun } from '../../../../../support/operator/restore-run.ts';
 type Spec = NonNullable<AtomicClusterObject['spec']>;
 
 const inBucket = (path: string) => ({ s3: { url: `s3://backups/${path}`, secretName: 's3' } });
-const backup = { destination: inBucket('counters') };
+/** Without a first backup, every Job is one of the check or the restore. */
+const backup = { destination: inBucket('counters'), suspend: true };
 const NEWEST = 's3://backups/counters/earlier/newest';
 const UNAVAILABLE = new ApiError('try again', { code: 503 });
 const policy = 'RestoreIfPresent';
@@ -203,6 +204,48 @@ describe('a new cluster whose destination holds backups', () => {
       expect([...run.jobs.staged.values()]).toEqual([`s3://backups/${path}/newest`]);
     },
   );
+});
+
+describe('a new cluster whose destination has another owner', () => {
+  const restoreFrom = { location: backup.destination };
+  const jobText = () => JSON.stringify(run.jobs.jobs());
+
+  it.each([
+    ['checks it', () => ({})],
+    ['restores from it', () => ({ policy }) as const],
+    ['names it in restoreFrom', () => ({ restoreFrom })],
+    ['ignores its backups', () => ({ ignoreBackupsFor: uid() })],
+  ])('stalls before it %s', async (_, bootstrap) => {
+    run.jobs.fault = exitWith({ ok: false, reason: 'DestinationOwned', message: 'the choices' });
+    apply(bootstrap());
+    apply(bootstrap());
+    await run.untilStalled();
+    expect(jobText()).toContain('{"name":"ATOMIC_OWNER","value":"demo/c0"}');
+    await wait(40);
+    expect([stalled()?.reason, restored()?.reason]).toEqual([
+      'DestinationOwned',
+      'DestinationOwned',
+    ]);
+    expect(stalled()?.message).toMatch(/the choices(?!.*ignoreBackupsFor)/);
+    expect(run.kubernetes.events('DestinationOwned')).toHaveLength(1);
+    expect(statefulSet()).toBeUndefined();
+  });
+
+  it('only reads it if that is merely the source', async () => {
+    apply({ restoreFrom }, { backup: { destination: inBucket('own') } });
+    await run.until(() => jobText().includes('--restore-id'));
+    expect(jobText()).not.toContain('ATOMIC_OWNER');
+  });
+});
+
+it('claims a destination whose backups it ignores, but starts even if that fails', async () => {
+  run.jobs.fault = exitWith({ ok: false, reason: 'StorageUnavailable', message: 'it is down' });
+  apply();
+  await run.untilStalled();
+  expect(JSON.stringify(run.jobs.jobs())).not.toContain('ATOMIC_CLAIM_IN_USE');
+  apply({ ignoreBackupsFor: uid() });
+  await run.until(() => JSON.stringify(run.jobs.jobs()).includes('ATOMIC_CLAIM_IN_USE'));
+  await run.untilReady();
 });
 
 it('raises nothing if one Job cannot reach both the source and the destination', async () => {
