@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 3
+          title: Schema revision 4
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -340,7 +340,7 @@ spec:
                   properties:
                     type:
                       default: LeaderLast
-                      description: "LeaderLast: members restart one at a time, the leader last. OnDelete: a member is updated when you delete its pod; the operator restarts only pods that keep the group from electing a leader."
+                      description: "LeaderLast: members restart one at a time, the leader last. OnDelete: a member is updated when you delete its pod; the operator restarts only pods that keep the group from electing a leader or from being reopened."
                       type: string
                       enum:
                         - LeaderLast
@@ -1660,8 +1660,6 @@ spec:
                         - StallIfPresent
                         - RestoreIfPresent
                     raises:
-                      description: Counters that a restore raises, so that sequences repeat no number. The raised state is backed up before any server starts. Keys that the backup lacks are not raised.
-                      x-kubernetes-list-type: atomic
                       maxItems: 32
                       type: array
                       items:
@@ -1677,7 +1675,7 @@ spec:
                             maxLength: 256
                             description: Start of their keys. An empty string selects every key.
                           amount:
-                            description: Added to each counter. Choose more than it can grow between two backups. Above 10^15, write a string of up to 18 digits.
+                            description: Added to each counter. Choose more than the lost writes can have added. Above 10^15, write a string of up to 18 digits.
                             minimum: 1
                             maximum: 1000000000000000
                             pattern: ^[1-9][0-9]{0,17}$
@@ -1686,6 +1684,8 @@ spec:
                           - keyspace
                           - prefix
                           - amount
+                      description: Counters that a restore raises; spec.sequences needs no such guess. The raised state is backed up before any server starts. Keys that the backup lacks are not raised.
+                      x-kubernetes-list-type: atomic
                     ignoreBackupsFor:
                       description: The metadata.uid of this AtomicCluster, to start empty, or from restoreFrom, whatever backups spec.backup.destination holds. A rebuilt cluster has another UID, and checks again.
                       type: string
@@ -1778,13 +1778,42 @@ spec:
                         - rule: "[has(self.backupName), has(self.location), has(self.volumes)].filter(set, set).size() == 1"
                           message: set exactly one of backupName, location and volumes
                   description: How the cluster gets its first data. It has no effect once the group has existed.
+                sequences:
+                  maxItems: 32
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      keyspace:
+                        type: string
+                        maxLength: 40
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        description: Keyspace of the counters. A user's keyspace has its name by default.
+                      prefix:
+                        type: string
+                        maxLength: 128
+                        description: Start of their keys, measured in bytes. An empty string selects every key.
+                      step:
+                        type: integer
+                        minimum: 2
+                        maximum: 1000000000000
+                        description: Size of a range. Half of it must outlast an outage of the bucket or the operator, and a loss skips numbers in proportion to it.
+                    required:
+                      - keyspace
+                      - prefix
+                      - step
+                  description: Counters that never repeat a number, also after a recovery or a restore; see docs/guides/sequences.md. Requires an S3 backup.destination. A change causes a rolling restart.
+                  x-kubernetes-list-type: atomic
+                  x-kubernetes-validations:
+                    - rule: self.all(a, self.exists_one(b, a.keyspace == b.keyspace && a.prefix.startsWith(b.prefix)))
+                      message: "two prefixes of one keyspace overlap: remove the longer one, which the shorter one covers"
                 hibernate:
                   default: false
                   description: Stop all pods; disks and membership are kept.
                   type: boolean
                 paused:
                   default: false
-                  description: Stop making changes; the operator only updates the status.
+                  description: Stop making changes; the operator only updates the status, and takes no ranges.
                   type: boolean
               description: Desired state of the cluster.
               x-kubernetes-validations:
@@ -1798,6 +1827,8 @@ spec:
                   message: "bootstrap.policy: RestoreIfPresent needs backups that outlast the namespace: set backup.destination.s3, or remove the policy"
                 - rule: "!(has(self.bootstrap) && has(self.bootstrap.raises)) || size(self.bootstrap.raises) == 0 || has(self.backup)"
                   message: "the raised counters must be backed up before they are served: set backup.destination, or remove bootstrap.raises"
+                - rule: "!has(self.sequences) || size(self.sequences) == 0 || (has(self.backup) && has(self.backup.destination.s3))"
+                  message: "sequences record their ranges in a bucket: set backup.destination.s3, or remove sequences"
                 - rule: "!has(self.raft.memoryBudgetMiB) || self.users.map(a, (has(a.limits) && has(a.limits.memory)) && !self.users.exists(b, b.name < a.name && (has(b.limits) && has(b.limits.memory)) && (has(a.keyspace) ? a.keyspace : a.name) == (has(b.keyspace) ? b.keyspace : b.name)) ? quantity(a.limits.memory).asInteger() : 0).sum() <= self.raft.memoryBudgetMiB * 1048576"
                   message: "the memory limits of the keyspaces exceed raft.memoryBudgetMiB: lower them, or raise the budget"
               default:
@@ -2197,6 +2228,74 @@ spec:
                         type: string
                         maxLength: 1024
                   description: The result of spec.bootstrap.
+                sequences:
+                  type: object
+                  properties:
+                    rules:
+                      maxItems: 64
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          keyspace:
+                            type: string
+                            maxLength: 40
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            description: Keyspace of the counters. A user's keyspace has its name by default.
+                          prefix:
+                            type: string
+                            maxLength: 128
+                            description: Start of their keys, measured in bytes. An empty string selects every key.
+                          state:
+                            type: string
+                            enum:
+                              - Pending
+                              - Closed
+                              - Open
+                              - Low
+                              - Exhausted
+                            description: "Pending: its keys work, unprotected until the first grant. Closed: it issues nothing until the next grant. Low: less than a quarter of a step is left. Exhausted: nothing is."
+                          protected:
+                            type: boolean
+                            description: Whether a Job has recorded all its ranges in the present destination.
+                        required:
+                          - keyspace
+                          - prefix
+                          - state
+                          - protected
+                      description: The rules of the spec, and removed ones that the group still has.
+                      x-kubernetes-list-type: atomic
+                    destination:
+                      type: string
+                      maxLength: 1024
+                      description: Where the Jobs record ranges.
+                    failure:
+                      description: Why the last Job failed. It is retried until one succeeds.
+                      type: object
+                      properties:
+                        reason:
+                          type: string
+                          maxLength: 64
+                          description: Machine-readable cause.
+                        message:
+                          type: string
+                          maxLength: 2048
+                          description: Cause and remedy.
+                      required:
+                        - reason
+                        - message
+                    warnings:
+                      description: Warnings of the last Job that succeeded.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 1024
+                  required:
+                    - rules
+                    - destination
+                  description: State of the sequences, as last observed.
                 lastGoodRevision:
                   description: Last revision at which all members were healthy.
                   type: string
@@ -2433,11 +2532,15 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 3
+          title: Schema revision 4
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
             - spec
+          x-kubernetes-validations:
+            - rule: "!has(self.spec.raises) || (has(oldSelf.spec.raises) && self.spec.raises == oldSelf.spec.raises) || !has(oldSelf.status) || !has(oldSelf.status.state) || !(oldSelf.status.state in ['Reopened', 'Rejoining', 'Completed'])"
+              message: "too late for raises, because the group was reopened: add to the counters instead"
+              fieldPath: .spec.raises
           properties:
             apiVersion:
               type: string
@@ -2503,6 +2606,33 @@ spec:
                   enum:
                     - Manual
                     - Automatic
+                raises:
+                  maxItems: 32
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      keyspace:
+                        type: string
+                        maxLength: 40
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        description: Keyspace of the counters. A user's keyspace has its name by default.
+                      prefix:
+                        type: string
+                        maxLength: 256
+                        description: Start of their keys. An empty string selects every key.
+                      amount:
+                        description: Added to each counter. Choose more than the lost writes can have added. Above 10^15, write a string of up to 18 digits.
+                        minimum: 1
+                        maximum: 1000000000000000
+                        pattern: ^[1-9][0-9]{0,17}$
+                        x-kubernetes-int-or-string: true
+                    required:
+                      - keyspace
+                      - prefix
+                      - amount
+                  description: Counters that are raised at the reopening, before any application writes. Keys that the survivors lack are not raised. Requires the approve verb.
+                  x-kubernetes-list-type: atomic
                 resolution:
                   default: None
                   description: "Reopen: accept writes again. RollBack: return to the old lineage; possible while the group is read-only. Abort: cancel the recovery before any reset."
@@ -2518,6 +2648,8 @@ spec:
               x-kubernetes-validations:
                 - rule: oldSelf.approvedPlanHash == '' || (self.survivors == oldSelf.survivors && self.acceptUnfenced == oldSelf.acceptUnfenced && self.acceptMissing == oldSelf.acceptMissing)
                   message: "survivors and accepted risks cannot change after approval: create another recovery"
+                - rule: has(self.raises) || !has(oldSelf.raises)
+                  message: "survivors may have stored the raises: set raises to [] instead of removing it"
             status:
               type: object
               properties:
@@ -2699,6 +2831,10 @@ spec:
                       required:
                         - what
                       description: The acknowledged writes that are guaranteed to be kept.
+                    sequences:
+                      description: Names the protected sequences, or says that numbers may repeat. Not in the hash.
+                      type: string
+                      maxLength: 4096
                     needsAcceptMissing:
                       default: []
                       description: Members that must be listed in acceptMissing.
@@ -2847,7 +2983,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 3
+          title: Schema revision 4
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -3612,10 +3748,10 @@ spec:
     - name: abandons
       expression: "object.spec.?resolution.orValue('None') == 'Abort' && (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) == 'None'"
     - name: approves
-      expression: "object.spec.?approvedPlanHash.orValue('') != (oldObject == null ? '' : oldObject.spec.?approvedPlanHash.orValue('')) || object.spec.?acceptUnfenced.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptUnfenced.orValue([])) || object.spec.?acceptMissing.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptMissing.orValue([])) || object.spec.?reopen.orValue('Manual') != (oldObject == null ? 'Manual' : oldObject.spec.?reopen.orValue('Manual')) || (object.spec.?resolution.orValue('None') != (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) && !variables.abandons)"
+      expression: "object.spec.?approvedPlanHash.orValue('') != (oldObject == null ? '' : oldObject.spec.?approvedPlanHash.orValue('')) || object.spec.?acceptUnfenced.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptUnfenced.orValue([])) || object.spec.?acceptMissing.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptMissing.orValue([])) || object.spec.?reopen.orValue('Manual') != (oldObject == null ? 'Manual' : oldObject.spec.?reopen.orValue('Manual')) || object.spec.?raises.orValue([]) != (oldObject == null ? [] : oldObject.spec.?raises.orValue([])) || (object.spec.?resolution.orValue('None') != (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) && !variables.abandons)"
   validations:
     - expression: "!variables.approves || authorizer.group('atomicraft.dev').resource('atomicclusterrecoveries').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('approve').allowed()"
-      message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
+      message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, raises, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
       reason: Forbidden
 ---
 # Source: atomic-operator/templates/guard-policies.yaml

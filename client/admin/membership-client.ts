@@ -1,12 +1,7 @@
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReservationInfo } from '../../proto/counters/reservations.ts';
-import {
-  SEQUENCE_STATES,
-  type KeyPrefix,
-  type RangeGrant,
-  type SequenceStatus,
-} from '../../proto/counters/sequences.ts';
+import type { RangeGrant, SequenceStatus } from '../../proto/counters/sequences.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService as MAINTENANCE,
@@ -37,6 +32,7 @@ import { backoffMs } from '../../proto/session/retry.ts';
 import { AddressBook } from '../routing/address-book.ts';
 import { leaderAmong } from './leader-reports.ts';
 import { leadsToMember } from './member-check.ts';
+import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 export type MembershipClientOptions = AccessOptions & {
@@ -347,11 +343,7 @@ export class MembershipClient implements AsyncDisposable {
   /** Returns the rules of sequences. It fails with EREADONLY between a reset and its reopening. */
   async listSequences(): Promise<SequenceStatus[]> {
     const request = { group: this.#group };
-    const { sequences } = await this.#callMaintenance(MAINTENANCE.listSequences, request);
-    return sequences.map((status) => ({
-      ...status,
-      state: SEQUENCE_STATES.find((state) => state === status.state) ?? 'closed',
-    }));
+    return listedRules(await this.#callMaintenance(MAINTENANCE.listSequences, request));
   }
 
   /** Returns false if the rule is gone, has another token, or has a ceiling above `from`. */
@@ -373,17 +365,10 @@ export class MembershipClient implements AsyncDisposable {
 
   /**
    * Stores which counters to raise before the first write of `lineage`. Call it on every survivor
-   * of a reset, before it is reopened. Each `amount` is a positive int64 in decimal form.
+   * of a reset, before it is reopened.
    */
-  async prepareReopening(
-    peer: string,
-    reopening: {
-      readonly lineage: string;
-      readonly raises: readonly (KeyPrefix & { readonly amount: string })[];
-    },
-  ): Promise<void> {
-    const raises = reopening.raises.map((raise) => ({ ...raise, amount: BigInt(raise.amount) }));
-    const request = { group: this.#group, lineage: reopening.lineage, raises };
+  async prepareReopening(peer: string, reopening: Reopening): Promise<void> {
+    const request = reopeningRequest(this.#group, reopening);
     await this.#withRetries(() =>
       this.#callOnce(peerOf('peer', peer), MAINTENANCE.prepareReopening, request),
     );

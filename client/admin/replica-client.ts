@@ -1,5 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
+import type { SequenceStatus } from '../../proto/counters/sequences.ts';
+import { MaintenanceServiceService as MAINTENANCE } from '../../proto/gen/atomic/v1/atomic.ts';
 import {
   CliServiceService as CLI,
   type ChangeGuard,
@@ -15,6 +17,7 @@ import { MembershipError } from '../errors/membership-error.ts';
 import type { TlsIdentity } from '../../proto/security/tls-identity.ts';
 import { presentedCertificate } from '../connection/peer-certificate.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
+import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
 
 /** A decoded response can take fifty times as much memory. A real one has a few kilobytes. */
 const RESPONSE_BYTES_MAX = 128 * 1024;
@@ -111,6 +114,26 @@ export class ReplicaClient implements Disposable {
     timeoutMs: number,
   ): Promise<void> {
     await this.#call(CLI[`${step}Reset`], target, timeoutMs);
+  }
+
+  /** Stores the raises on a survivor, between the steps `commit` and `reopen`. */
+  async prepareReopening(reopening: Reopening, timeoutMs: number): Promise<void> {
+    await this.#call(
+      MAINTENANCE.prepareReopening,
+      reopeningRequest(this.#options.group, reopening),
+      timeoutMs,
+    );
+  }
+
+  /** Returns the rules of sequences. The server must be the leader. */
+  async listSequences(timeoutMs: number): Promise<SequenceStatus[]> {
+    const { group } = this.#options;
+    return listedRules(await this.#call(MAINTENANCE.listSequences, { group }, timeoutMs));
+  }
+
+  /** Stops all sequences until their next grants. The server must be the leader. */
+  async closeSequences(timeoutMs: number): Promise<void> {
+    await this.#call(MAINTENANCE.closeSequences, { group: this.#options.group }, timeoutMs);
   }
 
   /** Makes a server with an empty disk the only voter of a new group. */

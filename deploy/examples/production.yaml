@@ -45,6 +45,7 @@ spec:
   # After the loss of the namespace, this manifest restores the newest backup.
   bootstrap:
     policy: RestoreIfPresent
-    # Name your sequences here, with more than they can grow between two backups.
-    raises:
-      - { keyspace: shop, prefix: orders, amount: 1000000 }
+  # These keys never repeat a number. Half a step must outlast an outage of the bucket; see
+  # docs/guides/sequences.md.
+  sequences:
+    - { keyspace: shop, prefix: orders, step: 1000000 }

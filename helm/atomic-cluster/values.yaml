@@ -20,13 +20,15 @@
 #   destination:
 #     s3: { url: 's3://backups/counters', secretName: s3-credentials }
 #
-# A new cluster stalls if its destination holds backups. To restore the newest instead, and raise sequences
-# beyond the numbers that the backup lacks:
+# A new cluster stalls if its destination holds backups. To restore the newest instead:
 #
 # bootstrap:
 #   policy: RestoreIfPresent
-#   raises:
-#     - { keyspace: shop, prefix: orders, amount: 1000000 }
+#
+# Keys that never repeat a number, whatever is lost; see docs/guides/sequences.md. They need an S3 destination.
+#
+# sequences:
+#   - { keyspace: shop, prefix: orders, step: 1000000 }
 #
 # Start from a particular backup. This applies only to `helm install`. Keep the value in later
 # upgrades: it cannot be changed or removed, and the restore does not run again.

@@ -417,6 +417,32 @@ groups:
         annotations:
           summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
           runbook_url: docs/runbooks/alerts.md#atomicbackupfailing
+      # A Job is due at half a step. The members' metrics show the delay even if the operator is down.
+      - alert: AtomicSequenceRunningOut
+        expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has {{ $value | humanizePercentage }} of a step left and gets no new range.
+          runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
+      - alert: AtomicSequenceRunningOut
+        expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has stopped or is about to.
+          runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
+      # It omits the reason, whose changes would restart the timer.
+      - alert: AtomicSequencesNotReady
+        expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="SequencesReady", status="False", reason!="Disabled"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A sequence of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is unprotected, or its range Jobs fail.
+          runbook_url: docs/runbooks/alerts.md#atomicsequencesnotready
   - name: atomicraft-operator
     rules:
       - alert: AtomicOperatorDown

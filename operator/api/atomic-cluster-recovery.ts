@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { conditionSchema } from './atomic-cluster.ts';
+import { raiseListSchema } from './backup-spec.ts';
 import { rule } from './validation-rule.ts';
 
 /** API group, version and names of the AtomicClusterRecovery resource. */
@@ -73,6 +74,10 @@ export const recoverySpecSchema = z
           'Manual: after the reset the group is read-only until resolution is set to Reopen. ' +
           'Automatic: it accepts writes once the reset is verified, and cannot be rolled back.',
       }),
+    raises: raiseListSchema(
+      'Counters that are raised at the reopening, before any application writes. Keys that the ' +
+        'survivors lack are not raised. Requires the approve verb.',
+    ).optional(),
     resolution: z
       .enum(['None', 'Reopen', 'RollBack', 'Abort'])
       .default('None')
@@ -89,8 +94,19 @@ export const recoverySpecSchema = z
         "oldSelf.approvedPlanHash == '' || (self.survivors == oldSelf.survivors && self.acceptUnfenced == oldSelf.acceptUnfenced && self.acceptMissing == oldSelf.acceptMissing)",
         'survivors and accepted risks cannot change after approval: create another recovery',
       ),
+      rule(
+        'has(self.raises) || !has(oldSelf.raises)',
+        'survivors may have stored the raises: set raises to [] instead of removing it',
+      ),
     ],
   });
+
+/** The operator records Reopened only for the spec whose raises the survivors have stored. */
+export const FINAL_RAISES_RULE = rule(
+  "!has(self.spec.raises) || (has(oldSelf.spec.raises) && self.spec.raises == oldSelf.spec.raises) || !has(oldSelf.status) || !has(oldSelf.status.state) || !(oldSelf.status.state in ['Reopened', 'Rejoining', 'Completed'])",
+  'too late for raises, because the group was reopened: add to the counters instead',
+  { fieldPath: '.spec.raises' },
+);
 
 /** All recovery states, in order, followed by the states in which a recovery ends early. */
 export const RECOVERY_STATES = {
@@ -198,6 +214,10 @@ const planSchema = z
       .max(1024)
       .meta({ description: 'Explains which writes may be lost and what bounds the loss.' }),
     kept: keptSchema,
+    sequences: z.string().max(4096).optional().meta({
+      description:
+        'Names the protected sequences, or says that numbers may repeat. Not in the hash.',
+    }),
     needsAcceptMissing: names('Members that must be listed in acceptMissing.'),
     needsAcceptUnfenced: names('Members that must be listed in acceptUnfenced.'),
     losslessAlternatives: z.array(z.string().max(512)).max(16).default([]).meta({

@@ -10,6 +10,7 @@ import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
+import { SEQUENCES_RULE, sequencesSchema, sequencesStatusSchema } from './sequences.ts';
 import { LIMIT_SUM_RULE, usersSchema, usersStatusSchema } from './users.ts';
 import { REPLICAS_MAX } from './voters.ts';
 import { rule } from './validation-rule.ts';
@@ -347,7 +348,7 @@ export const atomicClusterSpecSchema = z
             description:
               'LeaderLast: members restart one at a time, the leader last. OnDelete: a member ' +
               'is updated when you delete its pod; the operator restarts only pods that keep the ' +
-              'group from electing a leader.',
+              'group from electing a leader or from being reopened.',
           }),
         minReadySeconds: z.int().min(0).max(3600).default(0).meta({
           description: 'How long a restarted member must participate before the next one restarts.',
@@ -470,8 +471,12 @@ export const atomicClusterSpecSchema = z
       .meta({ description: 'Handling of the loss of a majority.' }),
     backup: backupPolicySchema.optional(),
     bootstrap: bootstrapSchema.optional(),
+    sequences: sequencesSchema.optional(),
     hibernate: flag(false, 'Stop all pods; disks and membership are kept.'),
-    paused: flag(false, 'Stop making changes; the operator only updates the status.'),
+    paused: flag(
+      false,
+      'Stop making changes; the operator only updates the status, and takes no ranges.',
+    ),
   })
   .meta({
     description: 'Desired state of the cluster.',
@@ -487,6 +492,7 @@ export const atomicClusterSpecSchema = z
           'change or remove image.digest too',
       ),
       ...BOOTSTRAP_RULES,
+      SEQUENCES_RULE,
       LIMIT_SUM_RULE,
     ],
   });
@@ -685,6 +691,7 @@ export const atomicClusterStatusSchema = z
     users: usersStatusSchema.optional(),
     backup: backupSummarySchema.optional(),
     restore: restoreStatusSchema.optional(),
+    sequences: sequencesStatusSchema.optional(),
     lastGoodRevision: z
       .string()
       .max(253)

@@ -194,12 +194,14 @@ const restoreFromSchema = z
     ],
   });
 
+export const keyspaceNameSchema = z
+  .string()
+  .max(KEYSPACE_NAME_BYTES_MAX)
+  .regex(new RegExp(KEYSPACE_NAME_PATTERN))
+  .meta({ description: "Keyspace of the counters. A user's keyspace has its name by default." });
+
 const raiseSchema = z.object({
-  keyspace: z
-    .string()
-    .max(KEYSPACE_NAME_BYTES_MAX)
-    .regex(new RegExp(KEYSPACE_NAME_PATTERN))
-    .meta({ description: "Keyspace of the counters. A user's keyspace has its name by default." }),
+  keyspace: keyspaceNameSchema,
   prefix: z
     .string()
     .max(RAISE_PREFIX_LENGTH_MAX)
@@ -207,10 +209,14 @@ const raiseSchema = z.object({
   // JSON numbers lose precision above 2^53, and 18 digits always fit in an int64.
   amount: z.union([z.int().min(1).max(1e15), z.string().regex(/^[1-9][0-9]{0,17}$/)]).meta({
     description:
-      'Added to each counter. Choose more than it can grow between two backups. Above 10^15, ' +
+      'Added to each counter. Choose more than the lost writes can have added. Above 10^15, ' +
       'write a string of up to 18 digits.',
   }),
 });
+
+/** Schema of a list of counters to raise after a loss. */
+export const raiseListSchema = (description: string) =>
+  z.array(raiseSchema).max(RAISES_MAX).meta({ description, 'x-kubernetes-list-type': 'atomic' });
 
 /** Schema of `spec.bootstrap` of an AtomicCluster. */
 export const bootstrapSchema = z
@@ -223,16 +229,10 @@ export const bootstrapSchema = z
           'What a new cluster without restoreFrom does if spec.backup.destination holds backups: ' +
           'wait for a decision, or restore the newest, which requires S3. Default: StallIfPresent.',
       }),
-    raises: z
-      .array(raiseSchema)
-      .max(RAISES_MAX)
-      .optional()
-      .meta({
-        description:
-          'Counters that a restore raises, so that sequences repeat no number. The raised state ' +
-          'is backed up before any server starts. Keys that the backup lacks are not raised.',
-        'x-kubernetes-list-type': 'atomic',
-      }),
+    raises: raiseListSchema(
+      'Counters that a restore raises; spec.sequences needs no such guess. The raised state is ' +
+        'backed up before any server starts. Keys that the backup lacks are not raised.',
+    ).optional(),
     ignoreBackupsFor: z
       .string()
       .max(64)

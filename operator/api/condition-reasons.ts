@@ -21,6 +21,9 @@ export const CONDITIONS = {
       ReadOnly: 'The leader is in read-only mode.',
       TLSNotReady: 'The certificate cannot be used; see the TLSReady condition.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node.',
+      SequencesClosed:
+        'A sequence waits for its first range after a start or a loss. Once a sequence has had ' +
+        'a range, a failing Job affects only the SequencesReady condition.',
       NoLeader: 'No leader is confirmed by a quorum.',
       QuorumLost:
         'A majority of the members has been unavailable for longer than the grace period.',
@@ -329,6 +332,29 @@ export const CONDITIONS = {
       Failed: 'The last backup to spec.backup.destination failed; the message gives the cause.',
       Overdue: 'No backup has completed within an hour of a scheduled time.',
       Unknown: 'The operator could not observe the cluster.',
+    },
+  },
+  SequencesReady: {
+    meaning:
+      'Every rule of spec.sequences is protected and has numbers left, and the last range Job ' +
+      'succeeded. The reason of a failed Job takes precedence; the message names the rules.',
+    reasons: {
+      Protected: 'The message lists the rules, and any warnings of the last Job.',
+      Disabled: 'spec.sequences is not set.',
+      Pending:
+        'A rule is unprotected until all members have it and a Job has recorded its range in ' +
+        'the present destination.',
+      Closed: 'A rule issues no numbers until a Job has taken a range.',
+      Low: 'A rule has less than a quarter of a step left.',
+      Exhausted: 'A rule has no numbers left.',
+      AccessDenied: "The Job's credentials are missing or wrong, or lack a permission.",
+      NotFound: 'The bucket does not exist.',
+      StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
+      ConditionalWritesIgnored: 'The storage ignores If-None-Match, so it cannot hold ranges.',
+      DestinationOwned: 'The destination belongs to a cluster with another namespace or name.',
+      CannotStart: 'Kubernetes rejects the Job or cannot start its pod.',
+      Failed: 'The Job failed for another reason, or did not finish in time.',
+      Unknown: 'No leader has reported the rules.',
     },
   },
   Paused: {

@@ -7,6 +7,7 @@ import {
 } from './atomic-cluster.ts';
 import {
   ATOMIC_CLUSTER_RECOVERY,
+  FINAL_RAISES_RULE,
   recoverySpecSchema,
   recoveryStatusSchema,
 } from './atomic-cluster-recovery.ts';
@@ -104,6 +105,7 @@ export function atomicClusterRecoveryDefinition(revision = SCHEMA.revision): obj
       description:
         'The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.',
       required: ['spec'],
+      'x-kubernetes-validations': [FINAL_RAISES_RULE],
       properties: {
         ...OBJECT_FIELDS,
         spec: structuralSchema(recoverySpecSchema),

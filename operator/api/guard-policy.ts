@@ -31,6 +31,7 @@ const APPROVAL_FIELDS = {
   acceptUnfenced: '[]',
   acceptMissing: '[]',
   reopen: "'Manual'",
+  raises: '[]',
   resolution: "'None'",
 } as const;
 

@@ -41,7 +41,7 @@ export const LABELS = {
   lineage: 'atomicraft.dev/lineage',
   /** On volume reader Jobs and their pods: the name of the Job. */
   reader: 'atomicraft.dev/reader',
-  /** On backup and restore Jobs and their pods: the name of the Job. */
+  /** On backup, restore and range Jobs and their pods: the name of the Job. */
   job: 'atomicraft.dev/job',
 } as const;
 
@@ -81,6 +81,8 @@ export const ANNOTATIONS = {
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
   /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
   acceptHistory: 'atomicraft.dev/accept-history',
+  /** On a range Job: the destination in which it records ranges. */
+  destination: 'atomicraft.dev/destination',
   /** On the AtomicBackups that the operator created: the time at which they were due. */
   scheduledAt: 'atomicraft.dev/scheduled-at',
 } as const;
@@ -135,10 +137,10 @@ export function readerLabels(name: string, job: string): Readonly<Record<string,
   return { ...commonJobLabels(name, 'reader'), [LABELS.reader]: job };
 }
 
-/** Returns the labels of a backup or restore Job and its pods. Only the NetworkPolicy selects them. */
+/** Returns the labels of any other Job and its pods. Only the NetworkPolicy selects them. */
 export function jobLabels(
   name: string,
-  component: 'backup' | 'restore',
+  component: 'backup' | 'restore' | 'ranges',
   job: string,
 ): Readonly<Record<string, string>> {
   return { ...commonJobLabels(name, component), [LABELS.job]: job };

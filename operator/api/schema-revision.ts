@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 3,
-  hash: '96bae49f2e31640e4bbea2e73a883c9bf708d480358fcd7ce0e6981b46997130',
+  revision: 4,
+  hash: 'f2d040058db559387d9f64a38734b31d8c03a5eee3c2af58deb796f0b3f3248f',
 };

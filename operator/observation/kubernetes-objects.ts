@@ -158,6 +158,13 @@ export function serverContainerOf(spec: PodSpec | undefined): Container | undefi
   return spec?.containers?.find(({ name }) => name === CONTAINERS.server);
 }
 
+/** Returns the value of the server's flag `--NAME=VALUE` in a pod or a pod template. */
+export function serverFlagOf(spec: PodSpec | undefined, name: string): string | undefined {
+  const start = `--${name}=`;
+  const { args = [] } = serverContainerOf(spec) ?? {};
+  return args.find((argument) => argument.startsWith(start))?.slice(start.length);
+}
+
 /** Returns the status of the pod's container with this name. */
 export function containerStatusOf(
   { status }: PodObject,

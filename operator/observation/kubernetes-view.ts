@@ -1,11 +1,13 @@
 import { bytesOf } from '../api/quantity.ts';
 import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../api/names.ts';
+import { SEQUENCES_FLAG } from '../resources/stateful-set.ts';
 import { initProblemOf, sidecarProblemOf, waitOf } from './pods/container-problems.ts';
 import {
   containerStatusOf,
   isBlank,
   isReady,
   mayRespond,
+  serverFlagOf,
   type ClaimObject,
   type ClusterObjects,
   type HostNames,
@@ -71,6 +73,7 @@ export function podView(
     ready: isReady(pod),
     deleting: metadata.deletionTimestamp !== undefined,
     node: spec?.nodeName,
+    rules: serverFlagOf(spec, SEQUENCES_FLAG),
     problem: problemOf(pod, now) ?? initProblemOf(pod),
     sidecarProblem: sidecarProblemOf(pod),
     creating: isCreating(pod),

@@ -62,6 +62,8 @@ export type Observed = {
   readonly users?: UsersView | undefined;
   /** State of the backups. It affects only the status, never the plan. */
   readonly backup?: BackupReport | undefined;
+  /** Why `status.sequences` could not be brought up to date. */
+  readonly sequenceError?: string | undefined;
   /** The current or most recent recovery; undefined if there is none. */
   readonly recovery?: RecoveryView | undefined;
   /** The objects of a pending restore. Only the operator reads them. */
@@ -150,6 +152,8 @@ export type PodView = {
   readonly ready: boolean;
   readonly deleting: boolean;
   readonly node: string | undefined;
+  /** The value of the server's `--sequences` flag, as written in the pod's spec. */
+  readonly rules?: string | undefined;
   /** The zone of that node; undefined if it has none, or if the operator cannot find it out. */
   readonly zone?: string | undefined;
   /** True if the pod shares its node with another member, and could run on a node without one. */

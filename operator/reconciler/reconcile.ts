@@ -58,6 +58,7 @@ import type { GuardCheck } from '../recovery/guard-check.ts';
 import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { Replicas, type ConnectReplica } from '../observation/group/replicas.ts';
+import { ClusterSequences, SEQUENCES_REQUEUE_MS } from '../sequences/cluster-sequences.ts';
 import { ClusterUsers } from '../users/cluster-users.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
@@ -110,6 +111,7 @@ type Memory = {
   readonly secret: AuthSecret;
   readonly certificate: ClusterCertificate;
   readonly users: ClusterUsers;
+  readonly sequences: ClusterSequences;
   readonly diagnosis: PodDiagnosis;
   readonly recoveries: Recoveries;
   writeFailures: WriteFailures;
@@ -193,7 +195,8 @@ export class ClusterReconciler {
       image: (spec, status) => serverImage(spec, status, this.#options.image),
       now: clock.wallTime(),
     });
-    const observation = await memory.diagnosis.diagnose(undiagnosed, statefulSet, clock.now());
+    const diagnosed = await memory.diagnosis.diagnose(undiagnosed, statefulSet, clock.now());
+    const observation = await this.#reconcileSequences(diagnosed, reconciliation);
     memory.secret.setSuspect(observation.pods.some(({ report }) => report === undefined));
     const facts = memory.facts.record(observedFacts(observation), clock.now());
     const recovered = await this.#recover(observation, facts, reconciliation);
@@ -213,10 +216,21 @@ export class ClusterReconciler {
     const users = isActive ? memory.users.view : undefined;
     await this.#updateStatus(cluster, { ...observed, users }, next);
     const { requeueAfterMs = next.requeueAfterMs } = recovered;
-    return { requeueAfterMs: Math.min(requeueAfterMs, next.requeueAfterMs) };
+    const sequencesMs = observed.status.sequences === undefined ? Infinity : SEQUENCES_REQUEUE_MS;
+    return { requeueAfterMs: Math.min(requeueAfterMs, next.requeueAfterMs, sequencesMs) };
   }
 
-  /** Reconciles recoveries. This runs first, because their state limits what the planner may do. */
+  /** This runs before any step that can fail or wait, because a sequence stops without ranges. */
+  #reconcileSequences(
+    observation: Observation,
+    { memory: { sequences, replicas }, objects, owner, context: { signal } }: Reconciliation,
+  ): Promise<Observation> {
+    const { api, clock } = this.#options;
+    const context = { api, objects, owner, replicas, signal, nowMs: clock.now() };
+    return sequences.reconcile(observation, context);
+  }
+
+  /** Reconciles recoveries. This precedes the planner, because their state limits what the planner may do. */
   async #recover(
     observation: Observation,
     facts: ReadonlyMap<string, Fact>,
@@ -483,6 +497,7 @@ export class ClusterReconciler {
       uid,
       certificate,
       users: new ClusterUsers(),
+      sequences: new ClusterSequences(),
       facts: new FactMemory(),
       diagnosis: new PodDiagnosis(this.#options.api),
       replicas: new Replicas({ namespace, name }, (address, withTls) =>

@@ -3,7 +3,7 @@ import type { RecordedEvent } from '../controller/event-recorder.ts';
 import type { NewCondition } from '../controller/status-writer.ts';
 
 type StatusEvent = Omit<RecordedEvent, 'regarding'>;
-type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict' | 'users'> & {
+type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict' | 'users' | 'sequences'> & {
   readonly conditions?: readonly NewCondition[] | undefined;
 };
 
@@ -22,7 +22,15 @@ export function statusEvents(before: Status, after: Status): readonly StatusEven
     ...restoreEvents(before, after),
     ...destinationEvents(before, after),
     ...userEvents(before, after),
+    ...rangeEvents(before, after),
   ];
+}
+
+/** Reports the warnings of a range Job, which the next Job removes from the status. */
+function rangeEvents(before: Status, after: Status): readonly StatusEvent[] {
+  return (after.sequences?.warnings ?? [])
+    .filter((note) => before.sequences?.warnings?.includes(note) !== true)
+    .map((note) => ({ type: 'Warning', reason: 'RangeJobWarning', action, note }));
 }
 
 /** Reports each new problem of a user, and each password that replaces another in its Secret. */

@@ -2,6 +2,7 @@ import {
   ATOMIC_CLUSTER_RECOVERY,
   recoverySpecSchema,
   recoveryStatusSchema,
+  type RecoveryPlan,
   type RecoverySpec,
   type RecoveryStatus,
 } from '../api/atomic-cluster-recovery.ts';
@@ -17,10 +18,12 @@ import { StaleObservation, type Observation } from '../observation/observe.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Fact, RecoveryView } from '../observation/observed.ts';
 import type { Replicas } from '../observation/group/replicas.ts';
+import { podsWithoutRules } from '../observation/template/template-state.ts';
 import { OPERATOR } from '../api/names.ts';
 import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';
 import { backupAlternative } from './plan/backup-alternative.ts';
+import { protectionText } from './plan/protected-sequences.ts';
 import { collectInventory } from './inventory/collect-inventory.ts';
 import { DiskReader } from './inventory/disk-reader.ts';
 import type { DiskReport, Inventory } from './inventory/inventory.ts';
@@ -36,7 +39,7 @@ import {
   type RecoveryObject,
 } from './recovery-object.ts';
 import { recoveryStep } from './phases/recovery-step.ts';
-import { hasStarted } from './phases/step-of.ts';
+import { hasStarted, wasReopened } from './phases/step-of.ts';
 import { readmitCall } from './phases/superseded-members.ts';
 import {
   VolumeReaders,
@@ -210,8 +213,10 @@ async function observeRecovery(
   const { observation, facts, olderUnfinished, lastCall } = context;
   const spec = recoverySpecSchema.parse(recovery.spec ?? {});
   const { group, now, deleting } = observation;
+  // A plan can be created again after a rollback, and its survivors still have the earlier raises.
+  const hadRaises = context.recoveries.some((one) => one.spec?.raises !== undefined);
   return {
-    spec,
+    spec: hadRaises ? { raises: [], ...spec } : spec,
     status: recovery.status ?? {},
     olderUnfinished,
     lastCall,
@@ -227,6 +232,7 @@ async function observeRecovery(
       graceMs: durationMs(observation.spec.disasterRecovery.quorumLossGracePeriod),
       noLeaderForMs: facts.get('noLeader')?.heldMs ?? 0,
       replicas: observation.spec.replicas,
+      withoutRules: podsWithoutRules(observation).map(({ ordinal }) => ordinal),
     },
     group,
   };
@@ -258,7 +264,7 @@ async function recordStep(
     message: step.message,
     since: before.state === step.state && before.since !== undefined ? before.since : now,
     replicas: [...step.replicas],
-    ...(step.plan !== undefined && { plan: step.plan }),
+    ...(step.plan !== undefined && { plan: withSequences(step.plan, before, observation) }),
     ...(alternative !== undefined && { backupAlternative: alternative }),
     conditions: [...recoveryConditions(recovery, step, now)],
   };
@@ -268,6 +274,15 @@ async function recordStep(
     status: withinLimits(status),
     fieldManager: `${OPERATOR}-status`,
   });
+}
+
+/** A grant after the reopening does not protect the numbers that were lost. */
+function withSequences(
+  plan: RecoveryPlan,
+  { state }: RecoveryStatus,
+  observation: Observation,
+): RecoveryPlan {
+  return wasReopened(state) ? plan : { ...plan, sequences: protectionText(observation) };
 }
 
 /** An edit of a finished recovery has no effect, but deployment tools wait until it is observed. */

@@ -1,12 +1,15 @@
 import { MembershipError } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import type { Observation } from '../observation/observe.ts';
-import type { Replica } from '../observation/group/replicas.ts';
+import { isUnimplemented, type Replica } from '../observation/group/replicas.ts';
 import { peerId, podName } from '../api/names.ts';
 import type { CallFailure, ResetCall } from './recovery-observation.ts';
 
 /** Allows time to write a safety copy. A call that takes longer is retried. */
 const CALL_TIMEOUT_MS = 20_000;
+
+const TOO_OLD =
+  'its version cannot raise counters: set spec.raises to [] to reopen without them, or roll back';
 
 /**
  * Sends a call to all its members concurrently. Every call is idempotent. Returns the most
@@ -37,7 +40,7 @@ export async function executeCall(
   return found.find(({ rejected }) => rejected) ?? found[0];
 }
 
-type Called = Pick<Replica, 'prepareReset' | 'resetStep'>;
+type Called = Pick<Replica, 'prepareReset' | 'prepareReopening' | 'resetStep'>;
 
 type Part = {
   readonly ordinal: number;
@@ -50,6 +53,18 @@ function partsOf(call: ResetCall): readonly Part[] {
       ordinal,
       send: (replica) => replica.prepareReset(request, CALL_TIMEOUT_MS),
     }));
+  }
+  if (call.type === 'raise') {
+    const raises = call.raises.map((raise) => ({ ...raise, amount: String(raise.amount) }));
+    const send: Part['send'] = (replica) =>
+      replica
+        .prepareReopening({ lineage: call.lineage, raises }, CALL_TIMEOUT_MS)
+        .catch((error: unknown) => {
+          if (!isUnimplemented(error)) throw error;
+          // Such a server has no raises to remove.
+          if (raises.length > 0) throw new Error(TOO_OLD);
+        });
+    return call.members.map((ordinal) => ({ ordinal, send }));
   }
   const { type, planHash, members } = call;
   return members.map((ordinal) => ({

@@ -5,6 +5,7 @@ import type {
   RecoveryState,
   RecoveryStatus,
 } from '../api/atomic-cluster-recovery.ts';
+import type { RaiseSpec } from '../api/backup-spec.ts';
 import type { Inventory, LogPosition } from './inventory/inventory.ts';
 
 /**
@@ -41,6 +42,8 @@ export type ObservedCluster = {
   readonly noLeaderForMs: number;
   /** Desired number of members. */
   readonly replicas: number;
+  /** Ordinals of the pods that lack the rules of `spec.sequences`. */
+  readonly withoutRules?: readonly number[];
 };
 
 export type ObservedRecoveryGroup = {
@@ -109,6 +112,7 @@ export type ResetCall = {
   readonly members: readonly number[];
 } & (
   | { readonly type: 'prepare'; readonly requests: readonly PrepareRequest[] }
+  | { readonly type: 'raise'; readonly lineage: string; readonly raises: readonly RaiseSpec[] }
   | { readonly type: 'commit' | 'reopen' | 'close' | 'undo' }
 );
 

@@ -183,7 +183,7 @@ function entriesWhere<Value>(
 }
 
 /** The kubelet expands `$(NAME)` in arguments and variables, which could reveal a credential. */
-function literal(text: string): string {
+export function literal(text: string): string {
   return text.replaceAll('$', () => '$$');
 }
 

@@ -16,8 +16,9 @@ import {
   usersSecretName,
   type ClusterName,
 } from '../api/names.ts';
+import { ruleName } from '../api/sequences.ts';
 import { newClaimMetadata } from './custom-metadata.ts';
-import type { EnvironmentVariable, PodAccess } from './job-pod.ts';
+import { literal, type EnvironmentVariable, type PodAccess } from './job-pod.ts';
 import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
 import { serverLimitsOf, withOverride } from './template-override.ts';
@@ -36,6 +37,9 @@ const CATCH_UP_TIMEOUT_MS = 45_000;
 const DEFAULT_REQUESTS = { cpu: '100m', memory: '128Mi' };
 const USERS_VOLUME = 'users';
 const USERS_FOLDER = '/etc/atomicraft/users';
+
+/** The server flag with the rules of the sequences. */
+export const SEQUENCES_FLAG = 'sequences';
 
 /** The inputs of a cluster's pod template. */
 export type PodSource = ClusterName & {
@@ -305,10 +309,17 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     ...optionalFlag('memory_budget_mib', raft.memoryBudgetMiB),
     ...optionalFlag('request_window_s', raft.requestWindowSeconds),
     ...optionalFlag('request_capacity_mib', raft.requestCapacityMiB),
+    ...optionalFlag(SEQUENCES_FLAG, rulesText(spec)),
   ];
 }
 
+/** Returns the value of that flag in a pod's spec, which does not depend on the rules' order. */
+export function rulesText({ sequences = [] }: AtomicClusterSpec): string | undefined {
+  const sorted = sequences.toSorted((a, b) => (ruleName(a) < ruleName(b) ? -1 : 1));
+  return sorted.length === 0 ? undefined : literal(JSON.stringify(sorted));
+}
+
 /** Omits a flag that the spec does not set, so that the server chooses the value. */
-function optionalFlag(name: string, value: number | undefined): readonly string[] {
+function optionalFlag(name: string, value: number | string | undefined): readonly string[] {
   return value === undefined ? [] : [`--${name}=${value}`];
 }

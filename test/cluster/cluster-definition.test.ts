@@ -23,6 +23,7 @@ import type {
   ClaimObject,
 } from '../../operator/observation/kubernetes-objects.ts';
 import { CLAIMS } from '../../operator/resources/resource-types.ts';
+import { SEQUENCE_RULES_MAX, SEQUENCE_PREFIX_BYTES_MAX } from '../../proto/counters/sequences.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { FakeMembers } from '../support/operator/fake-members.ts';
 import { RunningOperator } from '../support/operator/running-operator.ts';
@@ -245,6 +246,35 @@ describe('bootstrap', () => {
       }
     },
   );
+});
+
+describe('sequences', () => {
+  const backup = { destination: { s3: { url: 's3://backups/counters' } } };
+  const ruleOf = (prefix: string, keyspace = 'shop') => ({ keyspace, prefix, step: 1_000 });
+  const most = Array.from({ length: SEQUENCE_RULES_MAX }, (_, at) =>
+    ruleOf(String(at).padStart(SEQUENCE_PREFIX_BYTES_MAX, 'x'), 'k'.repeat(40)),
+  );
+
+  it.each([
+    ['one prefix in two keyspaces', [ruleOf(''), ruleOf('', 'other')], true],
+    ['the most and longest rules', most, true],
+    ['one rule more', [...most, ruleOf('a')], false],
+    ['a step of 0', [{ ...ruleOf('a'), step: 0 }], false],
+  ])('are validated with %s', async (_, sequences, verdict) => {
+    expect(await verdictsOn({ backup, sequences })).toEqual(unanimous(verdict));
+  });
+
+  it.each([
+    [{ sequences: [ruleOf('a')] }, 'set backup.destination.s3'],
+    [
+      { sequences: [ruleOf('a')], backup: { destination: { volume: { claimName: 'backups' } } } },
+      'set backup.destination.s3',
+    ],
+    [{ sequences: [ruleOf('orders:1'), ruleOf('orders')], backup }, 'overlap'],
+    [{ sequences: [ruleOf('a'), ruleOf('a')], backup }, 'overlap'],
+  ])('are rejected in %j', async (spec, message) => {
+    await expect(admit(spec)).rejects.toThrow(message);
+  });
 });
 
 it('accepts deploy/examples/production.yaml, which long/production.test.ts runs', async () => {

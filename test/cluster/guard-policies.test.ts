@@ -118,6 +118,7 @@ describe('a user who can edit recoveries but not approve them', () => {
     { acceptUnfenced: ['counters-1'] },
     { acceptMissing: ['counters-1'] },
     { reopen: 'Automatic' },
+    { raises: [{ keyspace: 'shop', prefix: 'orders', amount: 5 }] },
     { resolution: 'Reopen' },
     { resolution: 'RollBack' },
     { resolution: 'Abort', acceptMissing: ['counters-1'] },

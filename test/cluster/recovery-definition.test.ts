@@ -146,6 +146,18 @@ describe('a recovery', () => {
     expect(patched.spec?.approvedPlanHash).toBe('');
   });
 
+  it('has raises that can be emptied but not removed, and are final once it is reopened', async () => {
+    const raisesBy = (amount: number | string) => [{ keyspace: 'shop', prefix: 'orders', amount }];
+    const recovery = await withSpec({ approvedPlanHash: 'abc', raises: raisesBy(5) });
+    await expect(change(recovery, { raises: null })).rejects.toThrow('set raises to []');
+    await change(recovery, { raises: [] });
+    await change(recovery, { raises: raisesBy('7') });
+    const patch = { body: { status: { state: 'Reopened' } }, subresource: 'status' };
+    await api.patch(ATOMIC_CLUSTER_RECOVERY, recovery.metadata, patch);
+    await expect(change(recovery, { raises: raisesBy(8) })).rejects.toThrow('too late for raises');
+    await change(recovery, { resolution: 'Reopen' });
+  });
+
   it('rejects an unknown state', async () => {
     const { metadata } = await withSpec({});
     const key = { namespace: NAMESPACE, name: metadata.name };

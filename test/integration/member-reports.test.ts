@@ -1,10 +1,16 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { ReplicaClient } from '../../client/index.ts';
-import { diskSchema, statusSchema } from '../../operator/observation/group/member-reports.ts';
+import {
+  diskSchema,
+  rulesSchema,
+  statusSchema,
+} from '../../operator/observation/group/member-reports.ts';
 import { ClusterProcess, type ServerProcess } from '../support/processes/cluster-process.ts';
 
 const timeoutMs = 60_000;
-const cluster = new ClusterProcess({ size: 2, firstPort: 23_430 });
+const RULE = { keyspace: 'shop', prefix: 'orders', step: 100 };
+const flags = [`--sequences=${JSON.stringify([RULE])}`];
+const cluster = new ClusterProcess({ size: 2, firstPort: 23_430, flags });
 
 beforeAll(() => cluster.start());
 afterAll(() => cluster.stop());
@@ -25,4 +31,19 @@ it("keeps every field of real servers' reports within the operator's limits", as
     const disk = await client.replica({ verify: true, timeoutMs });
     expect(diskSchema.parse(disk)).toEqual(disk);
   }
+});
+
+it("serves the operator's calls about sequences", async () => {
+  using client = clientOf(await cluster.leader());
+  const rules = await client.listSequences(timeoutMs);
+  expect(rules).toMatchObject([{ ...RULE, state: 'closed' }]);
+  expect(rulesSchema.safeParse(rules).success).toBe(true);
+  await client.closeSequences(timeoutMs);
+  expect((await client.listSequences(timeoutMs))[0]?.token).not.toBe(rules[0]?.token);
+  const { lineage } = await client.status({ linearizable: false, timeoutMs });
+  const raises = [{ keyspace: 'shop', prefix: 'visits', amount: '5' }];
+  await client.prepareReopening({ lineage, raises }, timeoutMs);
+  await expect(client.prepareReopening({ lineage: 'other', raises }, timeoutMs)).rejects.toThrow(
+    'commit the reset',
+  );
 });

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { MembershipClient, ReplicaClient, afterPlan, connect } from '../../client/index.ts';
+import { isUnimplemented } from '../../operator/observation/group/replicas.ts';
 import { AddRequest, AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { S3Server } from '../support/backup/s3-server.ts';
 import { called } from '../support/counters/atomic-grpc.ts';
@@ -156,7 +157,7 @@ it('closes its rules after a reset, and raises counters before the first write',
   using replica = new ReplicaClient({
     address: `127.0.0.1:${survivor.port}`,
     group: 'Atomic',
-    authSecret: () => undefined,
+    authSecret: () => '',
   });
   await cluster.until('the survivor has stepped down', async () => {
     return (await replica.status({ linearizable: false, timeoutMs })).state !== 'LEADER';
@@ -222,6 +223,9 @@ it('starts only after the last member of 0.2.0 is upgraded', async () => {
   const members = resources.use(
     new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs }),
   );
+  const address = `127.0.0.1:${cluster.server(0).port}`;
+  using old = new ReplicaClient({ address, group: 'Atomic', authSecret: () => '' });
+  expect(await old.listSequences(timeoutMs).catch(isUnimplemented)).toBe(true);
   for (const member of [0, 1, 2]) {
     if (member > 0) expect(await members.listSequences()).toEqual([]);
     await group.stop(member);

@@ -1,7 +1,7 @@
 import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims, wasBootstrapped } from '../../observation/group/membership.ts';
-import { planTemplateFix } from './pod-repair.ts';
+import { planRules, planTemplateFix } from './pod-repair.ts';
 import { planCheckBeforeBootstrap } from './restore/destination.ts';
 import { failure, RECREATE } from './restore/steps.ts';
 import { waiting, act } from './waiting.ts';
@@ -54,7 +54,9 @@ function planFirstMember(observed: Observed): Plan {
   // The UID as the cluster ID would mark the group as restored.
   if (clusterID === undefined || clusterID === uid) return recordClusterId(undefined);
   const message = 'bootstrapping the first member';
-  return act('Bootstrap', message, { type: 'bootstrap', clusterId: clusterID });
+  return (
+    planRules(observed) ?? act('Bootstrap', message, { type: 'bootstrap', clusterId: clusterID })
+  );
 }
 
 function recordClusterId(clusterId: string | undefined): Plan {

@@ -6,7 +6,7 @@ import { planClaims, planFullDisks, planVolumes, planExpansion } from './volumes
 import { planCopiedVolumes } from './copied-volumes.ts';
 import { planMove } from './move.ts';
 import { withInvalidReports, withObstacles, withSpecRejection } from './obstacles.ts';
-import { planPodRepair, planTemplateFix } from './pod-repair.ts';
+import { planPodRepair, planRules, planTemplateFix } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
 import { planReplacement } from './replacement.ts';
 import { planRestore } from './restore/restore.ts';
@@ -106,14 +106,16 @@ const EXCLUSIVE_STATES = new Set<RecoveryState>([
 /**
  * Blocks all later steps while a recovery runs, because the members in its plan must not change. An
  * earlier step (presence.ts) keeps their pods running, which is harmless. So is repairing a pod that
- * cannot run, and the recovery may be waiting for it.
+ * cannot run, or restarting a read-only survivor, and the recovery may be waiting for either.
  */
 function planRecovering(observed: Observed): Plan | undefined {
   const { recovery } = observed;
   if (recovery === undefined || !EXCLUSIVE_STATES.has(recovery.state)) return undefined;
   const message = `${recovery.name} is ${recovery.state}: ${recovery.message}`;
   const operation = { type: 'Recover', message } as const;
-  return { ...planPodRepair(observed), operation, requeueAfterMs: REQUEUE_SOON_MS };
+  const survivors = observed.pods.filter(({ report }) => report?.lineage === recovery.newLineage);
+  const rules = recovery.state === 'ReadOnly' ? planRules(observed, survivors) : undefined;
+  return { ...(planPodRepair(observed) ?? rules), operation, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
 /** How long this operator waits before it takes the fence back from another operator. */

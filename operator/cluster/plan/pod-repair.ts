@@ -3,9 +3,13 @@ import { quorumOf } from '../../api/voters.ts';
 import { notReadyFact, rejectedFact } from '../../observation/evidence.ts';
 import { voterOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
-import { isTemplatePending, outdatedPods } from '../../observation/template/template-state.ts';
+import {
+  isTemplatePending,
+  outdatedPods,
+  podsWithoutRules,
+} from '../../observation/template/template-state.ts';
 import type { Plan } from './action.ts';
-import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, act } from './waiting.ts';
+import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, act, gate } from './waiting.ts';
 
 /** How long a new pod's claim may be missing from the cache. */
 const CLAIM_DELAY_MS = 10_000;
@@ -60,6 +64,18 @@ function planMissingClaim(observed: Observed, broken: readonly PodView[]): Plan 
 export function planTemplateFix(observed: Observed): Plan | undefined {
   const isStuck = isOverdue(observed, 'noLeaderOfAll') || isQuotaHeldByMinority(observed);
   return isStuck ? planTemplateFor(observed, observed.pods) : planPodRepair(observed);
+}
+
+/**
+ * Restarts those of `pods` that lack the rules of the spec, before their lineage accepts writes.
+ * Waits if the template with these rules cannot be applied.
+ */
+export function planRules(observed: Observed, pods = observed.pods): Plan | undefined {
+  const affected = podsWithoutRules({ spec: observed.spec, pods });
+  if (affected.length === 0) return undefined;
+  return (
+    planTemplateFor(observed, affected) ?? gate('Repair', 'waiting for pods with spec.sequences')
+  );
 }
 
 /** Describes the restart of a pod. After a rollback, the pod gets the previous template. */

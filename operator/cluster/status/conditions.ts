@@ -14,6 +14,7 @@ import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
 import { cutOffMembers, dataIntact, limitReached } from './problem-conditions.ts';
 import { restored } from './restore-condition.ts';
+import { sequencesReady } from './sequences-condition.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
 import { storageReady } from './storage-condition.ts';
@@ -41,6 +42,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     monitored(observed),
     restored(observed, plan),
     backedUp(observed),
+    sequencesReady(observed),
     paused(observed),
     hibernated(observed),
   ];
@@ -68,6 +70,7 @@ const NEED_THE_OPERATOR: readonly ReasonOf<'Ready'>[] = [
   'Replacing',
   'Growing',
   'Hibernated',
+  'SequencesClosed',
 ];
 
 const NO_LEADER = 'no leader is confirmed by a quorum';

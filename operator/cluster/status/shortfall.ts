@@ -6,6 +6,7 @@ import { podName } from '../../api/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
 import { claimsOfOtherClass, undersizedClaims } from '../../observation/pods/claim-state.ts';
 import { fullDisks, problemsOf } from './member-problems.ts';
+import { closedSequences } from './sequences-condition.ts';
 import { sharedNodeText } from './spread-condition.ts';
 
 /** A difference between a running group and its spec. */
@@ -13,7 +14,16 @@ export type Shortfall = { readonly reason: ReasonOf<'Ready'>; readonly message: 
 
 type Check = (observed: Observed, group: GroupView, plan: Plan) => Shortfall | undefined;
 
-const CHECKS: readonly Check[] = [writes, members, size, rejection, template, volumes, certificate];
+const CHECKS: readonly Check[] = [
+  writes,
+  members,
+  size,
+  rejection,
+  template,
+  volumes,
+  certificate,
+  sequences,
+];
 
 /** Operations that end when their last pod is healthy, which is after the planner's last step. */
 const OUTLASTING: readonly OperationType[] = ['Roll', 'RollBack', 'ScaleUp', 'ScaleDown'];
@@ -129,4 +139,9 @@ function certificate({ spec, certificate: view }: Observed): Shortfall | undefin
   if (spec.tls === undefined || isUsable(view)) return undefined;
   const message = view?.message ?? 'the certificate has not been checked yet';
   return { reason: 'TLSNotReady', message };
+}
+
+function sequences(observed: Observed): Shortfall | undefined {
+  const message = closedSequences(observed);
+  return message === undefined ? undefined : { reason: 'SequencesClosed', message };
 }

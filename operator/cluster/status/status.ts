@@ -61,6 +61,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
     ...usersOf(observed),
     ...(status.restore !== undefined && { restore: status.restore }),
     ...(backup !== undefined && { backup }),
+    ...(status.sequences !== undefined && { sequences: status.sequences }),
     ...revisionsOf(observed),
     members: membersOf(observed),
     ...operationOf(observed, plan),

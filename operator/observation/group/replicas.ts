@@ -5,10 +5,17 @@ import {
   type ReplicaStatus,
   type ReplicaTls,
 } from '../../../client/index.ts';
+import type { SequenceStatus } from '../../../proto/counters/sequences.ts';
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { joinHostPort } from '../../../proto/model/host-port.ts';
 import { GROUP, PORTS, type ClusterName } from '../../api/names.ts';
-import { checkReport, diskSchema, statusSchema, type Membership } from './member-reports.ts';
+import {
+  checkReport,
+  diskSchema,
+  rulesSchema,
+  statusSchema,
+  type Membership,
+} from './member-reports.ts';
 
 const STATUS_TIMEOUT_MS = 1_000;
 const CONFIRM_TIMEOUT_MS = 2_000;
@@ -20,7 +27,7 @@ const UNREADABLE = /^(Received message .*larger than|Response message parsing er
 /** The operator's client for one server. */
 export type Replica = Pick<ReplicaClient, keyof ReplicaClient>;
 
-export type ReplicaActions = Omit<Replica, 'status' | 'replica'>;
+export type ReplicaActions = Omit<Replica, 'status' | 'replica' | 'listSequences'>;
 
 /**
  * Creates a client for the server at `host:port`. `authSecret` is called for every request; `tls`
@@ -41,6 +48,11 @@ export type InspectedReplica = GetReplicaResponse;
 /** Returns the error with which such a server rejects all other calls. */
 export function unusableDisk(corruption: string): MembershipError {
   return new MembershipError(UNUSABLE_DISK, corruption, { number: 0, outcome: 'notProposed' });
+}
+
+/** Returns whether a call failed because the server is older than its method. */
+export function isUnimplemented(error: unknown): boolean {
+  return error instanceof MembershipError && error.code === 'UNIMPLEMENTED';
 }
 
 /** Returns `host:port` of the server in the pod with this IP address. */
@@ -106,6 +118,13 @@ export class Replicas implements Disposable {
       // As in `status`, a missing response is a valid observation.
       return undefined;
     }
+  }
+
+  /** Returns the rules of the leader at `ip`. @throws MembershipError, or Error if they are invalid. */
+  async sequences(ip: string): Promise<readonly SequenceStatus[]> {
+    const rules = await this.#clientAt(ip).listSequences(CONFIRM_TIMEOUT_MS);
+    if (rulesSchema.safeParse(rules).success) return rules;
+    throw new Error('its rules are outside the limits');
   }
 
   /** Returns the call that inspects the disk of the server at `ip`. It rejects an invalid report. */

@@ -31,7 +31,7 @@ export type JobObject = KubernetesObject & {
   };
 };
 
-/** The state of a backup or restore Job. `finished` and `killed` are final. */
+/** The state of a backup, restore or range Job. `finished` and `killed` are final. */
 export type JobOutcome =
   /** A pod runs or is about to. `lastFailure` says why the previous pod failed. */
   | { readonly type: 'running'; readonly lastFailure?: string }
@@ -119,7 +119,8 @@ function hasEnded(pod: PodObject): boolean {
   return exitOf(pod) !== undefined || pod.status?.phase === 'Failed';
 }
 
-function isRunning(pod: PodObject): boolean {
+/** Returns whether the command of a Job runs in this pod. */
+export function isRunning(pod: PodObject): boolean {
   return containerStatusOf(pod, CONTAINERS.job)?.state?.running !== undefined;
 }
 

@@ -57,7 +57,8 @@ export function withOldImage(view: PodView, pod: PodObject): PodView {
 function flagProblem(message: string): string | undefined {
   const [, flag] = UNKNOWN_FLAG.exec(message) ?? [];
   if (flag === undefined) return undefined;
-  const setting = flag.startsWith('--resp_') ? 'spec.resp' : 'the setting';
+  const [, field] = /^--(resp(?=_)|sequences$)/.exec(flag) ?? [];
+  const setting = field === undefined ? 'the setting' : `spec.${field}`;
   return `its image does not support ${flag}: set a newer spec.version, or remove ${setting}`;
 }
 

@@ -1,5 +1,6 @@
 import { overrideRejection } from '../../api/pod-template/check.ts';
 import { ANNOTATIONS } from '../../api/names.ts';
+import { sequencesRejection } from '../../api/sequences.ts';
 import {
   podTemplate,
   templateHash,
@@ -20,7 +21,7 @@ type DesiredTemplate = {
 };
 
 /**
- * Returns the pod template that a cluster should run. While the spec has a rejected override or too
+ * Returns the pod template that a cluster should run. While the spec has a rejected field or too
  * little memory for its users, that is the template which the StatefulSet already has, so that no
  * member restarts and repairs go on.
  */
@@ -29,8 +30,8 @@ export function desiredTemplate(source: PodSource, objects: ClusterObjects): Des
     ...presentTemplate(source, objects),
     specRejection,
   });
-  const overrideFault = overrideRejection(source.spec);
-  if (overrideFault !== undefined) return rejected(overrideFault);
+  const fault = overrideRejection(source.spec) ?? sequencesRejection(source.spec);
+  if (fault !== undefined) return rejected(fault);
   const accepted = acceptedTemplate(source, objects);
   const budgetFault = budgetRejection(objects, accepted.template.spec, source.spec.users);
   return budgetFault === undefined ? accepted : rejected(budgetFault);

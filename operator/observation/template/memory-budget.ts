@@ -2,10 +2,14 @@ import { derivedBudgetMib } from '../../../proto/model/memory-budget.ts';
 import { checkLimitSum } from '../../../proto/security/users-file.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { fileEntryOf, type UserSpec } from '../../api/users.ts';
-import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
+import {
+  serverContainerOf,
+  serverFlagOf,
+  type ClusterObjects,
+  type PodSpec,
+} from '../kubernetes-objects.ts';
 
 const MIB = 1 << 20;
-const BUDGET_FLAG = '--memory_budget_mib=';
 
 /**
  * Returns the smallest memory budget in bytes of the existing pods and of pods with `desired`.
@@ -38,9 +42,9 @@ export function budgetRejection(
 }
 
 function budgetMibOf(spec: PodSpec | undefined): number {
-  const { args = [], resources } = serverContainerOf(spec) ?? {};
-  const flag = args.find((argument) => argument.startsWith(BUDGET_FLAG));
-  if (flag !== undefined) return Number(flag.slice(BUDGET_FLAG.length));
+  const { resources } = serverContainerOf(spec) ?? {};
+  const flag = serverFlagOf(spec, 'memory_budget_mib');
+  if (flag !== undefined) return Number(flag);
   // A limit of zero means none.
   const memoryBytes = bytesOf(resources?.limits?.memory?.toString()) ?? 0;
   return memoryBytes === 0 ? Infinity : derivedBudgetMib({ memoryBytes, groups: 1 });

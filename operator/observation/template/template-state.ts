@@ -1,4 +1,5 @@
 import { REPLICAS_MAX } from '../../api/voters.ts';
+import { rulesText } from '../../resources/stateful-set.ts';
 import type { Observed, PodView } from '../observed.ts';
 
 type Templates = Pick<Observed, 'statefulSet' | 'templateHash' | 'status' | 'templateRejection'>;
@@ -20,6 +21,18 @@ export function outdatedPods({
 }: Pick<Observed, 'statefulSet' | 'pods'>): readonly PodView[] {
   const revision = statefulSet?.updateRevision;
   return revision === undefined ? [] : pods.filter((pod) => pod.revision !== revision);
+}
+
+/**
+ * Returns the pods that lack the rules of the spec. None may open a lineage for writes: a leader
+ * closes only the rules that it knows, and the others would issue numbers without a range.
+ */
+export function podsWithoutRules({
+  spec,
+  pods,
+}: Pick<Observed, 'spec' | 'pods'>): readonly PodView[] {
+  const desired = rulesText(spec);
+  return desired === undefined ? [] : pods.filter(({ rules }) => rules !== desired);
 }
 
 /** Returns the ordinals for which the StatefulSet controller has not created a pod. */

@@ -1,4 +1,5 @@
 import type { BackupSummary } from '../../api/backup-spec.ts';
+import { ruleName } from '../../api/sequences.ts';
 import { locationText } from '../../resources/backup-location.ts';
 import type { MemberSummary, StatusSummary } from '../observe/status-summary.ts';
 import { durationText, tableText, type Column } from '../render/text.ts';
@@ -24,6 +25,7 @@ export function summaryText(summary: StatusSummary, now: Date): string {
     ...section(members.length === 0 ? [] : [`  ${head}`, ...rows.map(marked)]),
     ...(operation === undefined ? [] : ['', operationText(operation, now)]),
     ...section(backupLines(summary, now)),
+    ...section(sequenceLines(summary)),
     ...section(errorLines(summary)),
     ...section(unhealthy),
     ...section(missingPermissions),
@@ -48,6 +50,17 @@ function lastBackupText(last: BackupSummary['lastComplete'], now: Date): string 
   const { name, startedAt, counters, location } = last;
   const age = durationText(now.getTime() - Date.parse(startedAt));
   return `${name}, ${age} old, ${counters} counters, in ${locationText(location)}`;
+}
+
+function sequenceLines({ sequences }: StatusSummary): readonly string[] {
+  const { rules = [], warnings = [] } = sequences ?? {};
+  return [
+    ...rules.map((rule) => {
+      const protection = rule.protected ? 'protected' : 'not protected yet';
+      return `Sequence ${ruleName(rule)}: ${rule.state}, ${protection}`;
+    }),
+    ...warnings.map((warning) => `Warning of the last range Job: ${warning}`),
+  ];
 }
 
 function errorLines({ members }: StatusSummary): readonly string[] {

@@ -85,6 +85,9 @@ function readOnlyReplica(group: ObservedGroup, ordinal: number | undefined): Rep
     transferLeader: reject,
     prepareReset: reject,
     resetStep: reject,
+    prepareReopening: reject,
+    listSequences: reject,
+    closeSequences: reject,
     [Symbol.dispose]: () => undefined,
   };
 }

@@ -45,6 +45,8 @@ export type StatusSummary = {
   readonly operation?: NonNullable<AtomicClusterStatus['operation']>;
   /** The newest complete backup and the times of the schedule. */
   readonly backup?: NonNullable<AtomicClusterStatus['backup']>;
+  /** The state of each rule of the sequences. */
+  readonly sequences?: NonNullable<AtomicClusterStatus['sequences']>;
   /** What the cluster was restored from. */
   readonly restored?: string;
   readonly members: readonly MemberSummary[];
@@ -72,6 +74,7 @@ export function statusSummary(observation: ClusterObservation): StatusSummary {
     ...omitUndefined({ version: recorded.version, operation: recorded.operation }),
     ...omitUndefined({
       backup: recorded.backup,
+      sequences: recorded.sequences,
       restored: restoredText(restored),
     }),
     members: (group.members ?? []).map((member) =>

@@ -19,6 +19,7 @@ const UNHEALTHY_STATUS: Readonly<Partial<Record<ConditionType, string>>> = {
   SpreadDegraded: 'True',
   MembersUpToDate: 'False',
   TLSReady: 'False',
+  SequencesReady: 'False',
 };
 
 /** Reasons that need attention although the status of their condition alone does not say so. */

@@ -5,11 +5,12 @@ type Row = readonly [name: string, text: string];
 
 /** Describes a plan and its risks for a reader who is new to recoveries. */
 export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
-  const { uncommitted, needsAcceptUnfenced } = plan;
+  const { uncommitted, needsAcceptUnfenced, sequences = '' } = plan;
   const unfenced = needsAcceptUnfenced.join(', ');
   return [
     ['survivors', `${survivorsText(plan)}; the other members rejoin with empty disks`],
     ['possible data loss', lossText(plan, nowMs)],
+    ...rowIf(sequences !== '', 'sequences', sequences),
     ...rowIf(
       unfenced !== '',
       'warning',
@@ -32,6 +33,7 @@ export function approvalRows({ hash, expiresAt }: RecoveryPlan): readonly Row[] 
       'the cluster is read-only at first; until you reopen it for writes, you can roll back ' +
         'to the current state',
     ],
+    ['raises', 'to skip numbers that may repeat, reopen with --raise KEYSPACE/PREFIX=AMOUNT'],
     ['plan', `${hash}, must be approved before ${expiresAt}`],
   ];
 }

@@ -1,10 +1,16 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { raiseListSchema, type RaiseSpec } from '../../api/backup-spec.ts';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
 import type { CommandContext } from '../io/dependencies.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';
 import { showRecovery } from './recovery-status.ts';
-import { RESOLUTIONS, resolveRecovery, type ResolutionName } from './resolve-recovery.ts';
-import { outputOption, timeoutOption, type WaitFlags } from '../io/options.ts';
+import {
+  RESOLUTIONS,
+  resolveRecovery,
+  type ResolutionName,
+  type ResolveFlags,
+} from './resolve-recovery.ts';
+import { outputOption, timeoutOption } from '../io/options.ts';
 import type { ViewFlags } from '../render/view.ts';
 
 const TIMEOUT = '10m';
@@ -48,12 +54,17 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
     .description('Approve a plan, so that the operator executes it.')
     .action((name: string, flags: ApproveFlags) => approveRecovery(name, flags, context()));
   for (const which of Object.keys(RESOLUTIONS) as ResolutionName[]) {
-    recover
+    const command = recover
       .command(`${which} <NAME>`)
       .option('--no-wait', 'exit as soon as the request is saved')
       .addOption(timeoutOption('how long to wait for the recovery', TIMEOUT))
       .description(RESOLUTIONS[which].description)
-      .action((name: string, flags: WaitFlags) => resolveRecovery(which, name, flags, context()));
+      .action((name: string, flags: ResolveFlags) =>
+        resolveRecovery(which, name, flags, context()),
+      );
+    if (which !== 'reopen') continue;
+    const description = 'first add AMOUNT to the counters with this prefix; can be repeated';
+    command.option('--raise <KEYSPACE/PREFIX=AMOUNT>', description, parseRaise);
   }
   recover
     .command('status <NAME>')
@@ -61,6 +72,14 @@ export function addRecoverCommands(program: Command, context: () => CommandConte
     .addOption(outputOption())
     .description('Show the state of the recovery, its plan and the next steps.')
     .action((name: string, flags: ViewFlags) => showRecovery(name, flags, context()));
+}
+
+function parseRaise(text: string, earlier: readonly RaiseSpec[] = []): readonly RaiseSpec[] {
+  const [, keyspace, prefix, amount] = /^([^/]*)\/(.*)=(\d+)$/s.exec(text) ?? [];
+  const { data, error } = raiseListSchema('').safeParse([...earlier, { keyspace, prefix, amount }]);
+  if (data !== undefined) return data;
+  const fault = keyspace === undefined ? '' : ` (${error.issues[0]?.message ?? ''})`;
+  throw new InvalidArgumentError(`expected a raise such as shop/orders=1000000${fault}.`);
 }
 
 function parseSurvivors(text: string): readonly string[] {

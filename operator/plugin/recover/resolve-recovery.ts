@@ -1,6 +1,9 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
+import type { RaiseSpec } from '../../api/backup-spec.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
+import { PluginError } from '../io/failure.ts';
 import { findActive } from '../kube/clusters.ts';
 import {
   commandText,
@@ -70,17 +73,19 @@ export const RESOLUTIONS = {
 
 export type ResolutionName = keyof typeof RESOLUTIONS;
 
+export type ResolveFlags = WaitFlags & { readonly raise?: RaiseSpec[] };
+
 /** `kubectl atomic recover reopen|rollback|abort`: sets the resolution and waits for its effect. */
 export async function resolveRecovery(
   which: ResolutionName,
   name: string,
-  { wait, timeout: timeoutMs }: WaitFlags,
+  { wait, timeout: timeoutMs, raise }: ResolveFlags,
   context: CommandContext,
 ): Promise<void> {
   const { deps, terminal } = context;
   const { resolution, until: states, tooLate }: Resolution = RESOLUTIONS[which];
   await findActive(name, deps);
-  const validate = (recovery: RecoveryObject) => checkResolution(which, recovery, deps);
+  const validate = (recovery: RecoveryObject) => checkResolution(which, recovery, raise, deps);
   const recovery = await requireRecoveryInProgress(name, deps);
   // Aborting before the reset loses no data, so it needs only the patch permission.
   const isPlainAbort = which === 'abort' && (recovery.spec?.resolution ?? 'None') === 'None';
@@ -91,21 +96,31 @@ export async function resolveRecovery(
 }
 
 /**
- * Returns the spec patch, or undefined if the resolution is already set.
+ * Returns the spec patch, or undefined if the resolution and the raises are already set.
  * @throws PluginError if the current state does not allow the resolution.
  */
 function checkResolution(
   which: ResolutionName,
   recovery: RecoveryObject,
+  raises: RaiseSpec[] | undefined,
   deps: Pick<PluginDependencies, 'targetFlags'>,
-): Pick<RecoverySpec, 'resolution'> | undefined {
+): Pick<RecoverySpec, 'resolution' | 'raises'> | undefined {
   const { resolution, from, otherwise }: Resolution = RESOLUTIONS[which];
   const { clusterName = '', resolution: before } = recovery.spec ?? {};
-  if (before === resolution) return undefined;
+  const keepsRaises = raises === undefined || isDeepStrictEqual(raises, recovery.spec?.raises);
+  if (before === resolution && keepsRaises) return undefined;
   const state = stateOf(recovery);
-  if (from.includes(state)) return { resolution };
+  if (from.includes(state)) return { resolution, ...raisesPatch(recovery, raises) };
   throw rejection(`${recovery.metadata.name} is ${state}: ${otherwise}`, {
     description: 'to see the current options',
     command: commandText('status', clusterName, deps),
   });
+}
+
+/** @throws PluginError if the operator would reopen without the raises. */
+function raisesPatch({ status }: RecoveryObject, raises: RaiseSpec[] | undefined) {
+  if (raises === undefined) return {};
+  // An operator that knows raises also writes this field.
+  if (status?.plan?.sequences !== undefined) return { raises };
+  throw new PluginError('the operator is too old for --raise: upgrade it; nothing was changed');
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { peerId } from '../../api/names.ts';
 import type { PrepareRequest, RecoveryObservation, ResetCall } from '../recovery-observation.ts';
@@ -46,9 +47,27 @@ function expectedOf(
   };
 }
 
+/**
+ * Builds the call that stores the spec's raises on all survivors, any of which may lead at the
+ * reopening. Returns undefined if there have never been any, or if the last call did just that.
+ */
+export function raiseCall({ spec, plan, survivors, lastCall }: Execution): ResetCall | undefined {
+  const { raises } = spec;
+  if (raises === undefined) return undefined;
+  const members = survivors.map(({ ordinal }) => ordinal);
+  const call = {
+    type: 'raise',
+    planHash: plan.hash,
+    members,
+    lineage: plan.newLineage,
+    raises,
+  } as const;
+  return isDeepStrictEqual(lastCall, { ...call, failure: undefined }) ? undefined : call;
+}
+
 /** Builds a call to `members`, or returns undefined if there are none. */
 export function callTo(
-  type: Exclude<ResetCall['type'], 'prepare'>,
+  type: Exclude<ResetCall['type'], 'prepare' | 'raise'>,
   { hash }: Pick<RecoveryPlan, 'hash'>,
   members: readonly { readonly ordinal: number }[],
 ): ResetCall | undefined {

@@ -1,7 +1,7 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport } from '../inventory/inventory.ts';
 import type { ObservedRecoveryGroup, RecoveryObservation } from '../recovery-observation.ts';
-import { callTo } from './reset-call.ts';
+import { callTo, raiseCall } from './reset-call.ts';
 import { inPhase, isWithin, namesOf, type Survivor, type Execution } from '../plan/survivors.ts';
 import type { Decision } from './step-of.ts';
 
@@ -24,6 +24,24 @@ export function verifyStep(observation: Execution): Decision {
       'Reopen to enable writes, or RollBack to undo the ' +
       `reset${returnedText(observation, plan)}${tooLate(observation)}`;
     return { state, message, plan, soon: mayReopen };
+  }
+  return reopeningStep(observation);
+}
+
+/** Enables writes, once every survivor has what must precede the first of them. */
+function reopeningStep(observation: Execution): Decision {
+  const { cluster, plan, survivors } = observation;
+  const outdated = survivors.filter(({ ordinal }) => cluster.withoutRules?.includes(ordinal));
+  if (outdated.length > 0) {
+    const message =
+      `waiting for ${namesOf(outdated)} to restart with spec.sequences of the cluster; if the ` +
+      'cluster is stalled, correct its spec';
+    return { state: 'ReadOnly', message, plan };
+  }
+  const raise = raiseCall(observation);
+  if (raise !== undefined) {
+    const message = `storing the raises on ${namesOf(survivors)} before writes are enabled`;
+    return { state: 'ReadOnly', message, plan, call: raise };
   }
   // Reopened is recorded before the call, because no rollback is possible from here on.
   const call = callTo('reopen', plan, survivors);

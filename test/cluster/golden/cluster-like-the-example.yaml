@@ -27,10 +27,6 @@ spec:
     schedule: '*/5 * * * *'
   bootstrap:
     policy: RestoreIfPresent
-    raises:
-    - amount: 1000000
-      keyspace: shop
-      prefix: orders
   disruption:
     spread:
       hosts: Required
@@ -44,6 +40,10 @@ spec:
         cpu: "1"
         memory: 1Gi
   replicas: 5
+  sequences:
+  - keyspace: shop
+    prefix: orders
+    step: 1000000
   storage:
     size: 20Gi
   tls:

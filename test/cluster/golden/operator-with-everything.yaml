@@ -760,7 +760,7 @@ data:
           "gridPos": {
             "x": 0,
             "y": 14,
-            "w": 8,
+            "w": 6,
             "h": 8
           },
           "fieldConfig": {
@@ -802,9 +802,9 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 8,
+            "x": 6,
             "y": 14,
-            "w": 8,
+            "w": 6,
             "h": 8
           },
           "fieldConfig": {
@@ -851,9 +851,9 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 16,
+            "x": 12,
             "y": 14,
-            "w": 8,
+            "w": 6,
             "h": 8
           },
           "fieldConfig": {
@@ -887,6 +887,50 @@ data:
               "refId": "B",
               "expr": "max by (keyspace) (atomic_keyspace_limit_bytes{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) > 0",
               "legendFormat": "{{keyspace}} limit"
+            }
+          ]
+        },
+        {
+          "id": 41,
+          "title": "Remainder of ranges",
+          "description": "Numbers that each sequence can still issue, as a share of its step. A Job takes the next range at 50 %, and the sequence stops at 0.",
+          "type": "timeseries",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 18,
+            "y": 14,
+            "w": 6,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "percentunit",
+              "min": 0,
+              "custom": {
+                "showPoints": "never"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "displayMode": "list",
+              "placement": "bottom",
+              "showLegend": true
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "min by (keyspace, prefix) (atomic_sequence_remaining{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"} / atomic_sequence_step{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"} and on (pod) raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"} == 1)",
+              "legendFormat": "{{keyspace}}/{{prefix}}"
             }
           ]
         },
@@ -3435,6 +3479,32 @@ spec:
           annotations:
             summary: The backups of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are failing or overdue.
             runbook_url: docs/runbooks/alerts.md#atomicbackupfailing
+        # A Job is due at half a step. The members' metrics show the delay even if the operator is down.
+        - alert: AtomicSequenceRunningOut
+          expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.5
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has {{ $value | humanizePercentage }} of a step left and gets no new range.
+            runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
+        - alert: AtomicSequenceRunningOut
+          expr: min by (namespace, atomicraft_dev_cluster, keyspace, prefix) (atomic_sequence_remaining / atomic_sequence_step and on (namespace, pod) raft_is_leader == 1) < 0.1
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: The sequence {{ $labels.keyspace }}/{{ $labels.prefix }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has stopped or is about to.
+            runbook_url: docs/runbooks/alerts.md#atomicsequencerunningout
+        # It omits the reason, whose changes would restart the timer.
+        - alert: AtomicSequencesNotReady
+          expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="SequencesReady", status="False", reason!="Disabled"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A sequence of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is unprotected, or its range Jobs fail.
+            runbook_url: docs/runbooks/alerts.md#atomicsequencesnotready
     - name: atomicraft-operator
       rules:
         - alert: AtomicOperatorDown
@@ -3537,10 +3607,10 @@ spec:
     - name: abandons
       expression: "object.spec.?resolution.orValue('None') == 'Abort' && (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) == 'None'"
     - name: approves
-      expression: "object.spec.?approvedPlanHash.orValue('') != (oldObject == null ? '' : oldObject.spec.?approvedPlanHash.orValue('')) || object.spec.?acceptUnfenced.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptUnfenced.orValue([])) || object.spec.?acceptMissing.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptMissing.orValue([])) || object.spec.?reopen.orValue('Manual') != (oldObject == null ? 'Manual' : oldObject.spec.?reopen.orValue('Manual')) || (object.spec.?resolution.orValue('None') != (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) && !variables.abandons)"
+      expression: "object.spec.?approvedPlanHash.orValue('') != (oldObject == null ? '' : oldObject.spec.?approvedPlanHash.orValue('')) || object.spec.?acceptUnfenced.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptUnfenced.orValue([])) || object.spec.?acceptMissing.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptMissing.orValue([])) || object.spec.?reopen.orValue('Manual') != (oldObject == null ? 'Manual' : oldObject.spec.?reopen.orValue('Manual')) || object.spec.?raises.orValue([]) != (oldObject == null ? [] : oldObject.spec.?raises.orValue([])) || (object.spec.?resolution.orValue('None') != (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) && !variables.abandons)"
   validations:
     - expression: "!variables.approves || authorizer.group('atomicraft.dev').resource('atomicclusterrecoveries').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('approve').allowed()"
-      message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
+      message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, raises, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
       reason: Forbidden
 ---
 # Source: atomic-operator/templates/guard-policies.yaml

@@ -56,6 +56,7 @@ describe('the production example', () => {
     'serves its users over TLS, each with its own access',
     async () => {
       expect(await as('shop', 'add', 'orders')).toBe('1');
+      await cluster.conditionIs('SequencesReady', 'True/Protected');
       expect(await shop.errorsWith()).toEqual([]);
       expect(await as('reports', 'get', 'orders')).toBe('1');
       const readOnly = await cluster.credential('reports', 'uri');

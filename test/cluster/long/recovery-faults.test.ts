@@ -4,13 +4,13 @@ import { requires } from '../../support/requires.ts';
 import { flipLastBit } from '../support/disks.ts';
 import { kubectl } from '../support/kubectl.ts';
 import { crashNode, loseNode, waitForNode, restartApi, restartNode } from '../support/nodes.ts';
-import { Partition, runWithHosts } from '../support/partition.ts';
+import { clientOfOldMajority } from '../support/old-majority.ts';
+import { Partition } from '../support/partition.ts';
 import {
   checkDataLoss,
   cluster,
   journal,
   members,
-  NAMESPACE,
   operator,
   podsOf,
   recoveries,
@@ -18,11 +18,9 @@ import {
   setUpRecoveryTests,
   forAllNodes,
   waitForCompletion,
-  type Member,
 } from '../support/recovery-fixture.ts';
 
 const MINUTES = 60_000;
-const CLIENT = new URL('../../../server/cli/main.ts', import.meta.url).pathname;
 
 const it = requires('expendableNodes', 'root');
 
@@ -110,7 +108,7 @@ describe('after the loss of two of three members, the operator', () => {
       const [leader] = others;
       if (leader === undefined) throw new Error('expected three members on three nodes');
       await cluster.transferLeadership(leader.ordinal);
-      const old = await clientOfOldMajority(leader, others);
+      const old = await clientOfOldMajority(cluster, leader, others);
       await journal.begin();
       const journalNode = await journal.node();
       await using partition = new Partition(nodes, [journalNode]);
@@ -208,23 +206,6 @@ describe('after the loss of three of five members, the operator', () => {
     15 * MINUTES,
   );
 });
-
-/**
- * Returns a client that runs on the old leader's node and resolves only the old majority's names.
- */
-async function clientOfOldMajority(
-  leader: Member,
-  others: readonly Member[],
-): Promise<(...args: readonly string[]) => Promise<string>> {
-  const hosts = await Promise.all(
-    others.map(async ({ pod }): Promise<[string, string]> => {
-      return [`${pod}.${NAMESPACE}.svc`, await cluster.address(pod)];
-    }),
-  );
-  const flags = [`--conf=${leader.pod}.${NAMESPACE}.svc:8100`, '--timeout-ms=10000'];
-  return (...args) =>
-    runWithHosts(leader.node, new Map(hosts), [process.execPath, CLIENT, ...args, ...flags]);
-}
 
 /** Returns a node that runs two of the five members, which is a minority. */
 async function nodeWithTwoMembers(): Promise<string> {

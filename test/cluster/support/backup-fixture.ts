@@ -7,6 +7,7 @@ import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
 import { TestAuthority } from '../../../scripts/certificate-authority.ts';
 import { CONTROL_PLANE_IP } from '../../../scripts/local-kubernetes/addresses.ts';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { requires } from '../../support/requires.ts';
 import { S3Server, type S3Credentials } from '../../support/backup/s3-server.ts';
 import { externalKubeconfig, runInCluster } from './cluster-access.ts';
@@ -20,7 +21,7 @@ import { Workload } from './workload.ts';
 
 export const MINUTES = 60_000;
 /** The namespace of the operator and the application. */
-const SYSTEM = 'backup-system';
+export const SYSTEM = 'backup-system';
 const RELEASE = 'backup-operator';
 const SECRET = 's3';
 const S3_PORT = 30_900;
@@ -88,6 +89,27 @@ export function plugin({ namespace }: ClusterUnderTest, ...args: string[]): Prom
 /** Kills the operator's process. The kubelet then restarts it. */
 export function killOperator(): Promise<void> {
   return killContainers(SYSTEM, `app.kubernetes.io/instance=${RELEASE}`);
+}
+
+/** Moves the operator to a node, so that it outlasts the others. */
+export async function moveOperator(node: string): Promise<void> {
+  const spec = { template: { spec: { nodeSelector: { 'kubernetes.io/hostname': node } } } };
+  await kubectl('-n', SYSTEM, 'patch', `deployment/${RELEASE}`, '-p', JSON.stringify({ spec }));
+  const pods = ['pods', '-l', `app.kubernetes.io/instance=${RELEASE}`];
+  await eventually(
+    `the operator runs only on ${node}`,
+    async () => {
+      const nodes = await kubectl(
+        '-n',
+        SYSTEM,
+        'get',
+        ...pods,
+        '-o=jsonpath={.items[*].spec.nodeName}',
+      );
+      return nodes.split(' ').every((one) => one === node);
+    },
+    5 * MINUTES,
+  );
 }
 
 async function startStorage(): Promise<void> {

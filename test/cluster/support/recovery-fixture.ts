@@ -11,7 +11,7 @@ import { restartStoppedNodes } from './nodes.ts';
 import { OperatorProcess } from './operator-process.ts';
 import { guardApprovals, RecoveriesUnderTest, unguardApprovals } from './recoveries-under-test.ts';
 
-export const NAMESPACE = 'recovery-test';
+const NAMESPACE = 'recovery-test';
 const MINUTES = 60_000;
 
 export const cluster = new ClusterUnderTest(NAMESPACE);
@@ -20,7 +20,7 @@ export const journal = new Journal(cluster);
 export const operator = new OperatorProcess('operator-recovery', ['--no-leader-elect']);
 
 type Plan = NonNullable<RecoveryStatus['plan']>;
-export type Member = { readonly ordinal: number; readonly pod: string; readonly node: string };
+type Member = { readonly ordinal: number; readonly pod: string; readonly node: string };
 
 /**
  * Splits the members into the survivors, which share the journal pod's node, and the others with

@@ -25,7 +25,10 @@ const CRASH_CHANCE = 0.08;
 const CHANGE_MS = 40;
 
 /** The replica methods that the operator calls during a recovery. */
-export type RecoveryReplica = Pick<Replica, 'replica' | 'status' | 'prepareReset' | 'resetStep'>;
+export type RecoveryReplica = Pick<
+  Replica,
+  'replica' | 'status' | 'prepareReset' | 'prepareReopening' | 'resetStep'
+>;
 
 type Dependencies = {
   readonly scheduler: Scheduler;
@@ -80,6 +83,7 @@ export function simulatedReplica(server: SimulatedServer, deps: Dependencies): R
         const request = { groupId: '', newPeers: [...newPeers], ...plan };
         return node.prepareReset(planFrom(request, peers(newPeers)));
       }),
+    prepareReopening: () => Promise.reject(new Error('no simulated recovery has raises')),
     resetStep: (step, { planHash }, timeoutMs) =>
       change(timeoutMs, async ({ node }) => {
         if (step !== 'undo') return node[`${step}Reset`](planHash);

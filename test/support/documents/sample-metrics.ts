@@ -23,6 +23,8 @@ allSteps(
     { ...DEFAULT_SETTINGS, keyspaceLimits: new Map([['shop', 1 << 20]]) },
   ),
 );
+const rules = [{ keyspace: 'shop', prefix: 'orders', step: 100 }];
+allSteps(state.sequences.apply({ type: 'open', lineage: 'l', token: 't', rules, ends: [] }));
 
 /** Returns the metrics text of a leader that has a sample of every metric. */
 export async function serverText(): Promise<string> {

@@ -1,3 +1,5 @@
+import type { Raise } from '../../../proto/backup/raise.ts';
+
 /** The state that the members of a group share within one lineage. */
 export type FakeGroup = {
   readonly clusterId: string;
@@ -21,6 +23,8 @@ export type FakeDisk = {
   /** Undefined on an empty disk. */
   group: FakeGroup | undefined;
   reset: FakeReset | undefined;
+  /** The raises that the server has stored for a reopening. */
+  raises?: readonly Raise[];
   /** Description of the corruption; empty if the disk is intact. */
   corruption: string;
 };

@@ -1,4 +1,5 @@
-import type { ReplicaStatus } from '../../../client/index.ts';
+import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
+import type { SequenceStatus } from '../../../proto/counters/sequences.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { usersRevisionOf } from '../../../proto/security/users-file.ts';
 import type { ConnectReplica, Replica } from '../../../operator/observation/group/replicas.ts';
@@ -29,6 +30,12 @@ export class FakeMembers {
   usersFileOf: (pod: string) => string = () => '';
   /** The budget that every member reports. */
   memoryBudgetBytes: number | undefined;
+  /** The rules that every leader lists. */
+  sequences: readonly SequenceStatus[] = [];
+  /** Pods whose servers are older than sequences. */
+  readonly old = new Set<string>();
+  /** If set, the calls about sequences and raises fail with it. */
+  sequenceFailure: Error | undefined;
   calls = 0;
 
   /** Starts a server at `ip`, with an empty disk if the member has none yet. */
@@ -93,7 +100,25 @@ export class FakeMembers {
         if (group?.leader !== peer) throw new Error(`${peer} is not the leader`);
         change(group);
       });
+    const newer = <T>(make: (own: FakeDisk) => T): Promise<T> =>
+      respond((own) => {
+        const details = { number: 12, outcome: 'unknown' } as const;
+        if (this.old.has(own.pod)) throw new MembershipError('UNIMPLEMENTED', 'no method', details);
+        if (this.sequenceFailure !== undefined) throw this.sequenceFailure;
+        return make(own);
+      });
     return {
+      listSequences: () => newer(() => [...this.sequences]),
+      closeSequences: () =>
+        newer(() => {
+          this.sequences = this.sequences.map((rule) => ({ ...rule, state: 'closed' }));
+        }),
+      prepareReopening: ({ lineage, raises }) =>
+        newer((own) => {
+          const isReadOnly = own.reset?.phase === 'COMMITTED' && own.group?.lineage === lineage;
+          if (!isReadOnly) throw new Error(`no reset to ${lineage} waits for its reopening`);
+          own.raises = raises;
+        }),
       status: ({ linearizable }) => respond((own) => this.#statusOf(own, linearizable)),
       bootstrap: (_, clusterId) =>
         respond((own) => {

@@ -56,7 +56,7 @@ const PHASE_DIGITS: Readonly<Record<DiskPhase, number>> = {
   superseded: 6,
   gone: 7,
 };
-const CALL_DIGITS = { prepare: 0, commit: 1, reopen: 2, close: 3, undo: 4 } as const;
+const CALL_DIGITS = { prepare: 0, commit: 1, reopen: 2, close: 3, undo: 4, raise: 5 } as const;
 
 export type Disk = { readonly phase: DiskPhase; readonly up: boolean };
 
@@ -348,6 +348,7 @@ const AFTER: Readonly<Record<ResetCall['type'], Readonly<Partial<Record<DiskPhas
       closed: 'closed',
       reopened: 'reopened',
     },
+    raise: { committed: 'committed' },
     reopen: { committed: 'reopened', reopened: 'reopened' },
     close: { committed: 'closed', closed: 'closed' },
     undo: {

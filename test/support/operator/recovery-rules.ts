@@ -47,6 +47,7 @@ const CALLS: Readonly<Record<ResetCall['type'], Rule>> = {
     const areCommitted = every(disks, 'committed', 'gone');
     return isFirst && !areCommitted ? 'before all have committed the reset' : undefined;
   },
+  raise: () => 'without raises',
   close: () => undefined,
   undo: (disks) => (some(disks, 'committed') ? 'before all are closed' : undefined),
 };

@@ -7,7 +7,7 @@ import { podName } from '../../../api/names.ts';
 import type { Plan } from '../action.ts';
 import { planFirstPods } from '../bootstrap.ts';
 import { planCopiedVolumes } from '../copied-volumes.ts';
-import { planTemplateFix } from '../pod-repair.ts';
+import { planRules, planTemplateFix } from '../pod-repair.ts';
 import { gate, waiting } from '../waiting.ts';
 import { ignoresBackups, planDestinationCheck, uncheckedDestination } from './destination.ts';
 import { planFromVolumes } from './from-volumes.ts';
@@ -136,5 +136,9 @@ function planFirstStart(observed: Observed): Plan | undefined {
   if ((statefulSet?.replicas ?? 0) <= seed.ordinal) return undefined;
   const pod = podOf(observed, seed.ordinal);
   if (pod?.report !== undefined) return undefined;
-  return planTemplateFix(observed) ?? waiting('Restore', podName(name, seed.ordinal), pod);
+  return (
+    planRules(observed) ??
+    planTemplateFix(observed) ??
+    waiting('Restore', podName(name, seed.ordinal), pod)
+  );
 }

@@ -1,0 +1,29 @@
+// Converts the messages about sequences for both administrative clients.
+import {
+  SEQUENCE_STATES,
+  type KeyPrefix,
+  type SequenceStatus,
+} from '../../proto/counters/sequences.ts';
+import type {
+  ListSequencesResponse,
+  PrepareReopeningRequest,
+} from '../../proto/gen/atomic/v1/atomic.ts';
+
+/** The counters to raise before the first write of `lineage`. Each `amount` is a positive int64 in decimal form. */
+export type Reopening = {
+  readonly lineage: string;
+  readonly raises: readonly (KeyPrefix & { readonly amount: string })[];
+};
+
+/** Returns the listed rules. A state that this version does not know counts as closed. */
+export function listedRules({ sequences }: ListSequencesResponse): SequenceStatus[] {
+  return sequences.map((status) => ({
+    ...status,
+    state: SEQUENCE_STATES.find((state) => state === status.state) ?? 'closed',
+  }));
+}
+
+export function reopeningRequest(group: string, reopening: Reopening): PrepareReopeningRequest {
+  const raises = reopening.raises.map((raise) => ({ ...raise, amount: BigInt(raise.amount) }));
+  return { group, lineage: reopening.lineage, raises };
+}

@@ -1,0 +1,71 @@
+import type { ReasonOf } from '../../api/condition-reasons.ts';
+import { ruleName, type RuleStatus, type SequencesStatus } from '../../api/sequences.ts';
+import type { Observed } from '../../observation/observed.ts';
+import { type ConditionState, condition } from './condition-state.ts';
+
+/** The states that need attention, most urgent first. */
+const PROBLEMS = [
+  ['Exhausted', 'no numbers left'],
+  ['Closed', 'closed until the next grant'],
+  ['Low', 'less than a quarter of a step left'],
+  ['Pending', 'unprotected until the first grant by a Job, which needs the rule on all members'],
+] as const;
+
+const JOB_REASONS = [
+  'AccessDenied',
+  'NotFound',
+  'StorageUnavailable',
+  'ConditionalWritesIgnored',
+  'DestinationOwned',
+  'CannotStart',
+] satisfies ReasonOf<'SequencesReady'>[];
+
+/** Computes the SequencesReady condition. */
+export function sequencesReady(observed: Observed): ConditionState {
+  const { yes, no, unknown } = condition('SequencesReady');
+  const { sequences } = observed.status;
+  if (sequences === undefined) return no('Disabled', 'spec.sequences is not set');
+  if (observed.sequenceError !== undefined) return unknown('Unknown', observed.sequenceError);
+  const { rules, failure, destination } = sequences;
+  const [problem] = PROBLEMS.find(([state]) => rules.some((rule) => shownAs(rule) === state)) ?? [];
+  const jobReason = failure && (JOB_REASONS.find((one) => one === failure.reason) ?? 'Failed');
+  const reason = jobReason ?? problem;
+  if (reason !== undefined) return no(reason, problemText(observed, sequences));
+  const warnings = (sequences.warnings ?? []).map((warning) => `warning: ${warning}`);
+  return yes(
+    'Protected',
+    [`${namesOf(rules)}: protected by ${destination}`, ...warnings].join('; '),
+  );
+}
+
+/**
+ * Describes the closed sequences that keep a cluster from being ready. One that has had a range
+ * does so only until a Job fails, because the cluster serves all other keys without the bucket.
+ */
+export function closedSequences(observed: Observed): string | undefined {
+  const { sequences } = observed.status;
+  const isAwaited = (rule: RuleStatus): boolean =>
+    rule.state === 'Closed' && (sequences?.failure === undefined || !rule.protected);
+  return sequences?.rules.some(isAwaited) === true ? problemText(observed, sequences) : undefined;
+}
+
+function problemText({ spec }: Observed, { rules, failure, destination }: SequencesStatus): string {
+  const states = PROBLEMS.flatMap(([state, text]) => {
+    const affected = rules.filter((rule) => shownAs(rule) === state);
+    return affected.length === 0 ? [] : [`${namesOf(affected)}: ${text}`];
+  });
+  const job =
+    failure === undefined
+      ? `waiting for a range Job in ${destination}`
+      : `the range Job failed and is retried: ${failure.message}`;
+  return [...states, spec.paused ? 'no Job starts while spec.paused is set' : job].join('; ');
+}
+
+/** A range protects nothing until the present destination has it. */
+function shownAs(rule: RuleStatus): RuleStatus['state'] {
+  return rule.state === 'Open' && !rule.protected ? 'Pending' : rule.state;
+}
+
+function namesOf(rules: readonly RuleStatus[]): string {
+  return rules.map(ruleName).join(', ');
+}

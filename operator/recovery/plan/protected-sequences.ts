@@ -1,0 +1,13 @@
+import { ruleName } from '../../api/sequences.ts';
+import type { Observed } from '../../observation/observed.ts';
+
+/** Names the rules of the spec whose ranges are known to be in the destination. */
+export function protectionText({ spec, status }: Pick<Observed, 'spec' | 'status'>): string {
+  const desired = new Set(spec.sequences?.map(ruleName));
+  const names = (status.sequences?.rules ?? [])
+    .filter((rule) => rule.protected && desired.has(ruleName(rule)))
+    .map(ruleName);
+  return names.length === 0
+    ? 'no sequence is protected, so numbers that lost writes have issued may repeat'
+    : `protected: ${names.join(', ')}; the numbers of other counters may repeat`;
+}

@@ -1,0 +1,45 @@
+import type { BackupLocation } from '../api/backup-spec.ts';
+import { ANNOTATIONS, CONTAINERS, jobLabels } from '../api/names.ts';
+import type { KubernetesObject } from '../controller/kubernetes-object.ts';
+import type { BackupTask } from './backup-job.ts';
+import { destinationAccess, locationText } from './backup-location.ts';
+import { jobPodTemplate, type JobSource } from './job-pod.ts';
+import { clientAccess } from './stateful-set.ts';
+
+/** The operator ends and deletes a Job much sooner. These apply while it is down or paused. */
+const DEADLINE_SECONDS = 300;
+const KEPT_SECONDS = 3_600;
+
+type RangeTask = Pick<BackupTask, 'job' | 'owner' | 'image' | 'tls' | 'clusterId' | 'destination'>;
+
+/** Returns a text that identifies the store and folder of a destination, but not its credentials. */
+export function destinationText(destination: BackupLocation = {}): string {
+  const { endpoint } = destination.s3 ?? {};
+  return `${locationText(destination)}${endpoint === undefined ? '' : ` at ${endpoint}`}`;
+}
+
+/**
+ * Returns a Job that takes the ranges that are due. It has one attempt, because Kubernetes would
+ * wait longer before each retry.
+ */
+export function rangeJob(
+  source: JobSource,
+  { job, owner, image, tls, clusterId, destination }: RangeTask,
+): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
+  const { namespace, name } = source;
+  const labels = jobLabels(name, 'ranges', job);
+  const annotations = { [ANNOTATIONS.destination]: destinationText(destination) };
+  const storage = destinationAccess(source, destination);
+  const command = ['take_ranges', `--into=${storage.argument}`, `--cluster-id=${clusterId}`];
+  const access = [clientAccess(source, tls), storage];
+  const task = { labels, container: CONTAINERS.job, image, command, access };
+  return {
+    metadata: { namespace, name: job, labels, annotations, ownerReferences: [owner] },
+    spec: {
+      backoffLimit: 0,
+      activeDeadlineSeconds: DEADLINE_SECONDS,
+      ttlSecondsAfterFinished: KEPT_SECONDS,
+      template: jobPodTemplate(source, task),
+    },
+  };
+}

@@ -1,0 +1,74 @@
+import { messageOf } from '../../proto/model/error.ts';
+import type { SequenceStatus } from '../../proto/counters/sequences.ts';
+import type { SequencesStatus } from '../api/sequences.ts';
+import { isUnimplemented, type Replicas } from '../observation/group/replicas.ts';
+import type { Observation } from '../observation/observe.ts';
+import { RangeJobs, type JobContext } from './range-jobs.ts';
+import { isJobDue, nextStatus } from './rule-status.ts';
+
+/** Requeue delay of a cluster with rules. It bounds how late a Job starts. */
+export const SEQUENCES_REQUEUE_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 5_000;
+
+type Context = JobContext & { readonly replicas: Replicas };
+
+/** Keeps the sequences of one cluster supplied with ranges, whatever the planner is doing. */
+export class ClusterSequences {
+  readonly #jobs = new RangeJobs();
+  /** Outlasts a failed update of the status, because the Job with a result is deleted. */
+  #status: SequencesStatus | undefined;
+
+  /**
+   * Returns the observation with the present `status.sequences`. It keeps the decision about a
+   * history conflict only once the sequences are closed, so that it is not recorded before that.
+   */
+  async reconcile(observation: Observation, context: Context): Promise<Observation> {
+    const { spec, status, deleting } = observation;
+    if (!mayHaveRules(observation)) return observation;
+    const isActive = !deleting && !spec.paused;
+    const report = isActive ? await this.#jobs.follow(observation, context) : undefined;
+    const { listed, error } = await readRules(observation, isActive, context);
+    this.#status = nextStatus(observation, this.#status ?? status.sequences, { report, listed });
+    if (isActive && this.#status !== undefined && isJobDue(listed ?? [], this.#status)) {
+      this.#status = { ...this.#status, ...(await this.#jobs.start(observation, context)) };
+    }
+    return {
+      ...observation,
+      status: { ...status, sequences: this.#status },
+      sequenceError: error,
+      acceptHistory: isActive && error === undefined ? observation.acceptHistory : undefined,
+    };
+  }
+}
+
+/** The group keeps a rule that was removed from the spec until the last pod is updated. */
+function mayHaveRules({ spec, status, pods }: Observation): boolean {
+  const isInUse = status.sequences !== undefined || pods.some(({ rules }) => rules !== undefined);
+  return isInUse || (spec.sequences ?? []).length > 0;
+}
+
+/** Returns the leader's rules, after closing them if its history is about to be accepted. */
+async function readRules(
+  observation: Observation,
+  isActive: boolean,
+  { replicas, signal }: Context,
+): Promise<{ readonly listed?: readonly SequenceStatus[]; readonly error?: string }> {
+  const ip = observation.addresses.get(observation.group?.leader ?? -1);
+  if (ip === undefined) return { error: 'no leader is confirmed by a quorum' };
+  signal.throwIfAborted();
+  try {
+    if (isActive && isAccepting(observation))
+      await replicas.at(ip).closeSequences(CLOSE_TIMEOUT_MS);
+    return { listed: await replicas.sequences(ip) };
+  } catch (error) {
+    // A leader of 0.2.0 has no rules.
+    if (isUnimplemented(error)) return { listed: [] };
+    return { error: `cannot read or close the sequences at the leader: ${messageOf(error)}` };
+  }
+}
+
+function isAccepting({ status, acceptHistory, group }: Observation): boolean {
+  const { historyConflict: conflict } = status;
+  if (conflict === undefined || conflict.acceptedAt !== undefined) return false;
+  return conflict.id === acceptHistory && conflict.lineage === group?.lineage;
+}

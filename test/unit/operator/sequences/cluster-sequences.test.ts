@@ -1,0 +1,283 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
+import type { ConditionType } from '../../../../operator/api/condition-reasons.ts';
+import { ANNOTATIONS, LABELS } from '../../../../operator/api/names.ts';
+import { ApiError } from '../../../../operator/controller/api-error.ts';
+import { JOBS, STATEFUL_SETS } from '../../../../operator/resources/resource-types.ts';
+import type { SequenceStatus } from '../../../../proto/counters/sequences.ts';
+import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
+import { flagOf } from '../../../support/operator/fake-backup-jobs.ts';
+import { FakeRestoreJobs } from '../../../support/operator/fake-restore-jobs.ts';
+import { listed, ORDERS } from '../../../support/operator/sequence-rules.ts';
+
+const SECOND_MS = 1_000;
+const CLUSTER = { namespace: 'demo', name: 'c0' };
+const CLOSED = { state: 'closed', ceiling: 0n } as const;
+const DOWN = { reason: 'StorageUnavailable', message: 'the bucket is down' } as const;
+
+let rig: BackupRig;
+beforeEach(() => {
+  rig = new BackupRig();
+  rig.start();
+});
+afterEach(() => rig.stop());
+
+const pass = (seconds = 3) => rig.clock.advance(seconds * SECOND_MS);
+const jobs = () => rig.api.peekAll(JOBS, { labelSelector: 'app.kubernetes.io/component=ranges' });
+const status = () => rig.kubernetes.cluster(0)?.status;
+
+function condition(type: ConditionType = 'SequencesReady'): string {
+  const { status: is = '', reason = '', message = '' } = rig.kubernetes.condition(type) ?? {};
+  return `${is}/${reason}: ${message}`;
+}
+
+function configure(spec: object = {}, destination = BUCKET): void {
+  rig.configure({ suspend: true, destination }, { sequences: [ORDERS], ...spec });
+}
+
+async function list(more: Partial<SequenceStatus> = {}): Promise<void> {
+  rig.kubernetes.members.sequences = [listed(more)];
+  await pass();
+}
+
+/** Lets the Job grant a range and succeed. */
+async function grant(more: Partial<SequenceStatus> = {}, warnings: string[] = []): Promise<void> {
+  await list(more);
+  rig.jobs.succeed({ warnings });
+  await pass();
+}
+
+/** Creates the cluster, and runs until its group exists. */
+async function create(spec: object = {}): Promise<void> {
+  rig.kubernetes.members.sequences = [listed(CLOSED)];
+  configure(spec);
+  await pass();
+  new FakeRestoreJobs(rig.kubernetes).run();
+  await pass(10);
+}
+
+describe('a new cluster with rules', () => {
+  it('is ready once a Job has taken its first range', async () => {
+    await create();
+    expect(condition('Ready')).toMatch(/^False\/SequencesClosed: shop\/orders: closed/);
+    expect(condition()).toMatch(/^False\/Closed/);
+    const job = rig.jobs.only;
+    expect(job.spec.template.spec.containers[0]?.args).toContain('take_ranges');
+    expect(flagOf(job, '--into')).toBe('s3://bucket/daily');
+    expect(flagOf(job, '--cluster-id')).toBe(status()?.clusterID);
+    // The NetworkPolicy admits pods with this label.
+    expect(job.spec.template.metadata.labels).toMatchObject({ [LABELS.cluster]: 'c0' });
+    expect(JSON.stringify(job)).toContain('AWS_SECRET_ACCESS_KEY');
+    expect(JSON.stringify(job)).toContain('{"name":"ATOMIC_OWNER","value":"demo/c0"}');
+    expect(JSON.stringify(rig.api.peek(STATEFUL_SETS, CLUSTER))).not.toContain('AWS_');
+    await grant();
+    expect(condition('Ready')).toMatch(/^True/);
+    expect(condition()).toBe('True/Protected: shop/orders: protected by s3://bucket/daily');
+    expect(jobs()).toEqual([]);
+  });
+
+  it('is not ready with a store that ignores conditional writes', async () => {
+    await create();
+    rig.jobs.fail({ reason: 'ConditionalWritesIgnored', message: 'use another store' });
+    await pass();
+    expect(condition()).toMatch(/^False\/ConditionalWritesIgnored: .*use another store/);
+    expect(condition('Ready')).toMatch(/^False\/SequencesClosed: .*use another store/);
+  });
+
+  it('is not ready while the leader does not list its rules', async () => {
+    rig.kubernetes.members.sequenceFailure = new Error('it is busy');
+    await create();
+    expect(condition()).toMatch(/^Unknown\/Unknown: .*it is busy/);
+    expect(condition('Ready')).toMatch(/^False\/SequencesClosed/);
+  });
+
+  it.each([
+    [{ sequences: [ORDERS, { ...ORDERS, prefix: 'orders:1' }] }, BUCKET, 'overlap'],
+    [{}, { volume: { claimName: 'backups' } }, 'set backup.destination.s3'],
+  ])('starts no server with the invalid spec %j', async (spec, destination, message) => {
+    configure(spec, destination);
+    await pass(10);
+    expect(condition('Stalled')).toMatch(/^True\/SpecInvalid: spec.sequences/);
+    expect(condition('Stalled')).toContain(message);
+    expect(rig.api.peek(STATEFUL_SETS, CLUSTER)).toBeUndefined();
+  });
+});
+
+describe('a rule that is added to a running cluster', () => {
+  it('is reported as unprotected until its first grant, also at a leader of 0.2.0', async () => {
+    await rig.create();
+    expect(condition()).toMatch(/^False\/Disabled/);
+    rig.kubernetes.members.old.add('c0-0');
+    configure();
+    await pass();
+    expect(condition()).toMatch(/^False\/Pending: shop\/orders: unprotected until the first grant/);
+    expect(jobs()).toEqual([]);
+    rig.kubernetes.members.old.clear();
+    await list({ state: 'pending', ceiling: 0n });
+    expect(condition()).toMatch(/^False\/Pending/);
+    await grant();
+    expect(condition()).toMatch(/^True\/Protected/);
+  });
+});
+
+describe('a cluster with an open rule', () => {
+  beforeEach(async () => {
+    await create();
+    await grant();
+  });
+
+  it('sends Kubernetes no request about the numbers of the first half of a step', async () => {
+    const requests: string[] = [];
+    rig.kubernetes.beforeRequest = ({ verb, type }) => void requests.push(`${verb} ${type.plural}`);
+    for (const highest of [1n, 200n, 499n]) await list({ highest });
+    expect(requests.filter((one) => /jobs|patch/.test(one))).toEqual([]);
+  });
+
+  it('starts one Job at half a step, also across a restart of the operator, and warns at a quarter', async () => {
+    await list({ highest: 501n });
+    const { uid } = rig.jobs.only.metadata;
+    expect(condition()).toMatch(/^True/);
+    rig.start();
+    await list({ highest: 800n });
+    expect(condition()).toMatch(/^False\/Low: shop\/orders: less than a quarter/);
+    await list({ highest: 1_000n });
+    expect(condition()).toMatch(/^False\/Exhausted/);
+    expect(jobs().map(({ metadata }) => metadata.uid)).toEqual([uid]);
+    await grant({ highest: 1_000n, ceiling: 2_000n });
+    expect(condition()).toMatch(/^True/);
+    expect(jobs()).toEqual([]);
+  });
+
+  it('starts it beside a running backup', async () => {
+    await rig.request('manual');
+    await list({ highest: 501n });
+    expect(rig.jobs.active).toHaveLength(2);
+  });
+
+  it("starts it with the leader's image while it is stalled on another template", async () => {
+    configure({ version: 'broken' });
+    await pass();
+    configure({ version: 'broken', sequences: [ORDERS, ORDERS] });
+    await list({ highest: 501n });
+    expect(condition('Stalled')).toMatch(/^True/);
+    expect(JSON.stringify(rig.api.peek(STATEFUL_SETS, CLUSTER))).toContain(':broken');
+    expect(JSON.stringify(rig.jobs.only)).toContain('atomicraft:1.0.0');
+  });
+
+  it('starts none while it is paused, and says so', async () => {
+    configure({ paused: true });
+    await list({ highest: 800n });
+    expect(jobs()).toEqual([]);
+    expect(condition()).toContain('spec.paused');
+  });
+
+  it('stays ready while its Jobs fail, and retries them at a constant pace', async () => {
+    await list(CLOSED);
+    for (let attempt = 0; attempt < 10; attempt++) {
+      rig.jobs.fail(DOWN);
+      await pass(15);
+      expect(condition()).toMatch(/^False\/StorageUnavailable: .*closed.*the bucket is down/);
+      expect(condition('Ready')).toMatch(/^True/);
+      expect(jobs()).toHaveLength(1);
+    }
+    await grant({ ceiling: 2_000n });
+    expect(condition()).toMatch(/^True/);
+  });
+
+  it.each([
+    ['hangs', { running: {} }, 35, /^False\/Failed: .*running for too long/],
+    ['cannot start', { waiting: { reason: 'ErrImagePull' } }, 65, /^False\/CannotStart/],
+  ])('replaces a Job that %s', async (_, state, seconds, report) => {
+    await list({ highest: 501n });
+    const { uid } = rig.jobs.only.metadata;
+    rig.jobs.addPod(state);
+    await pass(seconds);
+    expect(rig.jobs.only.metadata.uid).not.toBe(uid);
+    expect(condition()).toMatch(report);
+  });
+
+  it('reports a rejected Job, and creates it once that is possible', async () => {
+    const quota = new ApiError('exceeded quota', { code: 403, reason: 'Forbidden' });
+    rig.kubernetes.beforeRequest = ({ verb, type }) =>
+      verb === 'create' && type.plural === JOBS.plural ? quota : undefined;
+    await list({ highest: 501n });
+    expect(condition()).toMatch(/^False\/CannotStart: .*exceeded quota/);
+    expect(condition('Ready')).toMatch(/^True/);
+    rig.kubernetes.beforeRequest = () => undefined;
+    await pass(15);
+    expect(jobs()).toHaveLength(1);
+  });
+
+  it('is unprotected after a grant by hand until a Job has recorded it', async () => {
+    await list({ highest: 1_000n });
+    rig.jobs.fail(DOWN);
+    await list({ highest: 1_000n, ceiling: 9_000n, isRecorded: false });
+    expect(status()?.sequences?.rules).toMatchObject([{ state: 'Open', protected: false }]);
+    await pass(15);
+    await grant({ highest: 1_000n, ceiling: 9_000n });
+    expect(status()?.sequences?.rules).toMatchObject([{ protected: true }]);
+  });
+
+  it('is unprotected in a new destination until a Job has run there, and reports its warnings', async () => {
+    await list({ highest: 501n });
+    configure({}, { s3: { url: 's3://other' } });
+    await pass();
+    await grant({ ceiling: 2_000n });
+    expect(condition()).toMatch(/^False\/Pending/);
+    expect(flagOf(rig.jobs.only, '--into')).toBe('s3://other');
+    await grant({ ceiling: 2_000n }, ['it had lost ranges']);
+    expect(condition()).toMatch(/^True\/Protected: .*s3:\/\/other; warning: it had lost ranges/);
+    expect(rig.kubernetes.events('RangeJobWarning')).toHaveLength(1);
+  });
+
+  it('supplies a removed rule for as long as the group has it', async () => {
+    configure({ sequences: [] });
+    await list({ highest: 501n });
+    await grant({ ceiling: 2_000n });
+    rig.kubernetes.members.sequences = [];
+    await pass();
+    expect(status()).not.toHaveProperty('sequences');
+    expect(condition()).toMatch(/^False\/Disabled/);
+  });
+
+  it('ignores a list of rules that is outside the limits', async () => {
+    await list({ prefix: 'x'.repeat(5_000) });
+    expect(condition()).toMatch(/^Unknown/);
+    expect(status()?.sequences?.rules).toMatchObject([{ prefix: 'orders' }]);
+  });
+});
+
+describe('the acceptance of a history conflict', () => {
+  /** Lets the group fall behind its watermark, and accepts its history. */
+  async function accept(): Promise<void> {
+    await pass(40);
+    const { group } = rig.kubernetes.members.disk(CLUSTER, 0);
+    if (group !== undefined) group.index--;
+    await pass(6);
+    const { metadata, ...rest } = rig.kubernetes.cluster(0) ?? { metadata: CLUSTER };
+    const annotations = { [ANNOTATIONS.acceptHistory]: status()?.historyConflict?.id ?? '' };
+    rig.api.put(ATOMIC_CLUSTER, { ...rest, metadata: { ...metadata, annotations } }, 'user');
+    await pass(6);
+  }
+
+  it('is recorded only after the sequences are closed, and closes them no more after that', async () => {
+    await create();
+    await grant();
+    rig.kubernetes.members.sequenceFailure = new Error('it is busy');
+    await accept();
+    expect(condition('DataIntact')).toMatch(/^False\/HistoryConflict/);
+    rig.kubernetes.members.sequenceFailure = undefined;
+    await pass();
+    expect(status()?.historyConflict?.acceptedAt).toBeDefined();
+    expect(condition()).toMatch(/^False\/Closed/);
+    await grant({ ceiling: 2_000n });
+    expect(condition()).toMatch(/^True/);
+  });
+
+  it('needs no call in a cluster without rules', async () => {
+    rig.kubernetes.members.sequenceFailure = new Error('it must not be called');
+    await rig.create();
+    await accept();
+    expect(status()?.historyConflict?.acceptedAt).toBeDefined();
+  });
+});
