@@ -150,7 +150,7 @@ it('closes its rules after a reset, and raises counters before the first write',
   await take(cluster, 'reset');
   const survivor = await cluster.leader();
   const redis = await redisAt(cluster, survivor.number);
-  const script = "return { redis.call('INCR', 'orders'), redis.call('INCR', 'tickets') }";
+  const script = "return { redis.call('INCR', 'orders'), redis.call('INCR', 'invoices') }";
   expect(await redis.call('EVAL', script, '0')).toBe('*2\r\n:1\r\n:1\r\n');
   for (const server of cluster.servers) if (server !== survivor) await cluster.kill(server);
 
@@ -179,7 +179,7 @@ it('closes its rules after a reset, and raises counters before the first write',
   );
   await replica.resetStep('commit', step, timeoutMs);
   const members = resources.use(new MembershipClient({ group: 'Atomic', conf: peerId, timeoutMs }));
-  const raises = [{ keyspace: 'default', prefix: 'tickets', amount: '1000' }];
+  const raises = [{ keyspace: 'default', prefix: 'invoices', amount: '1000' }];
   await expect(members.prepareReopening(peerId, { lineage, raises })).rejects.toMatchObject({
     code: 'EINVAL',
   });

@@ -181,18 +181,18 @@ describe('a new lineage', () => {
 
   it('raises counters once, before the first write', async () => {
     const lost = await start({ rules: [] });
-    await add(lost, 'tickets', 7n);
-    await add(lost, 'tickets:last', INT64_MAX - 1n);
-    const raises = [{ keyspace, prefix: 'tickets', amount: '1000' }];
+    await add(lost, 'invoices', 7n);
+    await add(lost, 'invoices:last', INT64_MAX - 1n);
+    const raises = [{ keyspace, prefix: 'invoices', amount: '1000' }];
     const options = {
       lineage: 'second',
       rules: [],
       sequences: { preparation: () => ({ lineage: 'second', raises }) },
     };
     const reopened = await start({ ...options, log: lost.log });
-    expect(await add(reopened, 'tickets')).toBe(1_008n);
-    expect((await get(reopened, 'tickets:last'))?.value).toBe(INT64_MAX);
-    expect(await add(await start({ ...options, log: reopened.log }), 'tickets')).toBe(1_009n);
+    expect(await add(reopened, 'invoices')).toBe(1_008n);
+    expect((await get(reopened, 'invoices:last'))?.value).toBe(INT64_MAX);
+    expect(await add(await start({ ...options, log: reopened.log }), 'invoices')).toBe(1_009n);
   });
 
   it('rejects writes with the cause while it cannot be opened', async () => {
