@@ -135,7 +135,7 @@ module.exports = {
       name: 'backup',
       comment: 'The format of a backup is shared by the command line and the server.',
       from: BACKUP,
-      allowed: [MODEL],
+      allowed: [MODEL, '^proto/counters/(operation|sequences)\\.ts$'],
       packages: ['zod'],
     }),
     layer({
@@ -235,12 +235,13 @@ module.exports = {
       from: '^server/atomic/',
       allowed: [
         RAFT_API,
-        '^proto/backup/raise\\.ts$',
+        '^proto/backup/(raise|sequence-rules)\\.ts$',
         COUNTERS,
         GENERATED,
         MODEL,
         '^proto/session/(?!stream)',
       ],
+      packages: ['zod'],
     }),
     layer({
       name: 'resp',

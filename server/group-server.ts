@@ -229,7 +229,7 @@ function serve(
     sequences: {
       rules: options.sequences,
       fetchRules: async (peer) => (await hashes.fetchSettings(peer)).sequences,
-      preparation: () => preparation.current,
+      preparation: (lineage) => preparation.of(lineage),
     },
     checkTerm: options.checkTerm,
     evaluator: new StepEvaluator({ scripts, keyspaceCount, clock, logger, entryBytesMax }).evaluate,

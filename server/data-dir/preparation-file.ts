@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RaftError } from '../../proto/model/error.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
@@ -10,9 +10,8 @@ const FILE = 'opening.json';
 
 /** Keeps what the leader must apply when it opens a lineage, which it may do only after a restart. */
 export class PreparationFile {
-  /** It has no effect in another lineage, or once its own is open. */
-  current: Preparation | undefined;
   readonly #path: string;
+  #current: Preparation | undefined;
   #writing: Promise<unknown> = Promise.resolve();
 
   constructor(dataPath: string) {
@@ -23,7 +22,7 @@ export class PreparationFile {
   async load(): Promise<void> {
     try {
       if ((await nodeFileSystem.stat(this.#path)) === undefined) return;
-      this.current = preparationSchema.parse(unsealedJson(await readFile(this.#path, 'utf8')));
+      this.#current = preparationSchema.parse(unsealedJson(await readFile(this.#path, 'utf8')));
     } catch (cause) {
       const advice =
         'remove it if the group has accepted writes since its last restore or recovery';
@@ -31,13 +30,28 @@ export class PreparationFile {
     }
   }
 
+  /**
+   * Returns the content if it is for the member's lineage, and otherwise discards it. A reset that was
+   * rolled back can start the same lineage again, without the raises of its first attempt.
+   */
+  of(lineage: string): Preparation | undefined {
+    if (this.#current === undefined || this.#current.lineage === lineage) return this.#current;
+    this.#current = undefined;
+    void this.#inOrder(() => rm(this.#path, { force: true }));
+    return undefined;
+  }
+
   /** Replaces the content durably. */
   write(preparation: Preparation): Promise<void> {
-    const written = this.#writing.then(async () => {
+    return this.#inOrder(async () => {
       await replaceFile(nodeFileSystem, this.#path, sealedJson(preparation));
-      this.current = preparation;
+      this.#current = preparation;
     });
-    this.#writing = written.catch(() => undefined);
-    return written;
+  }
+
+  #inOrder(change: () => Promise<void>): Promise<void> {
+    const changed = this.#writing.then(change);
+    this.#writing = changed.catch(() => undefined);
+    return changed;
   }
 }

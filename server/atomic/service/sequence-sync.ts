@@ -19,8 +19,8 @@ export type SequenceOptions = {
   readonly rules: readonly SequenceRule[];
   /** Fetches the rules of another member. */
   readonly fetchRules: (peer: PeerId) => Promise<readonly SequenceRule[]>;
-  /** Returns what was last stored for the start of a lineage. */
-  readonly preparation: () => Preparation | undefined;
+  /** Returns what was stored for the start of the member's lineage, and discards that of any other. */
+  readonly preparation: (lineage: string) => Preparation | undefined;
   /** Returns a text that no other history draws. */
   readonly drawToken: () => string;
 };
@@ -84,6 +84,8 @@ export class SequenceSync {
   poll(): void {
     const { stateMachine, clock, logger } = this.#deps;
     const term = stateMachine.leaderTerm;
+    // A member that has left the lineage of its preparation must discard that.
+    this.#prepared();
     if (term === undefined || clock.now() < this.#dueAt) return;
     this.#dueAt = Infinity;
     this.#refresh(term)
@@ -200,8 +202,7 @@ export class SequenceSync {
   }
 
   #prepared(): Preparation | undefined {
-    const preparation = this.#deps.preparation();
-    return preparation?.lineage === this.#deps.node.origin().lineage ? preparation : undefined;
+    return this.#deps.preparation(this.#deps.node.origin().lineage);
   }
 }
 

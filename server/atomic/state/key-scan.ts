@@ -3,7 +3,8 @@ import { Buffer } from 'node:buffer';
 import { DIGIT_NINE } from '../../../proto/counters/operation.ts';
 import { Rate } from '../../../proto/counters/rate.ts';
 import { NO_RECORD } from './key-chunk.ts';
-import type { Keyspace } from './keyspace.ts';
+import type { KeyTable } from './key-table.ts';
+import type { KeyVersions } from './key-versions.ts';
 import {
   KEY_AT,
   NEVER,
@@ -16,6 +17,12 @@ import {
   valueAt,
 } from './record.ts';
 import type { Steps } from './steps.ts';
+
+/** A keyspace, as far as a scan needs it. */
+type Scanned = {
+  readonly counters: { readonly table: KeyTable; readonly versions: KeyVersions };
+  readonly timeMs: number;
+};
 
 /** Tests the keys of records. For a name, it allocates nothing. */
 export class PrefixTest {
@@ -46,7 +53,7 @@ export class PrefixTest {
  * returns. The keys of `throttle` are left out, because it would reject them once they have changed.
  */
 export function* updateCounters(
-  { counters: { table, versions }, timeMs }: Keyspace,
+  { counters: { table, versions }, timeMs }: Scanned,
   tests: readonly Pick<PrefixTest, 'matches'>[],
   update: (record: Int32Array) => Int32Array | undefined,
 ): Steps {
