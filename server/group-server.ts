@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { FIRST_FORMAT } from '../proto/counters/format.ts';
 import { ActivityLog } from './observability/activity-log.ts';
@@ -114,6 +115,7 @@ export async function startGroup(
     },
   });
   const preparation = new PreparationFile(dataPath);
+  const isNew = !existsSync(join(dataPath, 'identity.json'));
   await restoreIfRequested(group, options, logger);
   await preparation.load();
   const fileSystem = timedFileSystem({
@@ -174,6 +176,8 @@ export async function startGroup(
     if (!(error instanceof SnapshotFormatError)) throw error;
     throw corruptFile(`the snapshot in ${dataPath}`, error.message, error);
   }
+  // A group that starts with rules must not serve without them, as one that is being upgraded does.
+  if (isNew && options.sequences.length > 0) await preparation.require(node.origin().lineage);
   if (!storage.identity.current().joined) {
     logger.info('not a member yet: waiting to be added or bootstrapped; see --initial_state');
   }

@@ -8,6 +8,8 @@ import { isJobDue, nextStatus } from './rule-status.ts';
 
 /** Requeue delay of a cluster with rules. It bounds how late a Job starts. */
 export const SEQUENCES_REQUEUE_MS = 2_000;
+/** A Job runs at least this often, because it notices a destination that has lost its ranges. */
+const CHECK_MS = 3_600_000;
 const CLOSE_TIMEOUT_MS = 5_000;
 
 type Context = JobContext & { readonly replicas: Replicas };
@@ -17,6 +19,7 @@ export class ClusterSequences {
   readonly #jobs = new RangeJobs();
   /** Outlasts a failed update of the status, because the Job with a result is deleted. */
   #status: SequencesStatus | undefined;
+  #checkAtMs: number | undefined;
 
   /**
    * Returns the observation with the present `status.sequences`. It keeps the decision about a
@@ -29,7 +32,14 @@ export class ClusterSequences {
     const report = isActive ? await this.#jobs.follow(observation, context) : undefined;
     const { listed, error } = await readRules(observation, isActive, context);
     this.#status = nextStatus(observation, this.#status ?? status.sequences, { report, listed });
-    if (isActive && this.#status !== undefined && isJobDue(listed ?? [], this.#status)) {
+    if (report !== undefined || this.#checkAtMs === undefined)
+      this.#checkAtMs = context.nowMs + CHECK_MS;
+    const isCheckDue = context.nowMs >= this.#checkAtMs;
+    if (
+      isActive &&
+      this.#status !== undefined &&
+      isJobDue(listed ?? [], this.#status, isCheckDue)
+    ) {
       this.#status = { ...this.#status, ...(await this.#jobs.start(observation, context)) };
     }
     return {

@@ -36,8 +36,13 @@ export function nextStatus(
 }
 
 /** Returns whether a Job must take a range, or record one that the destination may lack. */
-export function isJobDue(listed: readonly SequenceStatus[], status: SequencesStatus): boolean {
-  const mayBeMissing = (rule: SequenceStatus) => rule.isRecorded && !isProtected(status, rule);
+export function isJobDue(
+  listed: readonly SequenceStatus[],
+  status: SequencesStatus,
+  isCheckDue: boolean,
+): boolean {
+  const mayBeMissing = (rule: SequenceStatus) =>
+    isCheckDue || (rule.isRecorded && !isProtected(status, rule));
   return listed.some(
     (rule) => needsRange(rule) || mayBeMissing(rule) || status.failure !== undefined,
   );
@@ -62,7 +67,12 @@ function statusOf(
   const { keyspace, prefix, state, isRecorded } = rule;
   const isCovered =
     state === 'open' ? wasProtected || hasJobSucceeded : state === 'closed' && wasProtected;
-  return { keyspace, prefix, state: stateOf(rule), protected: isCovered && isRecorded };
+  return {
+    keyspace,
+    prefix,
+    state: stateOf(rule),
+    protected: isCovered && (isRecorded || state === 'closed'),
+  };
 }
 
 function stateOf(rule: SequenceStatus): RuleStatus['state'] {

@@ -34,7 +34,7 @@ export type SequenceStatus = SequenceRule & {
   readonly ceiling: bigint;
   /** At least the floor and the value of each key. */
   readonly highest: bigint;
-  /** False if the last range was granted by hand. */
+  /** False if the destination need not have the ceiling yet: it was granted by hand, or a restore has read it. */
   readonly isRecorded: boolean;
 };
 
@@ -42,10 +42,14 @@ export type SequenceStatus = SequenceRule & {
 export type RangeGrant = KeyPrefix &
   Pick<SequenceStatus, 'token' | 'isRecorded'> & { readonly from: bigint; readonly to: bigint };
 
+/** Whether every key under `inner` is also under `outer`. */
+export function covers(outer: KeyPrefix, inner: KeyPrefix): boolean {
+  return outer.keyspace === inner.keyspace && inner.prefix.startsWith(outer.prefix);
+}
+
 /** Whether a key can be under both prefixes. */
 export function overlaps(first: KeyPrefix, second: KeyPrefix): boolean {
-  if (first.keyspace !== second.keyspace) return false;
-  return first.prefix.startsWith(second.prefix) || second.prefix.startsWith(first.prefix);
+  return covers(first, second) || covers(second, first);
 }
 
 /** Returns how many numbers the largest key can still issue, or undefined while there is no limit. */

@@ -319,7 +319,15 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   *#changeSequences({ change }: CommandOf<'sequences'>, proposal?: Proposal): Steps {
-    const hasChanged = yield* this.#state.sequences.apply(change);
+    const hasChanged = yield* this.#state.sequences.apply(change, ({ counters, unmatched }) => {
+      this.#logger.info('raised counters at the reopening', { counters });
+      for (const { keyspace, prefix } of unmatched) {
+        this.#logger.warn('nothing was raised for a prefix that no counter has', {
+          keyspace,
+          prefix,
+        });
+      }
+    });
     if (proposal !== undefined) proposal.existed = hasChanged;
   }
 

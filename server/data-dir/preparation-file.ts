@@ -41,6 +41,11 @@ export class PreparationFile {
     return undefined;
   }
 
+  /** Makes the writes of a lineage wait for its opening, even if that has nothing else to apply. */
+  async require(lineage: string): Promise<void> {
+    if (lineage !== '' && this.of(lineage) === undefined) await this.write({ lineage });
+  }
+
   /** Replaces the content durably. */
   write(preparation: Preparation): Promise<void> {
     return this.#inOrder(async () => {

@@ -115,9 +115,9 @@ it('rejects writes with their reasons on both ports, and leaves no trace of them
   expect(await take(cluster, 'ports')).toContain('Granted 501 to 600');
   expect(await take(cluster, 'ports')).toContain('No sequence needs a range');
   const metrics = await (await cluster.http(await cluster.leader(), '/metrics'))?.text();
-  expect(metrics).toMatch(/^atomic_sequence_remaining\{.*prefix="orders".*\} 499$/m);
+  expect(metrics).toMatch(/^atomic_sequence_remaining\{.*prefix="orders".*\} 100$/m);
   await admin(cluster, 'close_sequences');
-  expect(await admin(cluster, 'list_sequences')).toMatch(/orders +closed +100 +101 +600 +0/);
+  expect(await admin(cluster, 'list_sequences')).toMatch(/orders +closed +100 +500 +600 +0/);
   expect(await admin(cluster, 'grant_range', ...rule, '--to=900')).toContain('give --from');
   expect(
     await admin(cluster, 'delete_sequence', '--keyspace=default', '--key=orders', '--yes'),
@@ -140,7 +140,10 @@ it('continues above the ranges of its source when it is restored into another de
   expect(await redis.call('EVAL', "return redis.call('INCR', 'orders')", '0')).toMatch(EXHAUSTED);
   const log = join(second.folder, 'result');
   await admin(second, 'take_ranges', '--into=s3://backups/own', `--termination-log=${log}`);
-  expect(JSON.parse(readFileSync(log, 'utf8'))).toMatchObject({ ok: true, warnings: [] });
+  expect(JSON.parse(readFileSync(log, 'utf8'))).toMatchObject({
+    ok: true,
+    warnings: [],
+  });
   expect(await redis.call('INCR', 'orders')).toBe(':201\r\n');
 });
 
@@ -240,4 +243,21 @@ it('starts only after the last member of 0.2.0 is upgraded', async () => {
   );
   expect(await take(cluster, 'upgrade')).toContain('Granted 1 to 103');
   expect((await client.add('orders')).value).toBe(4n);
+});
+
+it('accepts no write in a new group that has rules and a member of 0.2.0', async () => {
+  const programOf = (member: number): string => builds[member === 2 ? 'old' : 'new'].server;
+  const flagsOf = (member: number): string[] =>
+    member === 2 ? ['--election_timeout_ms=60000'] : [RULES];
+  const cluster = new ClusterProcess({
+    size: 3,
+    firstPort: FIRST_PORT,
+    resp: true,
+    programOf,
+    flagsOf,
+  });
+  resources.defer(() => cluster.stop());
+  await cluster.start();
+  const leader = await cluster.leader();
+  expect(await (await redisAt(cluster, leader.number)).call('INCR', 'orders')).toMatch(/^-ERR /);
 });

@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { SECOND_FORMAT } from '../../../proto/counters/format.ts';
 import {
+  covers,
   overlaps,
+  ruleText,
   type SequenceRule,
   type SequenceStatus,
 } from '../../../proto/counters/sequences.ts';
@@ -11,6 +13,7 @@ import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeSequenceChange } from '../state/command.ts';
 import type { Preparation, SequenceChange } from '../state/sequence-encoding.ts';
+import { isKept } from '../state/sequences.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** What a member knows about sequences besides the replicated state. */
@@ -51,6 +54,8 @@ export class SequenceSync {
   /** A term in which writes need not wait. */
   #readyTerm: Term | undefined;
   #dueAt = -Infinity;
+  /** The last subjects of each warning. */
+  readonly #warned = new Map<string, string>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -133,28 +138,49 @@ export class SequenceSync {
   }
 
   async #refresh(term: Term): Promise<void> {
-    const { node, stateMachine, logger, rules, fetchRules, drawToken, propose } = this.#deps;
+    const { stateMachine, logger, rules, drawToken, propose } = this.#deps;
     await this.opening();
     if (!this.#isOpen()) {
       if (!this.#hasFormat()) return;
       // This tells a later rule of this lineage from one that a later lineage has lost.
       await this.#commitOpening(term, []);
     }
-    const current = stateMachine.state.sequences.rules.map(({ keyspace, prefix, step }) => {
-      return { keyspace, prefix, step };
-    });
+    const all = stateMachine.state.sequences.rules;
+    const kept = all.filter((rule) => isKept(rule, rules));
+    this.#warn(
+      'these sequences stay closed until --sequences has them, or grant_range opens them',
+      kept.map(ruleText),
+    );
+    const current = all
+      .filter((rule) => !kept.includes(rule))
+      .map(({ keyspace, prefix, step }) => ({ keyspace, prefix, step }));
     if (isDeepStrictEqual(current, rules)) return;
     // Any member may be the survivor that has to close a rule which its state lacks.
-    const others = await Promise.all(node.formatStatus().others.map((peer) => fetchRules(peer)));
-    if (!others.every((other) => isDeepStrictEqual(other, rules))) return;
+    if (!(await this.#isAgreed())) return;
     const data = encodeSequenceChange({ type: 'setRules', token: drawToken(), rules: [...rules] });
     await propose({ data, expectedTerm: term });
-    const removed = current.filter((old) => !rules.some((rule) => overlaps(rule, old)));
+    const removed = current.filter((old) => !rules.some((rule) => covers(rule, old)));
     logger.info('the group uses these rules of sequences', { rules: JSON.stringify(rules) });
     if (removed.length > 0)
       logger.warn('these sequences may repeat numbers from now on', {
         rules: JSON.stringify(removed),
       });
+  }
+
+  async #isAgreed(): Promise<boolean> {
+    const { node, rules, fetchRules } = this.#deps;
+    const { others } = node.formatStatus();
+    const theirs = await Promise.all(others.map((peer) => fetchRules(peer).catch(() => undefined)));
+    const members = others.filter((_, at) => !isDeepStrictEqual(theirs[at], rules));
+    this.#warn('a change of --sequences waits until these members run with it', members);
+    return members.length === 0;
+  }
+
+  #warn(message: string, names: readonly string[]): void {
+    const subjects = names.join(', ');
+    if (subjects !== '' && subjects !== this.#warned.get(message))
+      this.#deps.logger.warn(message, { subjects });
+    this.#warned.set(message, subjects);
   }
 
   async #open(term: Term): Promise<void> {
@@ -166,7 +192,7 @@ export class SequenceSync {
     }
     if (this.#hasFormat()) return this.#commitOpening(term, rules);
     if (this.#prepared() !== undefined) {
-      const cause = 'the restore or the recovery needs a format that not every member supports';
+      const cause = 'sequences and raises need a format that not every member is known to support';
       throw new RaftError('EAGAIN', `${cause}; upgrade and start all of them`);
     }
     // The group is being upgraded. It gets its rules as a running group does, after the last member.

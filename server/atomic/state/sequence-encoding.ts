@@ -52,6 +52,7 @@ const changeSchema = z.discriminatedUnion('type', [
 
 const imageSchema = z.object({
   lineage,
+  removed: z.array(keyPrefixSchema),
   rules: z.array(
     sequenceRuleSchema.extend({
       state: z.enum(SEQUENCE_STATES),

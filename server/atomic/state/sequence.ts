@@ -105,8 +105,8 @@ export class Sequence {
   grant({ token, from, to, isRecorded }: RangeGrant): boolean {
     const image = this.#image;
     if (token !== image.token || from < image.ceiling || to <= from) return false;
-    // Others may have used the numbers up to `from`, unless the range continues this rule's last one.
-    const isContinued = image.state === 'open' && from === image.ceiling;
+    // Others may have used the numbers up to `from`, unless the range continues a recorded one of this rule.
+    const isContinued = image.state === 'open' && image.isRecorded && from === image.ceiling;
     let floor = isContinued ? image.floor : from;
     // The keys of a rule that had no range yet may have been lost or deleted too.
     if (image.state === 'closed') floor = largest(floor, this.highest);

@@ -1,6 +1,7 @@
 import { byPrefix, endFor } from '../../../proto/backup/sequence-rules.ts';
 import { canonicalKey } from '../../../proto/counters/operation.ts';
 import {
+  covers,
   largest,
   overlaps,
   type KeyPrefix,
@@ -8,14 +9,16 @@ import {
 } from '../../../proto/counters/sequences.ts';
 import { updateCounters } from './key-scan.ts';
 import type { Keyspaces } from './keyspaces.ts';
-import { raiseInSteps } from './raise.ts';
+import { raiseInSteps, type RaiseResult } from './raise.ts';
 import type { SequenceChange, SequencesImage } from './sequence-encoding.ts';
 import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
 import { Sessions } from './sessions.ts';
 import type { Steps } from './steps.ts';
 
 type Opening = Extract<SequenceChange, { type: 'open' }>;
+type OnRaised = (result: RaiseResult) => void;
 
+const REMOVED_MAX = 256;
 const NO_RANGE = { floor: 0n, ceiling: 0n, highest: 0n, isRecorded: true, openings: 0 };
 
 /** The rules of a group's sequences, and the entries that change them. See docs/design/sequences.md. */
@@ -23,6 +26,8 @@ export class Sequences {
   /** The last lineage that was opened, or undefined in the first format. */
   lineage: string | undefined;
   #all: readonly Sequence[] = [];
+  /** The prefixes of removed rules that had a range, oldest first. */
+  #removed: KeyPrefix[] = [];
   readonly #keyspaces: Keyspaces;
 
   constructor(keyspaces: Keyspaces) {
@@ -35,23 +40,28 @@ export class Sequences {
   }
 
   image(): SequencesImage | undefined {
-    return this.lineage === undefined ? undefined : { lineage: this.lineage, rules: this.rules };
+    const { lineage, rules } = this;
+    return lineage === undefined ? undefined : { lineage, rules, removed: this.#removed };
   }
 
-  restore({ lineage, rules }: SequencesImage): void {
+  restore({ lineage, rules, removed }: SequencesImage): void {
+    this.#removed = removed;
     this.lineage = lineage;
     this.#replace(rules);
   }
 
   /** Returns false if the change has had no effect. */
-  *apply(change: SequenceChange): Steps<boolean> {
+  *apply(change: SequenceChange, onRaised?: OnRaised): Steps<boolean> {
     switch (change.type) {
       case 'open':
         if (change.lineage === this.lineage) return false;
-        yield* this.#open(change);
+        yield* this.#open(change, onRaised);
         return true;
       case 'setRules':
-        yield* this.#adopt(change.rules.map((rule) => this.#successorOf(rule, change.token)));
+        yield* this.#adopt([
+          ...this.rules.filter((old) => isKept(old, change.rules)),
+          ...change.rules.map((rule) => this.#successorOf(rule, change.token)),
+        ]);
         return true;
       case 'close':
         for (const sequence of this.#all) sequence.close(change.token);
@@ -66,9 +76,10 @@ export class Sequences {
   }
 
   /** The state may be older than the leader's rules, and any rule may have issued numbers that it lacks. */
-  *#open({ lineage, token, rules, raises = [], ends = [] }: Opening): Steps {
+  *#open({ lineage, token, rules, raises = [], ends = [] }: Opening, onRaised?: OnRaised): Steps {
     this.lineage = lineage;
-    yield* raiseInSteps(this.#keyspaces, raises, 'saturate');
+    const raised = yield* raiseInSteps(this.#keyspaces, raises, 'saturate');
+    if (raises.length > 0) onRaised?.(raised);
     const kept = this.rules.filter((old) => !rules.some((rule) => overlaps(rule, old)));
     const closed = [...kept, ...rules.map((rule) => this.#successorOf(rule, token))].map(
       (rule): SequenceImage => ({
@@ -76,6 +87,8 @@ export class Sequences {
         state: 'closed',
         token,
         ceiling: largest(rule.ceiling, endFor(rule, ends)),
+        // After the source of a restore has vouched for the ceiling, the destination need not have it.
+        isRecorded: rule.isRecorded && endFor(rule, ends) < rule.ceiling,
         openings: rule.openings + 1,
       }),
     );
@@ -86,16 +99,19 @@ export class Sequences {
     }
   }
 
-  /** A rule that replaces others starts closed, because its keys must not lose their protection. */
+  /** A rule whose keys have had a range starts closed, because they may be below numbers that were issued. */
   #successorOf(rule: SequenceRule, token: string): SequenceImage {
     const earlier = this.rules.filter((old) => overlaps(old, rule));
     const same = earlier.find((old) => isSame(old, rule));
     if (same !== undefined) return { ...same, step: rule.step };
+    const hadRange =
+      earlier.some(({ state }) => state !== 'pending') ||
+      this.#removed.some((old) => overlaps(old, rule));
     return {
       ...NO_RANGE,
       ...rule,
       token,
-      state: earlier.every(({ state }) => state === 'pending') ? 'pending' : 'closed',
+      state: hadRange ? 'closed' : 'pending',
       ceiling: largest(...earlier.map(({ ceiling }) => ceiling)),
       openings: Math.max(0, ...earlier.map(({ openings }) => openings)),
     };
@@ -103,6 +119,13 @@ export class Sequences {
 
   /** Replaces the rules, and visits their keys, which other rules or none have governed so far. */
   *#adopt(rules: readonly SequenceImage[]): Steps {
+    const ranged = this.rules.filter(({ state }) => state !== 'pending');
+    this.#removed = [
+      ...this.#removed,
+      ...ranged.map(({ keyspace, prefix }) => ({ keyspace, prefix })),
+    ]
+      .filter((old) => !rules.some((rule) => covers(rule, old)))
+      .slice(-REMOVED_MAX);
     this.#replace(rules);
     for (const keyspace of this.#keyspaces.all) {
       const { sequences } = keyspace;
@@ -117,6 +140,11 @@ export class Sequences {
     this.#all = rules.toSorted(byPrefix).map((image) => new Sequence(image));
     this.#keyspaces.setSequences(Map.groupBy(this.#all, ({ image }) => image.keyspace));
   }
+}
+
+/** Whether a rule stays although `rules` lack it. Its keys would otherwise repeat the numbers that a loss has taken. */
+export function isKept(old: SequenceImage, rules: readonly SequenceRule[]): boolean {
+  return old.state === 'closed' && old.ceiling > 0n && !rules.some((rule) => overlaps(rule, old));
 }
 
 function isSame(first: KeyPrefix, second: KeyPrefix): boolean {

@@ -16,7 +16,7 @@ export type S3Options = {
   /** The ID, ARN or alias of the key for `aws:kms`. Default: the key that the service manages. */
   readonly kmsKeyId?: string | undefined;
   /** Fails an attempt of a request after this many milliseconds without traffic. */
-  readonly idleTimeoutMs?: number;
+  readonly idleTimeoutMs?: number | undefined;
   /** Maximum keys in one page of a listing. Default: 1,000. */
   readonly pageKeys?: number;
   /** Interrupts reads and writes, but not the cleanup that follows. */
@@ -77,7 +77,7 @@ export async function connectToS3(bucket: string, options: S3Options): Promise<S
     region: region ?? DEFAULT_REGION,
     followRegionRedirects: true,
     requestHandler: {
-      connectionTimeout: CONNECT_TIMEOUT_MS,
+      connectionTimeout: Math.min(CONNECT_TIMEOUT_MS, idleTimeoutMs),
       socketTimeout: idleTimeoutMs,
       ...proxyAgents(),
     },

@@ -9,7 +9,7 @@ import {
   type SequenceStatus,
 } from '../../../proto/counters/sequences.ts';
 import { claimDestination, type Writer } from '../backup/owner.ts';
-import { fromGroup, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
+import { NO_RULES, fromGroup, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, tableText, type Terminal } from '../terminal.ts';
 import { keyspaceName } from './access-flags.ts';
@@ -39,6 +39,8 @@ type DeleteFlags = GroupFlags & {
   readonly yes?: boolean;
 };
 
+/** The SDK's three attempts then end before the operator replaces the Job, so that it can name the cause. */
+const IDLE_TIMEOUT_MS = 7_000;
 const HEADINGS = ['KEYSPACE', 'PREFIX', 'STATE', 'STEP', 'HIGHEST', 'CEILING', 'REMAINING'];
 
 /** Creates the commands of `atomic admin` for sequences. */
@@ -62,6 +64,7 @@ function listCommand(terminal: Terminal): Command {
     const flags = command.opts<GroupFlags>();
     await using client = groupClientOf(flags);
     const sequences = await withCommandError('list_sequences', () => client.listSequences());
+    if (sequences.length === 0) terminal.warn(`atomic: warning: ${NO_RULES}`);
     const rows = sequences.map((status) => [
       printableName(status.keyspace),
       printableName(status.prefix),
@@ -109,7 +112,7 @@ async function take(
       );
     }
   }
-  using destination = await locationOf(flags.into, flags, signal);
+  using destination = await locationOf(flags.into, flags, signal, IDLE_TIMEOUT_MS);
   const { folder } = destination;
   await claimDestination(folder, flags);
   return { ...(await takeRanges(client, folder)), location: folder.location };

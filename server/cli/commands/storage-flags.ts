@@ -45,6 +45,7 @@ export function locationOf(
     s3KmsKeyId: kmsKeyId,
   }: StorageFlags,
   signal?: AbortSignal,
+  idleTimeoutMs?: number,
 ): Promise<Location> {
-  return openLocation(text, { endpoint, region, encryption, kmsKeyId, signal });
+  return openLocation(text, { endpoint, region, encryption, kmsKeyId, signal, idleTimeoutMs });
 }

@@ -17,6 +17,7 @@ import { BackupError, isAccessFailure } from '../backup/backup-error.ts';
 import { readText, type BackupFolder } from '../backup/store.ts';
 
 const FOLDER = 'sequences';
+const PROBE = 'probe.json';
 const DIGITS = 12;
 const NAME_PATTERN = /^\d{12}\.json$/;
 /** A record is deleted only once this many later ones exist. */
@@ -83,15 +84,8 @@ export class RangeRecords {
   /** Returns false if another writer has created the record first. */
   async #create(number: number, content: Uint8Array): Promise<boolean> {
     if (!(await this.#folder.createFile(nameOf(number), content))) return false;
-    const isOverwritten = await this.#folder.createFile(nameOf(number), content);
-    // A slow writer has created a record again that was deleted meanwhile.
-    if ((await this.#numbers()).some((other) => other >= number + RECORDS_KEPT)) return false;
-    if (!isOverwritten) return true;
-    throw new BackupError(
-      'ConditionalWritesIgnored',
-      `the storage of ${this.#folder.location} overwrites an object despite If-None-Match, so two ` +
-        'groups could take the same range; use a storage that supports conditional writes',
-    );
+    // A slow writer may have created a record again that was deleted meanwhile.
+    return (await this.#numbers()).every((other) => other < number + RECORDS_KEPT);
   }
 
   async #numbers(): Promise<number[]> {
@@ -100,17 +94,37 @@ export class RangeRecords {
   }
 }
 
-/** Returns the ends of the ranges of all keyspaces in a destination. @throws BackupError */
-export async function readRangeEnds(destination: BackupFolder): Promise<RangeEnd[]> {
+/** @throws BackupError unless the storage rejects the creation of a file that exists. */
+export async function checkConditionalWrites(destination: BackupFolder): Promise<void> {
+  const create = () => destination.child(FOLDER).createFile(PROBE, sealedJson({ format: 1 }));
+  if (!(await create()) || !(await create())) return;
+  throw new BackupError(
+    'ConditionalWritesIgnored',
+    `the storage of ${destination.location} overwrites an object despite If-None-Match, so two ` +
+      'groups could take the same range; use a storage that supports conditional writes',
+  );
+}
+
+/** The ends of the ranges in a destination, and the reasons why some may be missing. */
+export type RangeEnds = { readonly ends: RangeEnd[]; readonly problems: readonly string[] };
+
+/** Reads the last record of every keyspace. A corrupt one is a problem. @throws BackupError */
+export async function readRangeEnds(destination: BackupFolder): Promise<RangeEnds> {
   const { folders } = await destination.child(FOLDER).list();
   const ends: RangeEnd[] = [];
+  const problems: string[] = [];
   for (const keyspace of folders.filter((name) => checkKeyspaceName(name) === undefined)) {
-    ends.push(...(await new RangeRecords(destination, keyspace).last()).ends);
+    try {
+      ends.push(...(await new RangeRecords(destination, keyspace).last()).ends);
+    } catch (error) {
+      if (isAccessFailure(error)) throw error;
+      problems.push(messageOf(error));
+    }
     if (ends.length <= RANGE_ENDS_MAX) continue;
     const problem = `${destination.location} has ranges of more than ${RANGE_ENDS_MAX} prefixes`;
     throw new BackupError('Failed', `${problem}; move those of unused keyspaces out of ${FOLDER}/`);
   }
-  return ends;
+  return { ends, problems };
 }
 
 function nameOf(number: number): string {

@@ -6,6 +6,8 @@ import type { Location } from '../backup/location.ts';
 import type { BackupFolder } from '../backup/store.ts';
 import { readRangeEnds } from './range-records.ts';
 
+const EFFECT = 'sequences may repeat numbers if the new group has another destination';
+
 export type SourceRanges = { readonly ends: RangeEnd[]; readonly warnings: readonly string[] };
 
 /**
@@ -28,11 +30,11 @@ export async function sourceRanges(
   const location = `s3://${names.slice(0, Math.max(1, names.length - levels)).join('/')}`;
   try {
     using destination = await open(location);
-    return { ends: await readRangeEnds(destination.folder), warnings: [] };
+    const { ends, problems } = await readRangeEnds(destination.folder);
+    return { ends, warnings: problems.map((problem) => `${EFFECT}: ${problem}`) };
   } catch (error) {
     // Credentials may cover only the backup, and its group may have no sequences.
     if (reasonOf(error) !== 'AccessDenied') throw error;
-    const effect = 'sequences may repeat numbers if the new group has another destination';
-    return { ends: [], warnings: [`${effect}: ${messageOf(error)}`] };
+    return { ends: [], warnings: [`${EFFECT}: ${messageOf(error)}`] };
   }
 }

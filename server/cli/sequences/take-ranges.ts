@@ -1,4 +1,5 @@
 import type { MembershipClient } from '../../../client/admin/membership-client.ts';
+import type { FailureReason } from '../../../proto/backup/job-result.ts';
 import { endFor } from '../../../proto/backup/sequence-rules.ts';
 import {
   needsRange,
@@ -9,10 +10,15 @@ import {
 import { messageOf } from '../../../proto/model/error.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import type { BackupFolder } from '../backup/store.ts';
-import { RangeRecords } from './range-records.ts';
+import { RangeRecords, checkConditionalWrites } from './range-records.ts';
 
 /** A grant can be too late, and a busy rule can need its next range at once. */
 const ROUNDS_MAX = 5;
+
+export const NO_RULES =
+  'the group has no sequences; rules take effect once every member runs with the same --sequences';
+
+const OF_ONE_RULE: ReadonlySet<FailureReason> = new Set(['Corrupt', 'NotFound', 'Failed']);
 
 type Group = Pick<MembershipClient, 'listSequences' | 'grantRange'>;
 
@@ -28,6 +34,8 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
   const taken: TakenRanges = { grants: [], warnings: [] };
   for (let round = 1; ; round++) {
     const rules = await fromGroup(group.listSequences());
+    if (rules.length === 0) return { ...taken, warnings: [NO_RULES] };
+    if (round === 1) await checkConditionalWrites(destination);
     const due = round === 1 ? rules : rules.filter(needsRange);
     const { failures, isRejected } = await takeEach(due, group, destination, taken);
     if (failures[0] !== undefined) throw failures[0];
@@ -38,7 +46,7 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
   }
 }
 
-/** A fault in the records of one keyspace does not stop the others. */
+/** A fault of one rule does not stop the others. */
 async function takeEach(
   rules: readonly SequenceStatus[],
   group: Group,
@@ -53,18 +61,12 @@ async function takeEach(
     try {
       const isMissing = endFor(status, (await records.last()).ends) < status.ceiling;
       if (!isMissing && !needsRange(status)) continue;
+      if (isMissing && status.isRecorded) warnings.push(checkedGap(status, destination));
       const grant = { keyspace, prefix, token, ...(await records.take(status)), isRecorded: true };
-      if (isMissing && status.state === 'open' && status.isRecorded) {
-        const found = `${destination.location} lacked the last range of ${ruleText(status)}`;
-        warnings.push(
-          `${found}, which is now recorded: the destination was changed or has lost data`,
-        );
-      }
       if (await fromGroup(group.grantRange(grant))) grants.push(grant);
       else isRejected = true;
     } catch (error) {
-      if (!(error instanceof BackupError && ['Corrupt', 'Failed'].includes(error.reason)))
-        throw error;
+      if (!(error instanceof BackupError && OF_ONE_RULE.has(error.reason))) throw error;
       failures.push(error);
       continue;
     }
@@ -73,6 +75,21 @@ async function takeEach(
     });
   }
   return { failures, isRejected };
+}
+
+/**
+ * Returns the warning about a destination that lacks a rule's last range.
+ *
+ * @throws BackupError if the rule is closed, because the destination may also lack later ranges.
+ */
+function checkedGap(status: SequenceStatus, { location }: BackupFolder): string {
+  const found = `${location} lacked the last range of ${ruleText(status)}`;
+  if (status.state === 'open') return `${found}, so it was changed or has lost data`;
+  throw new BackupError(
+    'NotFound',
+    `${found}, so nothing shows which numbers were issued after ${status.ceiling}; use the former ` +
+      'destination or copy its sequences/, or give grant_range a --from above all of them',
+  );
 }
 
 /** Gives a failed call to the group its reason. */

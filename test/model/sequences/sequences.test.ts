@@ -56,7 +56,8 @@ function changeEntries(change: (entry: SequenceChange, all: Sequences) => Sequen
 /** Changes the folders of records that the commands use. */
 function changeFolders({ bucket }: World, change: (folder: BackupFolder) => BackupFolder): void {
   const real = bucket.folder.bind(bucket);
-  bucket.folder = (gate, path) => change(real(gate, path));
+  bucket.folder = (gate, path) =>
+    path === 'sequences/default/' ? change(real(gate, path)) : real(gate, path);
 }
 
 /** Each skips one rule of docs/design/sequences.md. `all` changes the code, and `each` one world. */
@@ -95,7 +96,8 @@ const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void 
             ? { ...rule, ceiling: 0n }
             : rule,
         );
-        if (all.lineage !== undefined) all.restore({ lineage: all.lineage, rules });
+        const image = all.image();
+        if (image !== undefined) all.restore({ ...image, rules });
         return entry;
       });
     },
@@ -134,20 +136,15 @@ const MUTANTS: Record<string, { all?: () => void; each?: (world: World) => void 
   },
   'grants a range that it has not recorded': {
     each: (world) => {
-      changeFolders(world, (folder) => {
-        let calls = 0;
-        return { ...folder, createFile: () => Promise.resolve(calls++ % 2 === 0) };
-      });
+      changeFolders(world, (folder) => ({ ...folder, createFile: () => Promise.resolve(true) }));
     },
   },
   'takes a record that another writer has created for its own': {
     each: (world) => {
-      changeFolders(world, (folder) => {
-        let calls = 0;
-        const createFile: BackupFolder['createFile'] = async (name, bytes) =>
-          calls++ % 2 === 0 && ((await folder.createFile(name, bytes)) || true);
-        return { ...folder, createFile };
-      });
+      changeFolders(world, (folder) => ({
+        ...folder,
+        createFile: (name, bytes) => folder.createFile(name, bytes).then(() => true),
+      }));
     },
   },
   'does not look for later records': {

@@ -117,7 +117,15 @@ export class World {
   }
 
   async #disaster(slot: Slot): Promise<void> {
-    const kind = this.#pick(['restore', 'restore', 'reset', 'uncommitted', 'deletion', 'move', 'pause']);
+    const kind = this.#pick([
+      'restore',
+      'restore',
+      'reset',
+      'uncommitted',
+      'deletion',
+      'move',
+      'pause',
+    ]);
     const source = this.#pick(this.#slots);
     const { log } = source.group;
     if (kind === 'deletion') {
@@ -162,7 +170,7 @@ export class World {
   /** The bucket loses its ranges while the group with the last one survives, and the command runs. */
   async #changeDestination(slot: Slot): Promise<void> {
     const [rule] = await slot.group.listSequences();
-    const ends = await readRangeEnds(this.bucket.folder());
+    const { ends } = await readRangeEnds(this.bucket.folder());
     if (rule?.state !== 'open' || this.#waiting.length > 0) return;
     if (endFor(rule, ends) > rule.ceiling) return;
     this.bucket.objects.clear();

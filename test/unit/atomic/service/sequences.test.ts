@@ -127,7 +127,7 @@ describe('a sequence', () => {
     const bucket = new MemoryBucket();
     const group = await start();
     const [{ token } = { token: '' }] = await group.listSequences();
-    const range = { from: INT64_MAX - 3n, to: INT64_MAX - 2n, isRecorded: false };
+    const range = { from: INT64_MAX - 3n, to: INT64_MAX - 2n, isRecorded: true };
     await group.grantRange({ keyspace, prefix: 'orders', token, ...range });
     await takeRanges(group, bucket.folder());
     expect([await add(group, 'orders', 3n), await add(group, 'orders')]).toEqual([
@@ -195,6 +195,29 @@ describe('a new lineage', () => {
     expect(await add(await start({ ...options, log: reopened.log }), 'invoices')).toBe(1_009n);
   });
 
+  it('keeps a rule that its flag lacks closed, until the administrator opens it', async () => {
+    const group = await start({ lineage: 'second', log: (await opened()).log, rules: [] });
+    await group.refresh();
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+    const [{ token } = { token: '' }] = await group.listSequences();
+    await group.grantRange({
+      keyspace,
+      prefix: 'orders',
+      token,
+      from: 100n,
+      to: 200n,
+      isRecorded: false,
+    });
+    await group.refresh();
+    expect(await group.listSequences()).toEqual([]);
+  });
+
+  it('takes no range from a destination that lacks its last one', async () => {
+    const group = await start({ lineage: 'second', log: (await opened()).log });
+    await expect(takeRanges(group, new MemoryBucket().folder())).rejects.toThrow('grant_range');
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
+  });
+
   it('rejects writes with the cause while it cannot be opened', async () => {
     const group = await start({ lineage: 'second', log: (await opened()).log });
     group.node.applyError = new RaftError('EREADONLY', 'the group is read-only');
@@ -224,6 +247,15 @@ describe('a rule that is added to a running group', () => {
     await group.clock.advance(120_000, 10_000);
     await takeRanges(group, new MemoryBucket().folder());
     expect(await add(group, 'orders')).toBe(5_005n);
+  });
+
+  it('starts closed if it has had a range before', async () => {
+    const without = await start({ log: (await opened()).log, rules: [] });
+    await without.refresh();
+    expect(await without.listSequences()).toEqual([]);
+    const group = await start({ log: without.log });
+    await group.refresh();
+    expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
   });
 
   it('waits until every member has it', async () => {
@@ -268,6 +300,23 @@ describe('takeRanges', () => {
     expect(await add(await opened({ lineage: 'second' }, bucket), 'orders')).toBe(201n);
   });
 
+  it('skips the rest of a range that was granted by hand, which another group may have used', async () => {
+    const bucket = new MemoryBucket();
+    const group = await opened({}, bucket);
+    expect(await add(await opened({ lineage: 'second' }, bucket), 'orders')).toBe(101n);
+    const [{ token } = { token: '' }] = await group.listSequences();
+    await group.grantRange({
+      keyspace,
+      prefix: 'orders',
+      token,
+      from: 100n,
+      to: 1_000n,
+      isRecorded: false,
+    });
+    await takeRanges(group, bucket.folder());
+    expect(await add(group, 'orders')).toBe(1_001n);
+  });
+
   it('never falls back from a corrupt record, and serves the other keyspaces', async () => {
     const bucket = new MemoryBucket();
     await opened({}, bucket);
@@ -285,7 +334,7 @@ describe('takeRanges', () => {
     await opened({}, bucket);
     for (let count = 0; count < 40; count++)
       await opened({ rules: [{ ...ORDERS, prefix: 'bills' }] }, bucket);
-    expect(bucket.objects.size).toBe(32);
+    expect([...bucket.objects.keys()].filter((key) => key.includes('/default/'))).toHaveLength(32);
     expect(await add(await opened({}, bucket), 'orders')).toBe(101n);
   });
 });

@@ -281,3 +281,12 @@ describe('the acceptance of a history conflict', () => {
     expect(status()?.historyConflict?.acceptedAt).toBeDefined();
   });
 });
+
+it('checks the destination once an hour, although no range is due', async () => {
+  await create();
+  await grant();
+  await pass(3_500);
+  expect(jobs()).toEqual([]);
+  await pass(110);
+  expect(jobs()).toHaveLength(1);
+});
