@@ -176,7 +176,7 @@ function modeOptions(): readonly Option[] {
     ).argParser(numbers(COUNTERS_MAX)),
     new Option(
       '--users',
-      "compare authenticated with anonymous INCR and scripts in 32 keyspaces with one, and measure one caller beside another user's flood; the first build requires Go",
+      "compare authenticated with anonymous INCR, a sequence with a plain key, and scripts in 32 keyspaces with one, and measure one caller beside another user's flood; the first build requires Go",
     ),
     new Option(
       '--turns [cases]',

@@ -79,7 +79,7 @@ it('measures users, and fails only if a goal is missed', async () => {
     readonly slots: object;
     readonly goals: readonly Goal[];
   };
-  expect(Object.values(slots)).toMatchObject(Array(7).fill([{ failures: 0, discrepancy: 0 }]));
+  expect(Object.values(slots)).toMatchObject(Array(9).fill([{ failures: 0, discrepancy: 0 }]));
   expect(code).toBe(goals.every(holds) ? 0 : 1);
 });
 

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MembershipClient } from '../../../client/index.ts';
 import { hashPassword } from '../../../proto/security/users-file.ts';
 import { median } from '../report/median.ts';
 import { ratioOf } from '../report/results.ts';
@@ -10,6 +11,7 @@ import { holds, verdictTable, type Goal } from '../report/verdict.ts';
 import { AtomicraftServers } from '../systems/atomicraft-servers.ts';
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 import { GoClient, type IncrPlan } from '../systems/go-client.ts';
+import { cpuTimeUs } from '../systems/process-usage.ts';
 import { buildPeers } from '../systems/targets.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
 import { orderIn } from './alternation.ts';
@@ -17,6 +19,11 @@ import { orderIn } from './alternation.ts';
 const PASSWORD = 'a-password-for-the-benchmark';
 const SHOP = ['shop', PASSWORD] as const;
 const FLOODER = ['flooder', PASSWORD] as const;
+const ORDERS = ['orders', PASSWORD] as const;
+/** Every key of that user is a sequence. */
+const RULE = { keyspace: 'orders', prefix: '', step: 10 ** 12 };
+/** The system calls of single commands would hide most of a rule's cost. */
+const SHORT_PIPELINE = 16;
 const CALLERS = 64;
 const PIPELINE = 1_000;
 const TENANTS = Array.from({ length: 32 }, (_, at) => [`tenant-${at}`, PASSWORD] as const);
@@ -29,16 +36,20 @@ const WORKLOADS = {
   alone: 'one caller',
   besideFlood: "one caller beside another user's flood",
   flood: `that flood: ${CALLERS} pipelines of ${PIPELINE}`,
+  plain: `${CALLERS} pipelines of ${SHORT_PIPELINE}`,
+  sequence: 'the same, on a sequence',
   oneKeyspace: `${TENANTS.length} callers of a script in one keyspace`,
   manyKeyspaces: 'the same, each in its own keyspace',
 } as const;
 
 /** The results of each round. The operations of `flood` are whole pipelines. */
-type Slots = Record<keyof typeof WORKLOADS, CountingOutcome[]>;
+type Slots = Record<keyof typeof WORKLOADS, Slot[]>;
 
-type Load = (plan: Omit<IncrPlan, 'wait' | 'durationMs'>) => Promise<CountingOutcome>;
+type Slot = CountingOutcome & { readonly leaderCpuUs: number };
 
-/** Measures at the leader what a login, another user's flood, and scripts in many keyspaces cost. */
+type Load = (plan: Omit<IncrPlan, 'wait' | 'durationMs'>) => Promise<Slot>;
+
+/** Measures at the leader what a login, another user's flood, a sequence, and scripts in many keyspaces cost. */
 export async function measureUsers(options: ModeOptions): Promise<Outcome> {
   const { rounds, stop, print } = options;
   await using running = new AsyncDisposableStack();
@@ -49,6 +60,8 @@ export async function measureUsers(options: ModeOptions): Promise<Outcome> {
     alone: [],
     besideFlood: [],
     flood: [],
+    plain: [],
+    sequence: [],
     oneKeyspace: [],
     manyKeyspaces: [],
   };
@@ -64,6 +77,10 @@ export async function measureUsers(options: ModeOptions): Promise<Outcome> {
     ]);
     slots.besideFlood.push(besideFlood);
     slots.flood.push(flood);
+    for (const workload of orderIn(round, ['plain', 'sequence'] as const)) {
+      const logins = [workload === 'plain' ? SHOP : ORDERS];
+      slots[workload].push(await load({ inFlight: CALLERS, logins, pipeline: SHORT_PIPELINE }));
+    }
     for (const workload of orderIn(round, ['oneKeyspace', 'manyKeyspaces'] as const)) {
       const logins = workload === 'oneKeyspace' ? [SHOP] : TENANTS;
       slots[workload].push(await load({ ...SCRIPTS, logins }));
@@ -75,6 +92,11 @@ export async function measureUsers(options: ModeOptions): Promise<Outcome> {
       what: 'authenticated INCR / anonymous INCR',
       measured: ratioOf(slots.authenticated, slots.anonymous, rateOf),
       atLeast: 0.95,
+    },
+    {
+      what: "the leader's processor time for INCR on a sequence / on a plain key",
+      measured: ratioOf(slots.sequence, slots.plain, (slot) => slot.leaderCpuUs / slot.operations),
+      atMost: 1.1,
     },
     {
       what: `a script in ${TENANTS.length} keyspaces / in one`,
@@ -98,21 +120,40 @@ async function start(
   const folder = running.use(await mkdtempDisposable(join(tmpdir(), 'atomicraft-users-')));
   const file = join(folder.path, 'users.json');
   const passwordHashes = [await hashPassword(PASSWORD)];
-  const users = [SHOP, FLOODER, ...TENANTS].map(([name]) => ({ name, passwordHashes }));
+  const users = [SHOP, FLOODER, ORDERS, ...TENANTS].map(([name]) => ({ name, passwordHashes }));
   await writeFile(file, JSON.stringify({ allowAnonymous: true, users }));
   const secretFile = join(folder.path, 'secret');
-  await writeFile(secretFile, randomUUID());
-  const flags = [`--users_file=${file}`, `--auth_secret_file=${secretFile}`];
+  const secret = randomUUID();
+  await writeFile(secretFile, secret);
+  const flags = [
+    `--users_file=${file}`,
+    `--auth_secret_file=${secretFile}`,
+    `--sequences=${JSON.stringify([RULE])}`,
+  ];
   const servers = await AtomicraftServers.start({ size, firstPort, resp: true, flags });
   const { cluster } = running.use(servers);
+  await using admin = new MembershipClient({
+    group: 'Atomic',
+    conf: cluster.conf,
+    authSecret: () => secret,
+  });
+  for (const rule of await admin.listSequences()) {
+    await admin.grantRange({ ...rule, from: 0n, to: BigInt(rule.step), isRecorded: false });
+  }
   const newLoad = (): Load => {
     const client = running.use(new GoClient(program, 'resp-load'));
     return async (plan) => {
-      const address = `127.0.0.1:${(await cluster.leader()).respPort}`;
+      const {
+        respPort,
+        child: { pid = 0 },
+      } = await cluster.leader();
+      const address = `127.0.0.1:${respPort}`;
       const run = (durationMs: number): Promise<CountingOutcome> =>
         client.increment(address, { ...plan, wait: 'none', durationMs });
       if (length.warmUpMs > 0) await run(length.warmUpMs);
-      return run(length.durationMs);
+      const beforeUs = cpuTimeUs(pid);
+      const outcome = await run(length.durationMs);
+      return { ...outcome, leaderCpuUs: cpuTimeUs(pid) - beforeUs };
     };
   };
   return [newLoad(), newLoad()];
@@ -142,6 +183,8 @@ function tableOf(slots: Slots): string {
     row('alone'),
     row('besideFlood'),
     row('flood', PIPELINE),
+    row('plain', SHORT_PIPELINE),
+    row('sequence', SHORT_PIPELINE),
     row('oneKeyspace'),
     row('manyKeyspaces'),
   ]);
