@@ -80,7 +80,8 @@ export function payloadOf(steps: readonly Step[]): Payload {
   let input: Uint8Array | undefined;
   for (const step of steps) {
     length += sizeOf(step);
-    for (const { bytes } of step.requests) if (bytes !== input) inputBytes += (input = bytes).length;
+    for (const { bytes } of step.requests)
+      if (bytes !== input) inputBytes += (input = bytes).length;
   }
   const payload = new Steps(steps, length);
   return inputBytes > length + EXTRA_INPUT_BYTES_MAX ? payload.encode() : payload;
@@ -217,7 +218,8 @@ export function abridged(output: Uint8Array): Uint8Array | undefined {
 /** Returns the number of bytes that `StepWriter.step` writes. */
 function sizeOf({ caller, protocols, requests, watched, digests, sources }: Step): number {
   let size = headerSize(WATCHED_AT + watched.length + digests.length + sources.length);
-  size += bulkSize(protocols.length) + bulkSize(caller.user.length) + bulkSize(caller.access.length);
+  size +=
+    bulkSize(protocols.length) + bulkSize(caller.user.length) + bulkSize(caller.access.length);
   size += countSize(requests) + countSize(watched) + countSize(digests);
   size += bulksSize(watched) + bulksSize(digests) + bulksSize(sources);
   for (const request of requests) {
@@ -231,8 +233,8 @@ const digitsOf = (count: number): number => (count < 10 ? 1 : String(count).leng
 const headerSize = (count: number): number => 1 + digitsOf(count) + CRLF_BYTES;
 const bulkSize = (length: number): number => headerSize(length) + length + CRLF_BYTES;
 const countSize = (list: readonly unknown[]): number => bulkSize(digitsOf(list.length));
-const bulksSize = (texts: readonly string[]): number =>
-  texts.reduce((size, { length }) => size + bulkSize(length), 0);
+const addBulk = (size: number, { length }: string): number => size + bulkSize(length);
+const bulksSize = (texts: readonly string[]): number => texts.reduce(addBulk, 0);
 
 function countAt(header: Request, index: number): number {
   const count = header.integer(index);

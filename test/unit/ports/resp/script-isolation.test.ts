@@ -63,13 +63,11 @@ describe("Lua's memory", () => {
     expect(memoryAfter(source, source, 'return 2').equals(fresh)).toBe(true);
   });
 
-  it('is not restored from an image that was made for another keyspace', () => {
+  it('holds nothing of an earlier run in the same keyspace', () => {
     const run = newRunner();
-    // The image of a long script includes unused memory, and so what earlier runs have left there.
     const long = `local list = { ${'1, '.repeat(5_000)} } ${CALLS_OUT}`;
     run('shop', `local copies = string.rep(ARGV[1], 100000) ${CALLS_OUT}`, SECRET);
-    expect(run('shop', long)).toBe(true);
-    expect(run('other', long)).toBe(false);
+    expect(run('shop', long)).toBe(false);
   });
 });
 
