@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 4
+          title: Schema revision 5
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -2152,9 +2152,13 @@ spec:
                           description: The backup holds every write that was acknowledged before this time.
                           format: date-time
                         lineage:
-                          description: The active lineage of the cluster when the backup started.
+                          description: The active lineage when the backup started. Absent during a read-only recovery.
                           type: string
                           maxLength: 1024
+                        version:
+                          description: The digest or the tag of the cluster's image when the backup started.
+                          type: string
+                          maxLength: 255
                         destinationShared:
                           description: Another cluster with this namespace and name had written to the destination.
                           type: boolean
@@ -2532,7 +2536,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 4
+          title: Schema revision 5
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2983,7 +2987,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 4
+          title: Schema revision 5
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:
@@ -3094,9 +3098,13 @@ spec:
                   type: string
                   maxLength: 64
                 lineage:
-                  description: The active lineage of the cluster when the backup started.
+                  description: The active lineage when the backup started. Absent during a read-only recovery.
                   type: string
                   maxLength: 1024
+                version:
+                  description: The digest or the tag of the cluster's image when the backup started.
+                  type: string
+                  maxLength: 255
                 destinationShared:
                   description: Another cluster with this namespace and name had written to the destination.
                   type: boolean

@@ -125,7 +125,10 @@ export const backupPolicySchema = z
 /** The fields of an AtomicBackup's status that the status of its cluster repeats. */
 export const backupOriginFields = {
   lineage: z.string().max(1024).optional().meta({
-    description: 'The active lineage of the cluster when the backup started.',
+    description: 'The active lineage when the backup started. Absent during a read-only recovery.',
+  }),
+  version: z.string().max(255).optional().meta({
+    description: "The digest or the tag of the cluster's image when the backup started.",
   }),
   destinationShared: z.boolean().optional().meta({
     description: 'Another cluster with this namespace and name had written to the destination.',

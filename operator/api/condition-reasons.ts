@@ -328,7 +328,8 @@ export const CONDITIONS = {
       DestinationOwned:
         'spec.backup.destination belongs to a cluster with another namespace or name.',
       DestinationShared:
-        'Another running cluster with this namespace and name writes to the destination.',
+        'Another cluster with this namespace and name writes to the destination, or did so beside ' +
+        'this one and has left backups.',
       Failed: 'The last backup to spec.backup.destination failed; the message gives the cause.',
       Overdue: 'No backup has completed within an hour of a scheduled time.',
       Unknown: 'The operator could not observe the cluster.',
@@ -445,7 +446,9 @@ export const BACKUP_CONDITIONS = {
     reasons: {
       Verified: 'The backup can be restored; the message gives its location and any warnings.',
       ClusterNotFound: 'Pending: the namespace has no AtomicCluster with this name.',
-      ClusterNotReady: 'Pending: the cluster has no leader, is paused or has an invalid spec.',
+      ClusterNotReady:
+        'Pending: the cluster has no leader, is paused or has an invalid spec. A scheduled backup ' +
+        'also waits for a read-only recovery.',
       Queued: 'Pending: another backup of the cluster runs first.',
       Running: 'A Job is taking the backup.',
       Retrying: 'An attempt has failed and the Job tries again; the message gives the cause.',

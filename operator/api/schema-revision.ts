@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 4,
-  hash: 'f2d040058db559387d9f64a38734b31d8c03a5eee3c2af58deb796f0b3f3248f',
+  revision: 5,
+  hash: '714c53b3660c283c77b617aab4c03b8542e9eb6182c1ad1ab01a54f780585399',
 };

@@ -5,9 +5,16 @@ import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import { conditionOf } from '../api/condition.ts';
 import { byAge } from '../controller/kubernetes-object.ts';
 import { locationRejection, locationText } from '../resources/backup-location.ts';
-import { isFirst, isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
+import { isPending, isRunning, scheduledTimeOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
-import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
+import {
+  hasCurrentBackup,
+  isProvisional,
+  originOf,
+  type BackupView,
+  type ClusterBackups,
+  type ValidCluster,
+} from './backup-view.ts';
 
 const NO_DESTINATION =
   'there is no destination: set spec.backup.destination of the cluster, or create a backup ' +
@@ -34,17 +41,16 @@ function admitTo(backup: AtomicBackupObject, { cluster, backups }: ClusterBackup
   if (rejection !== undefined) return failed('DestinationInvalid', rejection);
   const obstacle = obstacleOf(cluster) ?? leaderObstacleOf(cluster);
   if (obstacle !== undefined) return notReady(obstacle);
-  const first = firstInLine(backups, backup);
+  const mayStart = (one: AtomicBackupObject): boolean =>
+    isRunning(one) || scheduledTimeOf(one) === undefined || !isProvisional(cluster);
+  if (!mayStart(backup)) return notReady('has a recovery that can still be rolled back');
+  const first = firstInLine(backups.filter(mayStart), backup);
   if (first !== backup) return pending('Queued', `waiting for the backup ${first.metadata.name}`);
   return {
     phase: 'Running',
     reason: 'Running',
     message: `backing up to ${locationText(destination)}`,
-    fields: {
-      clusterID: cluster.status.clusterID,
-      lineage: cluster.status.lineage?.id,
-      destination,
-    },
+    fields: { clusterID: cluster.status.clusterID, ...originOf(cluster), destination },
   };
 }
 
@@ -59,15 +65,15 @@ export function obstacleOf({ metadata, spec, status }: ValidCluster): string | u
 /**
  * Returns which backups the Job of a running backup keeps, or undefined if it deletes none.
  * While the cluster may have lost data, an old backup can be the only intact copy. The same holds
- * just after a recovery, when the operator takes the first backup by itself.
+ * during and after a recovery, and after an upgrade, until a first backup is complete.
  */
-export function keepOf(backup: AtomicBackupObject, cluster: ValidCluster): Retention | undefined {
+export function keepOf(backup: AtomicBackupObject, view: ClusterBackups): Retention | undefined {
   const { spec, status } = backup;
-  const policy = cluster.spec.backup;
+  const policy = view.cluster.spec.backup;
   const followsPolicy =
     spec?.destination === undefined && isDeepStrictEqual(status?.destination, policy?.destination);
-  const isIntact = integrityProblemOf(cluster) === undefined;
-  return followsPolicy && isIntact && !isFirst(backup) ? policy?.retention : undefined;
+  const isIntact = integrityProblemOf(view.cluster) === undefined;
+  return followsPolicy && isIntact && hasCurrentBackup(view) ? policy?.retention : undefined;
 }
 
 /** Returns the reason of the DataIntact condition if it is False. */

@@ -65,10 +65,6 @@ export function firstBackup(
   return dueAt(cluster, timeMs, `first-${hashOf(JSON.stringify(attempt))}`);
 }
 
-export function isFirst({ metadata }: AtomicBackupObject): boolean {
-  return metadata.name.startsWith(`${metadata.labels?.[LABELS.cluster] ?? ''}-first-`);
-}
-
 function dueAt({ metadata }: KubernetesObject, timeMs: number, suffix: string): AtomicBackupObject {
   const { namespace = '', name } = metadata;
   return {

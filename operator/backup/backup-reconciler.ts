@@ -30,7 +30,7 @@ import { backupEvent, failed, statusAfter, type Transition } from './backup-stat
 import { isPending, isRunning, jobNameOf } from './backup-object.ts';
 import type { BackupView, ClusterBackups, ValidCluster } from './backup-view.ts';
 import { dueBackup } from './due-backup.ts';
-import { mustAbandon, progressOf, withIntegrityWarning, withoutJob } from './progress.ts';
+import { mustAbandon, progressOf, withoutJob, withWarnings } from './progress.ts';
 import { expiredBackups, obsoleteBackups } from './retention.ts';
 
 const STALE_REQUEUE_MS = 200;
@@ -126,7 +126,7 @@ export class BackupReconciler {
       return wasCreated ? withoutJob(backup) : this.#createJob(backup, key, view);
     }
     if (!mustAbandon(backup, observed, view.nowMs)) {
-      return withIntegrityWarning(progressOf(backup, observed, view.nowMs), view.cluster);
+      return withWarnings(progressOf(backup, observed, view.nowMs), backup, view);
     }
     // Delete the Job first, so that it cannot start after the backup has failed.
     await api.delete(JOBS, jobKey, { propagationPolicy: 'Background' });
@@ -136,7 +136,7 @@ export class BackupReconciler {
   async #createJob(
     backup: AtomicBackupObject,
     key: string,
-    { cluster, nowMs }: BackupView,
+    { cluster, backups, nowMs }: BackupView,
   ): Promise<Transition | undefined> {
     const { api, stores } = this.#options;
     if (cluster === 'invalid') return undefined;
@@ -144,7 +144,7 @@ export class BackupReconciler {
       return failed('ClusterUnavailable', 'the cluster was deleted before the backup started');
     }
     // The StatefulSet is absent for a moment while the operator recreates it.
-    const desired = jobFor(backup, cluster, stores.statefulSets.get(key));
+    const desired = jobFor(backup, { cluster, backups, nowMs }, stores.statefulSets.get(key));
     if (desired === undefined) return undefined;
     const problem = await serviceAccountProblem(api, cluster.metadata, cluster.metadata.uid);
     if (problem !== undefined)
@@ -249,9 +249,10 @@ function validated(cluster: AtomicClusterObject | undefined): BackupView['cluste
  */
 function jobFor(
   backup: AtomicBackupObject,
-  cluster: ValidCluster,
+  view: ClusterBackups,
   statefulSet: StatefulSetObject | undefined,
 ): ReturnType<typeof backupJob> | undefined {
+  const { cluster } = view;
   const { metadata = {}, spec: members } = statefulSet?.spec?.template ?? {};
   const image = serverContainerOf(members)?.image;
   const { clusterID: clusterId = '', destination = {} } = backup.status ?? {};
@@ -268,7 +269,7 @@ function jobFor(
       clusterId,
       destination,
       writerId: cluster.metadata.uid,
-      keep: keepOf(backup, cluster),
+      keep: keepOf(backup, view),
     },
   );
 }

@@ -17,8 +17,9 @@ const OVERDUE_MS = 60 * 60_000;
 const CLOCK_SKEW_MS = 60_000;
 
 const SHARED =
-  'another cluster with this namespace and name writes to spec.backup.destination, so a rebuild ' +
-  'may stall or restore its data: delete one of them, or give it a destination of its own';
+  'another cluster with this namespace and name has written to spec.backup.destination, so a ' +
+  'rebuild may stall or restore its data: delete one of them, or give it a destination of its ' +
+  'own, and move its backups away';
 
 type LastComplete = BackupSummary['lastComplete'];
 type Verdict = Pick<BackupReport, 'reason' | 'message'>;
@@ -57,11 +58,19 @@ function verdictOf(
   const newest =
     last === undefined
       ? 'no backup is complete'
-      : `the newest complete backup is ${last.name}, from ${last.startedAt}`;
+      : `the newest complete backup is ${last.name}, from ${last.startedAt}${warningsOf(view)}`;
   const problem = problemOf(view, schedule, last);
   if (problem !== undefined) return { ...problem, message: `${problem.message}; ${newest}` };
   if (last !== undefined) return { reason: 'Complete', message: newest };
   return { reason: 'NoBackup', message: `${newest}: ${delayOf(view)}` };
+}
+
+/** Repeats the warnings of the last backup in the destination, with a leading separator. */
+function warningsOf(view: ClusterBackups): string {
+  const { name = '' } = lastInDestination(view) ?? {};
+  const backup = view.backups.find(({ metadata }) => metadata.name === name);
+  const [, text] = /; (warning: .*)/s.exec((backup && completionOf(backup))?.message ?? '') ?? [];
+  return text === undefined ? '' : `; ${name} has a ${text}`;
 }
 
 function problemOf(

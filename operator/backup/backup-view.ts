@@ -1,6 +1,7 @@
 import type { AtomicBackupObject } from '../api/atomic-backup.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import type { BackupSummary } from '../api/backup-spec.ts';
+import { conditionOf } from '../api/condition.ts';
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 import { isStoredIn } from '../resources/backup-location.ts';
 import { belongsTo } from './backup-object.ts';
@@ -31,17 +32,10 @@ export function completeBackups({ cluster, backups }: ClusterBackups): CompleteB
   const recorded = cluster.status.backup?.lastComplete;
   const own = backups.filter((one) => belongsTo(one, cluster.status.clusterID));
   const complete = own.flatMap(({ metadata: { name }, status = {} }) => {
-    const {
-      phase,
-      location,
-      index = 0,
-      counters = 0,
-      startedAt,
-      lineage,
-      destinationShared,
-    } = status;
+    const { phase, location, index = 0, counters = 0, startedAt } = status;
+    const { lineage, version, destinationShared } = status;
     if (phase !== 'Complete' || location === undefined || startedAt === undefined) return [];
-    return [{ name, location, index, counters, startedAt, lineage, destinationShared }];
+    return [{ name, location, index, counters, startedAt, lineage, version, destinationShared }];
   });
   return [...(recorded === undefined ? [] : [recorded]), ...complete].toSorted((a, b) =>
     a.startedAt.localeCompare(b.startedAt),
@@ -53,4 +47,31 @@ export function lastInDestination(view: ClusterBackups): CompleteBackup | undefi
   const { destination } = view.cluster.spec.backup ?? {};
   if (destination === undefined) return undefined;
   return completeBackups(view).findLast(({ location }) => isStoredIn(location, destination));
+}
+
+/** Returns whether a recovery has not enabled writes yet, so that it can still be rolled back. */
+export function isProvisional({ status }: ValidCluster): boolean {
+  const isRecovering = conditionOf(status, 'RecoveryRequired')?.status === 'True';
+  return isRecovering && conditionOf(status, 'Available')?.status !== 'True';
+}
+
+/** Returns the lineage and the version that a backup records if it starts now. */
+export function originOf(cluster: ValidCluster): Pick<CompleteBackup, 'lineage' | 'version'> {
+  const { spec, status } = cluster;
+  return {
+    lineage: isProvisional(cluster) ? undefined : status.lineage?.id,
+    // The status of a new cluster lacks the spec's version until all members run.
+    version: status.imageDigest ?? status.version ?? spec.image.digest ?? spec.version,
+  };
+}
+
+/**
+ * Returns whether the last backup in the destination is of the active lineage and version. The
+ * version counts, because the Jobs of 0.2.0 leave the destination without an owner.
+ */
+export function hasCurrentBackup(view: ClusterBackups): boolean {
+  const last = lastInDestination(view);
+  if (last === undefined || isProvisional(view.cluster)) return false;
+  const { lineage, version } = originOf(view.cluster);
+  return last.lineage === lineage && last.version === version;
 }

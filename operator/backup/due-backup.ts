@@ -5,7 +5,7 @@ import { conditionOf } from '../api/condition.ts';
 import { locationRejection } from '../resources/backup-location.ts';
 import { obstacleOf } from './admission.ts';
 import { firstBackup, isUnfinished, scheduledBackup, scheduledTimeOf } from './backup-object.ts';
-import { lastInDestination, type ClusterBackups } from './backup-view.ts';
+import { hasCurrentBackup, originOf, type ClusterBackups } from './backup-view.ts';
 import { parseSchedule, type ParsedSchedule } from './schedule.ts';
 
 /** A first backup that fails is tried once in each such period, and after a change of its settings. */
@@ -57,20 +57,16 @@ function dueBySchedule(view: ClusterBackups, policy: BackupPolicy): Due {
   return dueMs === undefined ? { nextMs } : { nextMs, backup: scheduledBackup(cluster, dueMs) };
 }
 
-/** A backup is due until the destination has one of the active lineage. */
+/** A backup is due until the destination has one of the active lineage and version. */
 function dueFirst(view: ClusterBackups, { destination, takeOverFrom }: BackupPolicy): Due {
   const { cluster, backups, nowMs } = view;
   const { lineage } = cluster.status;
   // A read-only recovery is not available. It may still be rolled back.
   if (lineage === undefined || conditionOf(cluster.status, 'Available')?.status !== 'True')
     return {};
-  const last = lastInDestination(view);
-  // Version 0.2.0 recorded no lineage, but a cluster that was never recovered has had only one.
-  const isCurrent =
-    last?.lineage === undefined ? lineage.sequence === 0 : last.lineage === lineage.id;
-  if ((last !== undefined && isCurrent) || locationRejection(destination) !== undefined) return {};
+  if (hasCurrentBackup(view) || locationRejection(destination) !== undefined) return {};
   const period = Math.floor(nowMs / RETRY_PERIOD_MS);
-  const attempt = [cluster.metadata.uid, lineage.id, destination, takeOverFrom, period];
+  const attempt = [cluster.metadata.uid, originOf(cluster), destination, takeOverFrom, period];
   const backup = firstBackup(cluster, nowMs, attempt);
   const wasTried = backups.some(({ metadata }) => metadata.name === backup.metadata.name);
   return { backup: wasTried ? undefined : backup, nextMs: (period + 1) * RETRY_PERIOD_MS };

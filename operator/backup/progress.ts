@@ -5,7 +5,7 @@ import { byAge } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import type { JobObject, ObservedJob } from '../observation/jobs/job-outcome.ts';
 import { locationText, reportedLocation } from '../resources/backup-location.ts';
-import { integrityProblemOf } from './admission.ts';
+import { integrityProblemOf, keepOf } from './admission.ts';
 import { completionOf } from './backup-object.ts';
 import { failed, type BackupReason, type Transition } from './backup-status.ts';
 import type { BackupView } from './backup-view.ts';
@@ -15,6 +15,9 @@ const START_DEADLINE_MS = 10 * 60_000;
 const ANOTHER = 'create another backup';
 /** Only a result tells what a Job has changed. The next one marks the deleted backups as Expired. */
 const UNKNOWN_EFFECT = `it may have stored a backup and deleted older ones: ${ANOTHER}`;
+const TIERS_IGNORED =
+  'retention did not run; the image of version 0.2.0 deletes nothing while retention.hourly or ' +
+  'daily is set: upgrade the cluster, or remove them';
 
 /** Returns the state of a backup whose Job exists. `nowMs` is in milliseconds since the epoch. */
 export function progressOf(
@@ -51,11 +54,22 @@ export function withoutJob(backup: AtomicBackupObject): Transition {
   return failed('JobKilled', `${cause}; ${UNKNOWN_EFFECT}`);
 }
 
-/** Qualifies the claim of a complete backup that it holds every acknowledged write. */
-export function withIntegrityWarning(next: Transition, cluster: BackupView['cluster']): Transition {
-  const problem = typeof cluster === 'string' ? undefined : integrityProblemOf(cluster);
-  if (next.phase !== 'Complete' || problem === undefined) return next;
-  const warning = `the cluster reports ${problem}, so the backup may lack acknowledged writes`;
+/** Adds the warnings about a complete backup that its Job cannot give. */
+export function withWarnings(
+  next: Transition,
+  backup: AtomicBackupObject,
+  view: BackupView,
+): Transition {
+  const { cluster } = view;
+  if (next.phase !== 'Complete' || typeof cluster === 'string') return next;
+  const problem = integrityProblemOf(cluster);
+  const { hourly = 0, daily = 0 } = keepOf(backup, { ...view, cluster }) ?? {};
+  const isIgnored = hourly + daily > 0 && next.fields?.oldestKept === undefined;
+  if (problem === undefined && !isIgnored) return next;
+  const warning =
+    problem === undefined
+      ? TIERS_IGNORED
+      : `the cluster reports ${problem}, so the backup may lack acknowledged writes`;
   return { ...next, message: `${next.message}; warning: ${warning}` };
 }
 

@@ -27,7 +27,7 @@ describe('after the loss of a namespace with its volumes, the operator', () => {
     async () => {
       const destination = s3Location('drill');
       await Promise.all([source, restored].map(createNamespace));
-      // A backup is due as soon as the suspension ends.
+      // The suspension holds back the backups until the workload runs.
       const backup = { destination, schedule: '* * * * *', suspend: true };
       await source.apply({ replicas: 3, backup });
       await source.ready(3);
@@ -38,7 +38,10 @@ describe('after the loss of a namespace with its volumes, the operator', () => {
         async () => {
           await source.patch({ backup: { suspend: false } });
           await source.eventually('a backup is scheduled', async () => {
-            return (await backups.list()).length > 0;
+            // The operator may take a first backup before that of the schedule.
+            return (await backups.list()).some(({ metadata }) =>
+              /-\d{8}-\d{4}$/.test(metadata.name),
+            );
           });
           await source.patch({ backup: { suspend: true } });
           for (const { metadata } of await backups.list()) {

@@ -537,6 +537,53 @@ describe('the commands', () => {
     expect(await run(...asShop)).toMatchObject(owned);
   });
 
+  it('report a shared destination until the backups of the other cluster are gone', async () => {
+    const cluster = newCluster(CLUSTER_PORT, 'first');
+    await cluster.start();
+    const flags = [`--conf=${cluster.conf}`, '--into=s3://backups/shared', '--owner=shop/c'];
+    const backUp = () => startJob(cluster, 'backup', ...flags, '--writer-id=1').result;
+    const destination = await open('shared');
+    const rival = await saveSample(destination.child('a'), '2026-03-01T12:00:00Z');
+    const warning = expect.stringContaining(`s3://backups/shared/a/${rival}`);
+    // A former cluster has left it.
+    const alone = await backUp();
+    expect(alone).toMatchObject({ warnings: [warning] });
+    expect(alone).not.toHaveProperty('destinationShared');
+
+    await claimDestination(destination, { owner: 'shop/c', writerId: '2' });
+    for (let count = 0; count < 3; count++) {
+      const warnings = expect.arrayContaining([warning]);
+      expect(await backUp()).toMatchObject({ destinationShared: true, warnings });
+    }
+    await destination.child('a').child(rival).deleteFile('manifest.json');
+    await backUp();
+    await backUp();
+    expect(await backUp()).toMatchObject({ ok: true, warnings: [] });
+  });
+
+  for (const reason of ['Ambiguous', 'Corrupt']) {
+    it(`claim nothing in a restore that is ${reason}`, async () => {
+      const url = `s3://backups/${reason}`;
+      const destination = await open(reason);
+      const name = await saveSample(destination.child('a'), '2026-03-01T12:00:00Z');
+      if (reason === 'Corrupt') await destination.child('a').child(name).deleteFile('data');
+      else await saveSample(destination.child('b'), '2026-03-02T12:00:00Z', { clusterId: 'b' });
+      const keys = await keysIn(reason);
+      const cluster = newCluster(CLUSTER_PORT, 'first');
+      const target = [
+        `--data-path=${join(cluster.folder, '0')}`,
+        '--restore-id=r',
+        '--cluster-id=r',
+      ];
+      const restore = ['restore', `--from=${url}`, '--if-present', '--owner=staging/c', ...target];
+      const raise = ['--raise=[{"keyspace":"a","prefix":"","amount":1}]', `--into=${url}`];
+      for (const args of [restore, [...restore, ...raise]]) {
+        expect(await startJob(cluster, ...args).result).toMatchObject({ reason });
+        expect(await keysIn(reason)).toEqual(keys);
+      }
+    });
+  }
+
   it('discard a backup whose destination gets another owner during the transfer', async () => {
     const cluster = newCluster(CLUSTER_PORT, 'first');
     await cluster.start();

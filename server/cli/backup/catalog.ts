@@ -46,11 +46,11 @@ export async function clusterEntries(parent: BackupFolder): Promise<CatalogEntry
   return entriesAmong(parent, (await parent.list()).folders);
 }
 
-/** Returns the entries in a destination or in the folder of one cluster, by time. */
-export async function listEntries(location: BackupFolder): Promise<CatalogEntry[]> {
+/** Returns the entries in a destination or in one cluster's folder, by time. Skips the folder `except`. */
+export async function listEntries(location: BackupFolder, except = ''): Promise<CatalogEntry[]> {
   const { folders } = await location.list();
   const entries = await entriesAmong(location, folders);
-  for (const name of clusterFolderNames(folders)) {
+  for (const name of clusterFolderNames(folders).filter((one) => one !== except)) {
     entries.push(...(await clusterEntries(location.child(name))));
   }
   return entries.sort(byAge);

@@ -1,9 +1,9 @@
 // Orders backups by ancestry, lineage and log position. The order is partial: of two groups that
 // are unrelated or have diverged, neither has the newer backup.
-import type { Ancestor, BackupManifest, BackupSource } from '../../../proto/backup/manifest.ts';
+import type { Ancestor, BackupSource } from '../../../proto/backup/manifest.ts';
 import { descendsFrom } from '../../../proto/model/lineage-path.ts';
 
-type Backup = { readonly name: string; readonly manifest: BackupManifest };
+type Backup = { readonly name: string; readonly manifest: BackupSource['description'] };
 
 /** Returns the state that a backup holds, as its descendants record it. */
 export function positionOf(backup: BackupSource['description']): Ancestor {
@@ -52,7 +52,7 @@ function historyOf({ clusterId, group, lineage }: Ancestor): string {
 }
 
 /** Returns the milliseconds from the start of one backup to that of another, or 0 if unknown. */
-function timeBetween(from: BackupManifest, to: BackupManifest): number {
+function timeBetween(from: Backup['manifest'], to: Backup['manifest']): number {
   if (from.startedAt === undefined || to.startedAt === undefined) return 0;
   return Date.parse(to.startedAt) - Date.parse(from.startedAt);
 }

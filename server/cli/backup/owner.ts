@@ -36,23 +36,26 @@ const recordSchema = z.object({
 type OwnerRecord = z.output<typeof recordSchema>;
 
 /**
- * Checks that a writer could claim a destination, without changing it.
+ * Checks that a writer could claim a destination, without changing it. Returns whether that would
+ * change the owner.
  *
  * @throws BackupError DestinationOwned with the choices, or the failure of the storage.
  */
-export async function checkOwner(destination: BackupFolder, writer: Writer): Promise<void> {
-  await permittedRecord(destination, writer);
+export async function checkOwner(destination: BackupFolder, writer: Writer): Promise<boolean> {
+  return (await permittedRecord(destination, writer)).record?.owner !== writer.owner;
 }
 
 /**
  * Makes a writer the owner of a destination that has none, or whose claim it takes over. `isShared`
- * is true if another `writerId` has written since the last but one call with this one.
+ * is true if another `writerId` has written since the last but one call with this one. Calls with
+ * `hasRivals`, which says that the other's backups may remain, do not count.
  *
  * @throws BackupError as `checkOwner`.
  */
 export async function claimDestination(
   destination: BackupFolder,
   writer: Writer,
+  hasRivals?: boolean,
 ): Promise<{ readonly isShared: boolean }> {
   const { owner, writerId } = writer;
   const folder = destination.child(FOLDER);
@@ -63,7 +66,7 @@ export async function claimDestination(
       return { isShared: false };
     }
     const { claim = `${owner}@${randomBytes(4).toString('hex')}`, writers = [] } = own ?? {};
-    const next = { owner, claim, writers: afterWrite(writers, writerId) };
+    const next = { owner, claim, writers: afterWrite(writers, writerId, hasRivals) };
     if (await append(folder, number + 1, next)) {
       return { isShared: writers.some(({ id, reports }) => id === writerId && reports > 0) };
     }
@@ -72,13 +75,15 @@ export async function claimDestination(
   throw new BackupError('StorageUnavailable', text);
 }
 
-function afterWrite(writers: OwnerRecord['writers'], id: string | undefined) {
+function afterWrite(writers: OwnerRecord['writers'], id: string | undefined, hasRivals = false) {
   if (id === undefined) return writers;
   const { reports = 0 } = writers.find((one) => one.id === id) ?? {};
   const others = writers
     .filter((one) => one.id !== id)
     .map((one) => ({ ...one, reports: REPORTS_PER_WRITE }));
-  return [...others, { id, reports: Math.max(0, reports - 1) }].slice(-WRITERS_MAX);
+  return [...others, { id, reports: hasRivals ? reports : Math.max(0, reports - 1) }].slice(
+    -WRITERS_MAX,
+  );
 }
 
 /** Returns whether the record is the newest. A slow writer can recreate a deleted number. */

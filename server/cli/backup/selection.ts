@@ -1,5 +1,9 @@
 // Decides which backup of a destination a restore uses, and whether there is any.
-import { MANIFEST_FILE, type BackupManifest } from '../../../proto/backup/manifest.ts';
+import {
+  MANIFEST_FILE,
+  type BackupManifest,
+  type BackupSource,
+} from '../../../proto/backup/manifest.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { BackupError, isAccessFailure } from './backup-error.ts';
 import { verifyBackup } from './backup.ts';
@@ -87,6 +91,26 @@ export async function describeContent(
     if (files.includes(MANIFEST_FILE)) return { text: `the backup ${folder.location}` };
   }
   return undefined;
+}
+
+/**
+ * Returns a warning if other clusters have backups that a new one does not replace. It skips the
+ * cluster's own folder, which retention reads and reports. Never rejects: a failure is a warning.
+ */
+export async function rivalWarning(
+  destination: BackupFolder,
+  manifest: BackupSource['description'],
+): Promise<string | undefined> {
+  try {
+    const others = (await listEntries(destination, manifest.clusterId)).filter(isComplete);
+    const latest = latestAmong([...others, { name: '', manifest }]);
+    const rivals = others.filter((one) => latest.includes(one));
+    if (rivals.length === 0) return undefined;
+    const found = `this backup does not replace those of other clusters (${locationsOf(rivals)})`;
+    return `${found}, so a restore may fail or select them: move their folders out of ${destination.location}`;
+  } catch (error) {
+    return `cannot search for the backups of other clusters: ${messageOf(error)}`;
+  }
 }
 
 /** A backup whose folder has since become a destination must not hide the backups in it. */

@@ -11,6 +11,7 @@ import { startDownload } from '../backup/download.ts';
 import { checkOwner, claimDestination, type Writer } from '../backup/owner.ts';
 import { paceAt, pacedFiles, pacedValidation, type Pace } from '../backup/pacing.ts';
 import { applyRetention } from '../backup/retention.ts';
+import { rivalWarning } from '../backup/selection.ts';
 import type { BackupFolder, BackupWriter } from '../backup/store.ts';
 import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
@@ -57,8 +58,8 @@ type SavedBackup = BackupOutcome & { readonly source: string };
 const DISCOVERY_TIMEOUT_MS = 10_000;
 
 const SHARED =
-  'another cluster with the same name writes to this destination, so a restore may fail or select ' +
-  'its data: stop one of them, or give it a destination of its own';
+  'another cluster with the same name has written to this destination, so a restore may fail or ' +
+  'select its data: stop one of them, or give it a destination of its own';
 
 /** Creates `atomic admin backup`, which saves the state of a group or of a stopped member. */
 export function backupCommand(terminal: Terminal): Command {
@@ -177,8 +178,11 @@ async function save(
   const validate = pacedValidation(validateContent, pace);
   const manifest = await saveBackup(paced, writer, validate, async () => {
     const fields = await ancestry();
+    const rivals = destination && (await rivalWarning(destination, { ...description, ...fields }));
+    if (rivals !== undefined) warnings.push(rivals);
     // As late as possible, so that a takeover during the transfer discards the backup.
-    if (destination && (await claimDestination(destination, flags)).isShared) warnings.push(SHARED);
+    const claim = destination && (await claimDestination(destination, flags, rivals !== undefined));
+    if (claim?.isShared === true) warnings.push(SHARED);
     return fields;
   });
   return {

@@ -20,8 +20,8 @@ import { unsealedJson } from '../../../proto/model/sealed-json.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import { warningsOf } from '../backup/backup.ts';
 import { discardUnfinishedStaging } from '../backup/directory-store.ts';
-import { claimDestination, type Writer } from '../backup/owner.ts';
-import { describeContent } from '../backup/selection.ts';
+import { checkOwner, claimDestination, type Writer } from '../backup/owner.ts';
+import { describeContent, findBackup } from '../backup/selection.ts';
 import {
   stageDataPath,
   stageLocation,
@@ -211,6 +211,7 @@ async function repeatedRestore({
 async function stage(run: RestoreRun): Promise<RestoreRequest | EmptyOutcome> {
   const { flags, newGroup, raising, signal } = run;
   const { dataPath, group } = flags;
+  await checkBeforeClaim(run);
   if (raising === undefined)
     return stageSource(run, { dataPath, newGroup, group, raise: undefined });
   const { rules, into, clusterId } = raising;
@@ -219,6 +220,15 @@ async function stage(run: RestoreRun): Promise<RestoreRequest | EmptyOutcome> {
   const { restoreId } = newGroup;
   const raise = { destination: location.folder, restoreId, clusterId, group, rules };
   return await stageSource(run, { dataPath, newGroup, group, raise });
+}
+
+/** A cluster that cannot be restored must not lock out the one that wrote the backups. */
+async function checkBeforeClaim({ flags, signal }: RestoreRun): Promise<void> {
+  const { from, into = from, ifPresent = false } = flags;
+  if (!ifPresent || from === undefined || into !== from) return;
+  using source = await locationOf(from, flags, signal);
+  const isNewOwner = await checkOwner(source.folder, flags);
+  if (isNewOwner && (await describeContent(source.folder))) await findBackup(source.folder);
 }
 
 async function stageSource(

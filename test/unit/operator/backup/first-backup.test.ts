@@ -69,12 +69,24 @@ describe('the first backup', () => {
     expect(flagOf(rig.jobs.only, '--into')).toBe('s3://bucket');
   });
 
+  it('is repeated after an upgrade, so that the new image claims the destination', async () => {
+    await rig.create({}, { version: '0.2.0' });
+    await rig.poll();
+    expect(phases()).toEqual([]);
+    await rig.createReady({}, { version: '0.3.0' });
+    await rig.poll();
+    expect(JSON.stringify(rig.jobs.only)).toContain('atomicraft:0.3.0');
+    expect(flagOf(rig.jobs.only, '--keep')).toBeUndefined();
+    await succeed();
+    await rig.until('00:11');
+    expect(phases()).toEqual(['Complete']);
+  });
+
   it.each([
     ['a reopened cluster', 'x', 'x.1', 'True', true],
     ['a read-only recovery', 'x', 'x.1', 'False', false],
     ['a lineage with a backup', 'x.1', 'x.1', 'True', false],
-    ['a cluster with a backup of 0.2.0', undefined, 'x', 'True', false],
-    ['a recovered cluster with a backup of 0.2.0', undefined, 'x.1', 'True', true],
+    ['a backup of 0.2.0, or from before a rollback', undefined, 'x', 'True', true],
   ] as const)('of %s', (...[, lineage, id, available, isDue]) => {
     const location = { s3: { url: 's3://bucket/daily/id/name' } };
     const condition = { reason: '', message: '', lastTransitionTime: '' };
@@ -108,15 +120,25 @@ describe('a running cluster', () => {
     expect(rig.backedUp()).toMatch(/^True/);
   });
 
+  it('warns if its image ignores the hourly and daily retention', async () => {
+    await rig.create({ retention: { count: 1, daily: 2 } });
+    await rig.request('ignored');
+    await succeed();
+    expect(rig.backedUp()).toMatch(/^True.*warning: .*0\.2\.0/);
+    await rig.request('applied');
+    await succeed({ oldestKept: '2025' });
+    expect(rig.backedUp()).not.toContain('warning');
+  });
+
   it('reports a shared destination until a backup there finds no other writer', async () => {
     await rig.create();
     await rig.request('shared');
     const uid = rig.kubernetes.cluster(0)?.metadata.uid;
     expect(variableOf(rig.jobs.only, 'ATOMIC_WRITER_ID')).toBe(uid);
-    await succeed({ destinationShared: true });
+    await succeed({ destinationShared: true, warnings: ['move s3://rival'] });
     await rig.request('elsewhere', { destination: { s3: { url: 's3://other' } } });
     await succeed();
-    expect(rig.backedUp()).toMatch(/^False\/DestinationShared/);
+    expect(rig.backedUp()).toMatch(/^False\/DestinationShared.*warning: move s3:\/\/rival/);
     expect(rig.kubernetes.events('DestinationShared')).toMatchObject([{ type: 'Warning' }]);
     await rig.request('alone');
     await succeed();

@@ -3,8 +3,9 @@ import { basename } from 'node:path';
 import { keptOf } from '../../../../proto/backup/retention.ts';
 import { ATOMIC_BACKUP } from '../../../../operator/api/atomic-backup.ts';
 import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
-import { keepOf } from '../../../../operator/backup/admission.ts';
+import { admit, keepOf } from '../../../../operator/backup/admission.ts';
 import { scheduledBackup } from '../../../../operator/backup/backup-object.ts';
+import type { ClusterBackups } from '../../../../operator/backup/backup-view.ts';
 import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
 
 const C0 = { namespace: 'demo', name: 'c0' };
@@ -202,20 +203,53 @@ describe('retention', () => {
     expect(rig.phases()).toMatchObject({ former: 'Complete' });
     expect(rig.kubernetes.cluster(0)?.status?.backup?.lastComplete?.name).toBe(at('0006'));
   });
+});
 
-  it('deletes nothing while the cluster may have lost data', () => {
-    const backup = { metadata: C0, status: { destination: BUCKET } };
-    const spec = atomicClusterSpecSchema.parse({ backup: { destination: BUCKET } });
-    const keep = (status: 'True' | 'False') => {
-      const intact = {
-        type: 'DataIntact',
-        status,
-        reason: '',
-        message: '',
-        lastTransitionTime: '',
-      };
-      return keepOf(backup, { metadata: C0, spec, status: { conditions: [intact] } });
+describe('after a loss', () => {
+  const requested = { metadata: { ...C0, name: 'requested' }, status: { destination: BUCKET } };
+  const readOnly = { RecoveryRequired: 'True', Available: 'False' } as const;
+
+  /** Returns the view of a cluster whose last backup is of the lineage `x`. */
+  function viewOf(id: string, states: Readonly<Record<string, 'True' | 'False'>>): ClusterBackups {
+    const rest = { reason: '', message: '', lastTransitionTime: '' };
+    const conditions = Object.entries(states).map(([type, status]) => ({ type, status, ...rest }));
+    const location = { s3: { url: 's3://bucket/daily/id/name' } };
+    const lastComplete = {
+      name: 'b',
+      location,
+      index: 1,
+      counters: 1,
+      startedAt: '',
+      lineage: 'x',
     };
-    expect([keep('True'), keep('False')]).toEqual([{ count: 7 }, undefined]);
+    const group = { clusterID: 'id', leader: 'c0-0', lineage: { id, sequence: 0 } };
+    const status = { ...group, conditions, backup: { lastComplete } };
+    const spec = atomicClusterSpecSchema.parse({ backup: { destination: BUCKET } });
+    return { cluster: { metadata: C0, spec, status }, backups: [], nowMs: 0 };
+  }
+
+  it.each([
+    ['runs for an intact cluster', 'x', { DataIntact: 'True' }, { count: 7 }],
+    ['pauses while data may be lost', 'x', { DataIntact: 'False' }, undefined],
+    ['pauses while a recovery is read-only', 'x', readOnly, undefined],
+    ['pauses until the new lineage has a backup', 'x.1', { Available: 'True' }, undefined],
+  ] as const)('retention %s', (...[, id, states, keep]) => {
+    expect(keepOf(requested, viewOf(id, states))).toEqual(keep);
+  });
+
+  it('only a backup on demand starts during a read-only recovery, and records no lineage', () => {
+    const scheduled = scheduledBackup({ metadata: C0 }, 0);
+    const view = { ...viewOf('x', readOnly), backups: [scheduled, requested] };
+    expect(admit(scheduled, view)).toMatchObject({ phase: 'Pending', reason: 'ClusterNotReady' });
+    expect(admit(requested, view)).toMatchObject({ phase: 'Running' });
+    expect(admit(requested, view).fields?.lineage).toBeUndefined();
+  });
+
+  it.each([
+    ['members rejoin', { RecoveryRequired: 'True', Available: 'True' }],
+    ['the leader is read-only without a recovery', { Available: 'False' }],
+  ] as const)('a scheduled backup starts while %s', (_, states) => {
+    const started = admit(scheduledBackup({ metadata: C0 }, 0), viewOf('x', states));
+    expect(started).toMatchObject({ phase: 'Running', fields: { lineage: 'x' } });
   });
 });
