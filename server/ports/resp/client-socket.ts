@@ -13,9 +13,9 @@ export type SocketListener = {
 
 /** Reads one client's input, writes its replies, and measures the memory of those that are unsent. */
 export class ClientSocket {
+  isPaused = false;
   readonly #socket: Duplex;
   #bufferedWrites = 0;
-  #isPaused = false;
 
   constructor(socket: Duplex, listener: SocketListener) {
     this.#socket = socket;
@@ -25,7 +25,7 @@ export class ClientSocket {
     // While nothing is buffered, input skips the stream, which would schedule a tick for each chunk.
     const push = socket.push.bind(socket);
     socket.push = (chunk: Buffer | null): boolean => {
-      if (chunk === null || this.#isPaused || socket.readableLength > 0) return push(chunk);
+      if (chunk === null || this.isPaused || socket.readableLength > 0) return push(chunk);
       listener.receive(chunk);
       return true;
     };
@@ -35,10 +35,6 @@ export class ClientSocket {
     });
   }
 
-  get isPaused(): boolean {
-    return this.#isPaused;
-  }
-
   /** The replies that are buffered because the client does not read them fast enough. */
   get unsentBytes(): number {
     if (this.#bufferedWrites === 0) return 0;
@@ -46,12 +42,12 @@ export class ClientSocket {
   }
 
   pause(): void {
-    this.#isPaused = true;
+    this.isPaused = true;
     this.#socket.pause();
   }
 
   resume(): void {
-    this.#isPaused = false;
+    this.isPaused = false;
     this.#socket.resume();
   }
 
