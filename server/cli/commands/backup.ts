@@ -202,7 +202,9 @@ function checkedClusterId({ name, description }: OpenSource, expected: string | 
   }
   if (isPlainName(clusterId)) return clusterId;
   const problem = `${name} reports no cluster ID that can name a folder ("${clusterId}")`;
-  throw new Error(`${problem}; give the servers a --cluster_id, or use --to`);
+  throw new Error(
+    `${problem}; use --to, or restore into servers with a --cluster_id, which only a new group takes`,
+  );
 }
 
 async function openSource(run: BackupRun): Promise<OpenSource> {

@@ -3,6 +3,7 @@ import type { FailureReason } from '../../../proto/backup/job-result.ts';
 import { endFor } from '../../../proto/backup/sequence-rules.ts';
 import {
   needsRange,
+  overlaps,
   ruleText,
   type RangeGrant,
   type SequenceStatus,
@@ -10,7 +11,7 @@ import {
 import { messageOf } from '../../../proto/model/error.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import type { BackupFolder } from '../backup/store.ts';
-import { RangeRecords, checkConditionalWrites } from './range-records.ts';
+import { RangeRecords, checkConditionalWrites, readRangeEnds } from './range-records.ts';
 
 /** A grant can be too late, and a busy rule can need its next range at once. */
 const ROUNDS_MAX = 5;
@@ -35,7 +36,10 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
   for (let round = 1; ; round++) {
     const rules = await fromGroup(group.listSequences());
     if (rules.length === 0) return { ...taken, warnings: [NO_RULES] };
-    if (round === 1) await checkConditionalWrites(destination);
+    if (round === 1) {
+      await checkConditionalWrites(destination);
+      taken.warnings.push(...(await mistypedRules(rules, destination)));
+    }
     const due = round === 1 ? rules : rules.filter(needsRange);
     const { failures, isRejected } = await takeEach(due, group, destination, taken);
     if (failures[0] !== undefined) throw failures[0];
@@ -44,6 +48,20 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
     const problem = 'the group keeps rejecting the ranges, because its rules change meanwhile';
     throw new BackupError('ClusterUnavailable', `${problem}; try again`);
   }
+}
+
+/** Returns a warning if a rule gets its first range while the destination has ranges without a rule. */
+async function mistypedRules(
+  rules: readonly SequenceStatus[],
+  destination: BackupFolder,
+): Promise<string[]> {
+  if (rules.every(({ ceiling }) => ceiling > 0n)) return [];
+  const { ends } = await readRangeEnds(destination);
+  const added = rules.find((rule) => endFor(rule, ends) === 0n);
+  const left = ends.find((end) => !rules.some((rule) => overlaps(rule, end)));
+  if (added === undefined || left === undefined) return [];
+  const found = `${ruleText(added)} is new in ${destination.location}, and ${ruleText(left)} has no rule`;
+  return [`${found}; check the rules for a typing error`];
 }
 
 /** A fault of one rule does not stop the others. */
@@ -59,9 +77,10 @@ async function takeEach(
     const { keyspace, prefix, token } = status;
     const records = new RangeRecords(destination, keyspace);
     try {
-      const isMissing = endFor(status, (await records.last()).ends) < status.ceiling;
-      if (!isMissing && !needsRange(status)) continue;
-      if (isMissing && status.isRecorded) warnings.push(checkedGap(status, destination));
+      const end = endFor(status, (await records.last()).ends);
+      // With a later end, the rule's range may be from another destination, and already used here.
+      if (end === status.ceiling && !needsRange(status)) continue;
+      if (end < status.ceiling && status.isRecorded) warnings.push(checkedGap(status, destination));
       const grant = { keyspace, prefix, token, ...(await records.take(status)), isRecorded: true };
       if (await fromGroup(group.grantRange(grant))) grants.push(grant);
       else isRejected = true;

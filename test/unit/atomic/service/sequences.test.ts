@@ -317,6 +317,22 @@ describe('takeRanges', () => {
     expect(await add(group, 'orders')).toBe(1_001n);
   });
 
+  it('leaves a range from a wrong destination once it gets the right one', async () => {
+    const bucket = new MemoryBucket();
+    for (const lineage of ['first', 'second']) await opened({ lineage }, bucket);
+    const group = await opened({ lineage: 'third' });
+    await takeRanges(group, bucket.folder());
+    expect(await add(group, 'orders')).toBe(201n);
+  });
+
+  it('warns of a new rule beside ranges that have none', async () => {
+    const bucket = new MemoryBucket();
+    await opened({}, bucket);
+    const group = await start({ rules: [{ ...ORDERS, keyspace: 'defualt' }] });
+    const { warnings } = await takeRanges(group, bucket.folder());
+    expect(warnings).toEqual([expect.stringContaining('typing error')]);
+  });
+
   it('never falls back from a corrupt record, and serves the other keyspaces', async () => {
     const bucket = new MemoryBucket();
     await opened({}, bucket);
