@@ -75,6 +75,9 @@ function withoutHostAccess(text: string): string {
  * also loops. Binaryen's pass `log-execution` counts calls too, which slows scripts by up to 60 %.
  */
 function instrumented(text: string): string {
+  const pages = MEMORY_BYTES / 65_536;
+  if (!text.includes(`(memory $0 ${pages} `))
+    throw new Error(`${LUA_SOURCE} has another memory size`);
   const stores = new Set<string>();
   const changed = text
     .replace('(import ', (first) => `(import "env" "on_work" (func $on_work))\n${first}`)

@@ -16,8 +16,8 @@ const ANOTHER = 'create another backup';
 /** Only a result tells what a Job has changed. The next one marks the deleted backups as Expired. */
 const UNKNOWN_EFFECT = `it may have stored a backup and deleted older ones: ${ANOTHER}`;
 const TIERS_IGNORED =
-  'retention did not run; the image of version 0.2.0 deletes nothing while retention.hourly or ' +
-  'daily is set: upgrade the cluster, or remove them';
+  'retention did not run; if the cluster has version 0.2.0, which deletes nothing while ' +
+  'retention.hourly or daily is set, upgrade it or remove them';
 
 /** Returns the state of a backup whose Job exists. `nowMs` is in milliseconds since the epoch. */
 export function progressOf(

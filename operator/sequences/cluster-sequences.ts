@@ -32,9 +32,7 @@ export class ClusterSequences {
     const report = isActive ? await this.#jobs.follow(observation, context) : undefined;
     const { listed, error } = await readRules(observation, isActive, context);
     this.#status = nextStatus(observation, this.#status ?? status.sequences, { report, listed });
-    if (report !== undefined || this.#checkAtMs === undefined)
-      this.#checkAtMs = context.nowMs + CHECK_MS;
-    const isCheckDue = context.nowMs >= this.#checkAtMs;
+    const isCheckDue = this.#isCheckDue(report !== undefined, context.nowMs);
     if (
       isActive &&
       this.#status !== undefined &&
@@ -48,6 +46,11 @@ export class ClusterSequences {
       sequenceError: error,
       acceptHistory: isActive && error === undefined ? observation.acceptHistory : undefined,
     };
+  }
+
+  #isCheckDue(hasJobEnded: boolean, nowMs: number): boolean {
+    if (hasJobEnded || this.#checkAtMs === undefined) this.#checkAtMs = nowMs + CHECK_MS;
+    return nowMs >= this.#checkAtMs;
   }
 }
 

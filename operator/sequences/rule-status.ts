@@ -43,9 +43,9 @@ export function isJobDue(
 ): boolean {
   const mayBeMissing = (rule: SequenceStatus) =>
     isCheckDue || (rule.isRecorded && !isProtected(status, rule));
-  return listed.some(
-    (rule) => needsRange(rule) || mayBeMissing(rule) || status.failure !== undefined,
-  );
+  return listed
+    .filter(({ isOrphaned }) => isOrphaned !== true)
+    .some((rule) => needsRange(rule) || mayBeMissing(rule) || status.failure !== undefined);
 }
 
 /** Nothing that is known about one destination holds for another. */

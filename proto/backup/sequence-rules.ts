@@ -53,9 +53,9 @@ export const numberSchema = z
     `not a whole number from 0 to ${INT64_MAX}`,
   );
 
-/** The end of the last range of each prefix. */
+/** The end of the last range of each prefix, and the token of the rule that has taken it. */
 export const rangeEndsSchema = z
-  .array(keyPrefixSchema.extend({ to: numberSchema }))
+  .array(keyPrefixSchema.extend({ to: numberSchema, token: z.string().max(64) }))
   .max(RANGE_ENDS_MAX);
 
 export type RangeEnd = Readonly<z.output<typeof rangeEndsSchema>[number]>;

@@ -36,6 +36,8 @@ export type SequenceStatus = SequenceRule & {
   readonly highest: bigint;
   /** False if the destination need not have the ceiling yet: it was granted by hand, or a restore has read it. */
   readonly isRecorded: boolean;
+  /** The leader's flag lacks this closed rule. It gets no recorded range, because it is removed once it is open. */
+  readonly isOrphaned?: boolean;
 };
 
 /** The numbers above `from`, up to and including `to`, for one rule. */
@@ -60,7 +62,7 @@ export function remainderOf({ state, ceiling, highest }: SequenceStatus): bigint
 
 /** Whether `atomic admin take_ranges` should run. An add is at most half a step, so a rejected one implies it. */
 export function needsRange(status: SequenceStatus): boolean {
-  if (status.ceiling === INT64_MAX) return false;
+  if (status.ceiling === INT64_MAX || status.isOrphaned === true) return false;
   return !status.isRecorded || 2n * (remainderOf(status) ?? 0n) <= status.step;
 }
 

@@ -283,7 +283,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       case 'verdict':
         return this.#applyVerdict(command, index);
       case 'writes':
-        yield* this.#applyWrites(command, index, proposal?.results);
+        yield* this.#applyWrites(command, index, proposal);
         break;
       case 'evaluated':
         yield* this.#applyEvaluated(command, index, proposal);
@@ -379,8 +379,9 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   *#applyWrites(
     { stampMs, batches }: CommandOf<'writes'>,
     index: number,
-    requested: Results | undefined,
+    proposal: Proposal | undefined,
   ): Steps {
+    const requested = proposal?.results;
     let operations = 0;
     for (const { rows } of batches) operations += rows.count;
     if (requested !== undefined && requested.statuses.length !== operations) {

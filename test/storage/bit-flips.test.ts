@@ -16,6 +16,8 @@ const WRITERS = [
   // These carry out requests at startup, before any data is read.
   'server/data-dir/fresh-start.ts',
   'server/data-dir/restore.ts',
+  // Its own test flips its bits.
+  'server/data-dir/preparation-file.ts',
   'server/raft/storage/fs/directory-lock.ts',
   'server/raft/storage/log/durable-mark.ts',
   'server/raft/storage/meta/identity-file.ts',

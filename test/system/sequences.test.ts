@@ -15,7 +15,7 @@ import { oldAndNewBuilds } from '../support/releases/builds.ts';
 import { requires } from '../support/requires.ts';
 import { RawClient } from '../support/resp/raw-client.ts';
 
-const S3_PORT = 30_300;
+const S3_PORT = 30_360;
 const FIRST_PORT = 30_320;
 const SECOND_PORT = 30_340;
 const timeoutMs = 60_000;

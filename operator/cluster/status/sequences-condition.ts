@@ -6,7 +6,7 @@ import { type ConditionState, condition } from './condition-state.ts';
 /** The states that need attention, most urgent first. */
 const PROBLEMS = [
   ['Exhausted', 'no numbers left'],
-  ['Closed', 'closed until the next grant'],
+  ['Closed', 'closed until the next grant by a Job, which needs the rule in the spec'],
   ['Low', 'less than a quarter of a step left'],
   ['Pending', 'unprotected until the first grant by a Job, which needs the rule on all members'],
 ] as const;

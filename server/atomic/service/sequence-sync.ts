@@ -13,7 +13,7 @@ import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeSequenceChange } from '../state/command.ts';
 import type { Preparation, SequenceChange } from '../state/sequence-encoding.ts';
-import { isKept } from '../state/sequences.ts';
+import { isOrphaned } from '../state/sequences.ts';
 import type { ServiceNode } from './service-node.ts';
 
 /** What a member knows about sequences besides the replicated state. */
@@ -110,12 +110,15 @@ export class SequenceSync {
    *
    * @throws RaftError EPERM at a follower, or that of a failed opening.
    */
-  async list(): Promise<SequenceStatus[]> {
+  async list(): Promise<Required<SequenceStatus>[]> {
     const { node, stateMachine } = this.#deps;
     if (stateMachine.leaderTerm === undefined) throw new RaftError('EPERM', 'not the leader');
     await this.opening();
     await node.readIndex({ consistency: 'linearizable' });
-    return stateMachine.state.sequences.rules;
+    return stateMachine.state.sequences.rules.map((rule) => ({
+      ...rule,
+      isOrphaned: isOrphaned(rule, this.rules),
+    }));
   }
 
   /**
@@ -146,7 +149,7 @@ export class SequenceSync {
       await this.#commitOpening(term, []);
     }
     const all = stateMachine.state.sequences.rules;
-    const kept = all.filter((rule) => isKept(rule, rules));
+    const kept = all.filter((rule) => isOrphaned(rule, rules));
     this.#warn(
       'these sequences stay closed until --sequences has them, or grant_range opens them',
       kept.map(ruleText),

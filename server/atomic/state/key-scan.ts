@@ -76,6 +76,14 @@ export function* updateCounters(
   }
 }
 
+/** Changes the value of a counter's record, and returns the record. */
+export function withValue(record: Int32Array, value: bigint): Int32Array {
+  const at = valueAt(record, 0);
+  record[at] = Number(BigInt.asIntN(32, value));
+  record[at + 1] = Number(value >> 32n);
+  return record;
+}
+
 /** `throttle` stores the time at which the key expires. */
 function isBucket(words: Int32Array, at: number): boolean {
   const expiresAt = expiryOf(words, at);

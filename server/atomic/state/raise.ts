@@ -1,7 +1,7 @@
 // Raises counters, before a state is restored or when a reset group is reopened.
 import type { Raise } from '../../../proto/backup/raise.ts';
 import { INT64_MAX } from '../../../proto/counters/operation.ts';
-import { PrefixTest, updateCounters } from './key-scan.ts';
+import { PrefixTest, updateCounters, withValue } from './key-scan.ts';
 import type { Keyspaces } from './keyspaces.ts';
 import { int64At, keyText, valueAt } from './record.ts';
 import type { Steps } from './steps.ts';
@@ -58,9 +58,8 @@ export function* raiseInSteps(
 }
 
 function raised(record: Int32Array, { keyspace, amount }: Raise, saturates: boolean): Int32Array {
-  const at = valueAt(record, 0);
-  const value = int64At(record, at);
-  let sum = value + BigInt(amount);
+  const value = int64At(record, valueAt(record, 0));
+  const sum = value + BigInt(amount);
   if (sum > INT64_MAX && !saturates) {
     const key = `the key ${JSON.stringify(keyText(record, 0))} of keyspace ${keyspace}`;
     throw new Error(
@@ -68,8 +67,5 @@ function raised(record: Int32Array, { keyspace, amount }: Raise, saturates: bool
         'lower the amount, or choose a prefix that excludes the key',
     );
   }
-  if (sum > INT64_MAX) sum = INT64_MAX;
-  record[at] = Number(BigInt.asIntN(32, sum));
-  record[at + 1] = Number(sum >> 32n);
-  return record;
+  return withValue(record, sum > INT64_MAX ? INT64_MAX : sum);
 }

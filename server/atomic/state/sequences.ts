@@ -7,9 +7,10 @@ import {
   type KeyPrefix,
   type SequenceRule,
 } from '../../../proto/counters/sequences.ts';
-import { updateCounters } from './key-scan.ts';
+import { PrefixTest, updateCounters, withValue } from './key-scan.ts';
 import type { Keyspaces } from './keyspaces.ts';
 import { raiseInSteps, type RaiseResult } from './raise.ts';
+import { int64At, valueAt } from './record.ts';
 import type { SequenceChange, SequencesImage } from './sequence-encoding.ts';
 import { Sequence, sequenceOf, type SequenceImage } from './sequence.ts';
 import { Sessions } from './sessions.ts';
@@ -59,7 +60,7 @@ export class Sequences {
         return true;
       case 'setRules':
         yield* this.#adopt([
-          ...this.rules.filter((old) => isKept(old, change.rules)),
+          ...this.rules.filter((old) => isOrphaned(old, change.rules)),
           ...change.rules.map((rule) => this.#successorOf(rule, change.token)),
         ]);
         return true;
@@ -113,6 +114,7 @@ export class Sequences {
       token,
       state: hadRange ? 'closed' : 'pending',
       ceiling: largest(...earlier.map(({ ceiling }) => ceiling)),
+      isRecorded: earlier.every(({ isRecorded }) => isRecorded),
       openings: Math.max(0, ...earlier.map(({ openings }) => openings)),
     };
   }
@@ -120,6 +122,9 @@ export class Sequences {
   /** Replaces the rules, and visits their keys, which other rules or none have governed so far. */
   *#adopt(rules: readonly SequenceImage[]): Steps {
     const ranged = this.rules.filter(({ state }) => state !== 'pending');
+    for (const old of ranged) {
+      if (old.floor > 0n && !rules.some((rule) => isSame(rule, old))) yield* this.#applyFloor(old);
+    }
     this.#removed = [
       ...this.#removed,
       ...ranged.map(({ keyspace, prefix }) => ({ keyspace, prefix })),
@@ -136,6 +141,13 @@ export class Sequences {
     }
   }
 
+  /** Stores the floor of a rule that ends in its keys, which would otherwise fall back below it. */
+  *#applyFloor({ keyspace, prefix, floor }: SequenceImage): Steps {
+    yield* updateCounters(this.#keyspaces.view(keyspace), [new PrefixTest(prefix)], (record) =>
+      int64At(record, valueAt(record, 0)) < floor ? withValue(record, floor) : undefined,
+    );
+  }
+
   #replace(rules: readonly SequenceImage[]): void {
     this.#all = rules.toSorted(byPrefix).map((image) => new Sequence(image));
     this.#keyspaces.setSequences(Map.groupBy(this.#all, ({ image }) => image.keyspace));
@@ -143,7 +155,7 @@ export class Sequences {
 }
 
 /** Whether a rule stays although `rules` lack it. Its keys would otherwise repeat the numbers that a loss has taken. */
-export function isKept(old: SequenceImage, rules: readonly SequenceRule[]): boolean {
+export function isOrphaned(old: SequenceImage, rules: readonly SequenceRule[]): boolean {
   return old.state === 'closed' && old.ceiling > 0n && !rules.some((rule) => overlaps(rule, old));
 }
 

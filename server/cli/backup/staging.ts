@@ -6,10 +6,13 @@ import { positionOf } from './order.ts';
 import type { RaiseTask } from './raised-backup.ts';
 import { findBackup, type FoundBackup } from './selection.ts';
 import type { BackupFolder, BackupWriter } from './store.ts';
-import type { SourceRanges } from '../sequences/source-ranges.ts';
+import type { RangeEnd } from '../../../proto/backup/sequence-rules.ts';
 
 /** The fields of a request that describe the new group. */
 export type NewGroup = Pick<RestoreRequest, 'restoreId' | 'voters' | 'newClusterId'>;
+
+/** The ranges of sequences beside the source, and the reasons why some may be missing. */
+export type SourceRanges = { readonly ends: RangeEnd[]; readonly warnings: readonly string[] };
 
 export type StagingTarget = {
   readonly dataPath: string;

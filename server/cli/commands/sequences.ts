@@ -9,7 +9,7 @@ import {
   type SequenceStatus,
 } from '../../../proto/counters/sequences.ts';
 import { claimDestination, type Writer } from '../backup/owner.ts';
-import { NO_RULES, fromGroup, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
+import { fromGroup, missingRules, takeRanges, type TakenRanges } from '../sequences/take-ranges.ts';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, tableText, type Terminal } from '../terminal.ts';
 import { keyspaceName } from './access-flags.ts';
@@ -64,7 +64,7 @@ function listCommand(terminal: Terminal): Command {
     const flags = command.opts<GroupFlags>();
     await using client = groupClientOf(flags);
     const sequences = await withCommandError('list_sequences', () => client.listSequences());
-    if (sequences.length === 0) terminal.warn(`atomic: warning: ${NO_RULES}`);
+    for (const warning of missingRules(sequences)) terminal.warn(`atomic: warning: ${warning}`);
     const rows = sequences.map((status) => [
       printableName(status.keyspace),
       printableName(status.prefix),

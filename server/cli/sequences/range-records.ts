@@ -55,10 +55,14 @@ export class RangeRecords {
 
   /** Records a range for a rule that no other writer gets. It also covers the rule's own ceiling. */
   async take(status: SequenceStatus): Promise<Range> {
-    const { keyspace, prefix, ceiling, highest, step } = status;
+    const { keyspace, prefix, token, ceiling, highest, step } = status;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const last = await this.last();
-      const from = largest(endFor(status, last.ends), ceiling);
+      const recorded = endFor(status, last.ends);
+      // A range that starts at the ceiling would let the rule use up its last one.
+      const isForeign =
+        status.state === 'open' && recorded === ceiling && !hasLastRange(status, last.ends);
+      const from = isForeign && ceiling < INT64_MAX ? ceiling + 1n : largest(recorded, ceiling);
       const end = largest(from, highest) + BigInt(step);
       const to = end > INT64_MAX ? INT64_MAX : end;
       const others = last.ends.filter((other) => other.prefix !== prefix);
@@ -67,7 +71,7 @@ export class RangeRecords {
         const problem = `${ruleText(status)} gets no range, because ${cause} are used up`;
         throw new BackupError('Failed', `${problem}; use another keyspace`);
       }
-      const ends = [...others, { keyspace, prefix, to: String(to) }];
+      const ends = [...others, { keyspace, prefix, to: String(to), token }];
       if (await this.#create(last.number + 1, sealedJson({ format: 1, ends }))) return { from, to };
     }
     const problem = `other writers keep taking the ranges in ${this.#folder.location}`;
@@ -92,6 +96,14 @@ export class RangeRecords {
     const { files } = await this.#folder.list();
     return files.filter((name) => NAME_PATTERN.test(name)).map((name) => parseInt(name, 10));
   }
+}
+
+/** Whether a rule has the last range. If not, its own may be from another destination, and used in this one. */
+export function hasLastRange(status: SequenceStatus, ends: readonly RangeEnd[]): boolean {
+  const isOwn = ends.some(
+    ({ prefix, token }) => prefix === status.prefix && token === status.token,
+  );
+  return isOwn && endFor(status, ends) === status.ceiling;
 }
 
 /** @throws BackupError unless the storage rejects the creation of a file that exists. */

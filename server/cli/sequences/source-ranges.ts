@@ -1,14 +1,12 @@
-import type { RangeEnd } from '../../../proto/backup/sequence-rules.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { reasonOf } from '../backup/backup-error.ts';
 import { timeInName } from '../backup/catalog.ts';
 import type { Location } from '../backup/location.ts';
+import type { SourceRanges } from '../backup/staging.ts';
 import type { BackupFolder } from '../backup/store.ts';
 import { readRangeEnds } from './range-records.ts';
 
 const EFFECT = 'sequences may repeat numbers if the new group has another destination';
-
-export type SourceRanges = { readonly ends: RangeEnd[]; readonly warnings: readonly string[] };
 
 /**
  * Reads the ranges of the destination that holds the source of a restore. The new group continues above

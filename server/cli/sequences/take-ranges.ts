@@ -11,12 +11,17 @@ import {
 import { messageOf } from '../../../proto/model/error.ts';
 import { BackupError } from '../backup/backup-error.ts';
 import type { BackupFolder } from '../backup/store.ts';
-import { RangeRecords, checkConditionalWrites, readRangeEnds } from './range-records.ts';
+import {
+  RangeRecords,
+  checkConditionalWrites,
+  hasLastRange,
+  readRangeEnds,
+} from './range-records.ts';
 
 /** A grant can be too late, and a busy rule can need its next range at once. */
 const ROUNDS_MAX = 5;
 
-export const NO_RULES =
+const NO_RULES =
   'the group has no sequences; rules take effect once every member runs with the same --sequences';
 
 const OF_ONE_RULE: ReadonlySet<FailureReason> = new Set(['Corrupt', 'NotFound', 'Failed']);
@@ -34,8 +39,10 @@ export type TakenRanges = { readonly grants: RangeGrant[]; readonly warnings: st
 export async function takeRanges(group: Group, destination: BackupFolder): Promise<TakenRanges> {
   const taken: TakenRanges = { grants: [], warnings: [] };
   for (let round = 1; ; round++) {
-    const rules = await fromGroup(group.listSequences());
-    if (rules.length === 0) return { ...taken, warnings: [NO_RULES] };
+    const listed = await fromGroup(group.listSequences());
+    const rules = listed.filter(({ isOrphaned }) => isOrphaned !== true);
+    if (round === 1) taken.warnings.push(...missingRules(listed));
+    if (rules.length === 0) return taken;
     if (round === 1) {
       await checkConditionalWrites(destination);
       taken.warnings.push(...(await mistypedRules(rules, destination)));
@@ -48,6 +55,14 @@ export async function takeRanges(group: Group, destination: BackupFolder): Promi
     const problem = 'the group keeps rejecting the ranges, because its rules change meanwhile';
     throw new BackupError('ClusterUnavailable', `${problem}; try again`);
   }
+}
+
+/** Returns a warning if the group has no rules, and one for each that its flags lack. */
+export function missingRules(listed: readonly SequenceStatus[]): string[] {
+  if (listed.length === 0) return [NO_RULES];
+  const remedy =
+    'stays closed until the servers have its rule again, or until grant_range removes it';
+  return listed.filter(({ isOrphaned }) => isOrphaned).map((rule) => `${ruleText(rule)} ${remedy}`);
 }
 
 /** Returns a warning if a rule gets its first range while the destination has ranges without a rule. */
@@ -77,10 +92,10 @@ async function takeEach(
     const { keyspace, prefix, token } = status;
     const records = new RangeRecords(destination, keyspace);
     try {
-      const end = endFor(status, (await records.last()).ends);
-      // With a later end, the rule's range may be from another destination, and already used here.
-      if (end === status.ceiling && !needsRange(status)) continue;
-      if (end < status.ceiling && status.isRecorded) warnings.push(checkedGap(status, destination));
+      const { ends } = await records.last();
+      if (hasLastRange(status, ends) && !needsRange(status)) continue;
+      if (endFor(status, ends) < status.ceiling && status.isRecorded)
+        warnings.push(checkedGap(status, destination));
       const grant = { keyspace, prefix, token, ...(await records.take(status)), isRecorded: true };
       if (await fromGroup(group.grantRange(grant))) grants.push(grant);
       else isRejected = true;

@@ -25,7 +25,7 @@ const ACTIONS = 300;
 type Slot = { group: SequenceGroup; isNewLineage: boolean };
 
 /** A request of a command that waits until the action with the number `dueAt`. */
-type Waiting = { readonly slot: Slot; readonly dueAt: number; run(): Promise<void> };
+type Waiting = { readonly slot: Slot; readonly dueAt: number; run(): Promise<unknown> };
 
 export class World {
   readonly bucket = new MemoryBucket();
@@ -160,11 +160,13 @@ export class World {
   async #pauseCommand(slot: Slot, other: Slot): Promise<void> {
     await this.#rebuild(slot, []);
     this.#startCommand(slot);
-    await this.#runRequests(this.#random.integer(3, 6));
+    await this.#runRequests(this.#random.integer(7, 11));
     for (let count = 0; count < 70; count++) {
       await this.#write(other, { type: 'add', key: KEY, delta: 2n });
       await takeRanges(other.group, this.bucket.folder());
     }
+    await this.#runRequests(Infinity);
+    await this.#write(slot, this.#add(KEY));
   }
 
   /** The bucket loses its ranges while the group with the last one survives, and the command runs. */
@@ -175,6 +177,7 @@ export class World {
     if (endFor(rule, ends) > rule.ceiling) return;
     this.bucket.objects.clear();
     await takeRanges(this.mutateGroup(slot.group), this.bucket.folder());
+    if (this.#random.chance(0.5)) await this.#rebuild(slot, []);
   }
 
   async #rebuild(slot: Slot, log: readonly Uint8Array[]): Promise<void> {
@@ -221,7 +224,7 @@ export class World {
 
   #delay(slot: Slot, actionsMax: number, run: () => Promise<unknown>): void {
     const dueAt = this.#action + this.#random.integer(0, actionsMax);
-    this.#waiting.push({ slot, dueAt, run: async () => void (await run()) });
+    this.#waiting.push({ slot, dueAt, run });
   }
 
   async #runRequests(countMax: number): Promise<void> {

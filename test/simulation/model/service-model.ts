@@ -71,6 +71,8 @@ export class ServiceModel {
       case 'deleteKeyspace':
         this.#open(command.keyspace).delete();
         break;
+      // The simulator has no rules, so the opening of a lineage changes no key.
+      case 'sequences':
       case 'checkpoint':
       case 'verdict':
         break;

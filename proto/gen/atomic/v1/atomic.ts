@@ -718,6 +718,7 @@ export interface SequenceStatus {
   ceiling: bigint;
   highest: bigint;
   isRecorded: boolean;
+  isOrphaned: boolean;
 }
 
 export interface ListSequencesRequest {
@@ -5567,6 +5568,7 @@ function createBaseSequenceStatus(): SequenceStatus {
     ceiling: 0n,
     highest: 0n,
     isRecorded: false,
+    isOrphaned: false,
   };
 }
 
@@ -5610,6 +5612,9 @@ export const SequenceStatus: MessageFns<SequenceStatus> = {
     }
     if (message.isRecorded !== false) {
       writer.uint32(72).bool(message.isRecorded);
+    }
+    if (message.isOrphaned !== false) {
+      writer.uint32(80).bool(message.isOrphaned);
     }
     return writer;
   },
@@ -5699,6 +5704,14 @@ export const SequenceStatus: MessageFns<SequenceStatus> = {
             message.isRecorded = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isOrphaned = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5725,6 +5738,7 @@ export const SequenceStatus: MessageFns<SequenceStatus> = {
     message.ceiling = (object.ceiling !== undefined && object.ceiling !== null) ? BigInt(object.ceiling) : 0n;
     message.highest = (object.highest !== undefined && object.highest !== null) ? BigInt(object.highest) : 0n;
     message.isRecorded = object.isRecorded ?? false;
+    message.isOrphaned = object.isOrphaned ?? false;
     return message;
   },
 };

@@ -64,7 +64,9 @@ export function fullNameOf(name: string, request: Request): string {
 
 /** Returns a function that finds the command of a request, given its lowercase name. */
 function finderIn<Found>(commands: ReadonlyMap<string, Found>) {
-  const plain = new Map([...commands].filter(([name]) => !name.includes('|') && !PARENTS.has(name)));
+  const plain = new Map(
+    [...commands].filter(([name]) => !name.includes('|') && !PARENTS.has(name)),
+  );
   return (name: string, request: Request): Found | undefined =>
     plain.get(name) ?? commands.get(fullNameOf(name, request));
 }

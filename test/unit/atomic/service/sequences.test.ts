@@ -196,7 +196,13 @@ describe('a new lineage', () => {
   });
 
   it('keeps a rule that its flag lacks closed, until the administrator opens it', async () => {
-    const group = await start({ lineage: 'second', log: (await opened()).log, rules: [] });
+    const bucket = new MemoryBucket();
+    const lost = await opened({}, bucket);
+    await add(lost, 'orders');
+    const group = await start({ lineage: 'second', log: lost.log, rules: [] });
+    expect((await takeRanges(group, bucket.folder())).warnings).toEqual([
+      expect.stringContaining('stays closed'),
+    ]);
     await group.refresh();
     expect(await add(group, 'orders')).toBe(status.RANGE_EXHAUSTED);
     const [{ token } = { token: '' }] = await group.listSequences();
@@ -210,6 +216,7 @@ describe('a new lineage', () => {
     });
     await group.refresh();
     expect(await group.listSequences()).toEqual([]);
+    expect(await add(group, 'orders')).toBe(101n);
   });
 
   it('takes no range from a destination that lacks its last one', async () => {
@@ -319,10 +326,10 @@ describe('takeRanges', () => {
 
   it('leaves a range from a wrong destination once it gets the right one', async () => {
     const bucket = new MemoryBucket();
-    for (const lineage of ['first', 'second']) await opened({ lineage }, bucket);
+    await opened({}, bucket);
     const group = await opened({ lineage: 'third' });
     await takeRanges(group, bucket.folder());
-    expect(await add(group, 'orders')).toBe(201n);
+    expect(await add(group, 'orders')).toBe(102n);
   });
 
   it('warns of a new rule beside ranges that have none', async () => {

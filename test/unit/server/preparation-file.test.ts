@@ -1,0 +1,43 @@
+import { describe, expect, it } from '@jest/globals';
+import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PreparationFile } from '../../../server/data-dir/preparation-file.ts';
+
+const PREPARATION = { lineage: 'a.1', raises: [{ keyspace: 'shop', prefix: 'o', amount: '9' }] };
+
+async function loaded(path: string): Promise<PreparationFile> {
+  const file = new PreparationFile(path);
+  await file.load();
+  return file;
+}
+
+describe('PreparationFile', () => {
+  it('forgets the raises of a reset that was rolled back', async () => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'atomicraft-opening-'));
+    await new PreparationFile(folder.path).write(PREPARATION);
+    const file = await loaded(folder.path);
+    expect(file.of('a.1')).toEqual(PREPARATION);
+    expect(file.of('a')).toBeUndefined();
+    await file.require('a.1');
+    expect((await loaded(folder.path)).of('a.1')).toEqual({ lineage: 'a.1' });
+  });
+
+  it('has the same content or is rejected after a flipped bit', async () => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'atomicraft-opening-'));
+    await new PreparationFile(folder.path).write(PREPARATION);
+    const path = join(folder.path, 'opening.json');
+    const bytes = await readFile(path);
+    for (const flipped of bytes.keys()) {
+      await writeFile(
+        path,
+        bytes.map((byte, at) => (at === flipped ? byte ^ 1 : byte)),
+      );
+      const outcome = await loaded(folder.path).then(
+        (file) => file.of('a.1'),
+        () => PREPARATION,
+      );
+      expect(outcome).toEqual(PREPARATION);
+    }
+  });
+});
