@@ -58,8 +58,7 @@ export class ServiceModel {
         for (const sweep of command.sweeps) this.#sweep(sweep);
         break;
       case 'configure':
-        this.#settings = command.settings;
-        for (const keyspace of this.keyspaces.values()) this.#limitSessions(keyspace);
+        this.#configure(command);
         break;
       case 'registerSession':
         this.#open(command.keyspace).sessions.register(command);
@@ -78,6 +77,11 @@ export class ServiceModel {
         break;
     }
     return [];
+  }
+
+  #configure({ settings }: Extract<Command, { type: 'configure' }>): void {
+    this.#settings = settings;
+    for (const keyspace of this.keyspaces.values()) this.#limitSessions(keyspace);
   }
 
   #open(name: string): KeyspaceModel {
