@@ -1,28 +1,25 @@
 // The rules by which a restore raises counters, so that sequences do not repeat lost numbers.
 import * as z from 'zod';
-import { checkKeyspaceName } from '../model/keyspace.ts';
+import { INT64_MAX } from '../counters/operation.ts';
+import { keyspaceSchema } from './sequence-rules.ts';
 
 /** The most rules in one restore. */
 export const RAISES_MAX = 32;
 /** In characters. */
 export const RAISE_PREFIX_LENGTH_MAX = 256;
 
-const AMOUNT_MAX = 2n ** 63n - 1n;
-
 /** The value of `atomic admin restore --raise`. The amounts are returned as decimal strings. */
 export const raisesSchema = z
   .array(
     z.strictObject({
-      keyspace: z
-        .string()
-        .refine((name) => checkKeyspaceName(name) === undefined, 'not a valid keyspace name'),
+      keyspace: keyspaceSchema,
       /** Selects the keys that start with it. A numeric ID counts as its decimal text. */
       prefix: z.string().max(RAISE_PREFIX_LENGTH_MAX),
       amount: z
         .union([z.string(), z.int().transform(String)])
         .refine(
-          (amount) => /^[1-9]\d{0,18}$/.test(amount) && BigInt(amount) <= AMOUNT_MAX,
-          `not a whole number from 1 to ${AMOUNT_MAX}`,
+          (amount) => /^[1-9]\d{0,18}$/.test(amount) && BigInt(amount) <= INT64_MAX,
+          `not a whole number from 1 to ${INT64_MAX}`,
         ),
     }),
   )

@@ -17,10 +17,15 @@ import { checkKeyspaceName } from '../model/keyspace.ts';
 /** The most range ends that a restore takes from its source. */
 export const RANGE_ENDS_MAX = 4_096;
 
+export const keyspaceSchema = z
+  .string()
+  .refine((name) => checkKeyspaceName(name) === undefined, 'not a valid keyspace name');
+
+/** The text by which a grant names the history that may use it. */
+export const tokenSchema = z.string().max(64);
+
 export const keyPrefixSchema = z.strictObject({
-  keyspace: z
-    .string()
-    .refine((name) => checkKeyspaceName(name) === undefined, 'not a valid keyspace name'),
+  keyspace: keyspaceSchema,
   prefix: z
     .string()
     .refine(
@@ -55,7 +60,7 @@ export const numberSchema = z
 
 /** The end of the last range of each prefix, and the token of the rule that has taken it. */
 export const rangeEndsSchema = z
-  .array(keyPrefixSchema.extend({ to: numberSchema, token: z.string().max(64) }))
+  .array(keyPrefixSchema.extend({ to: numberSchema, token: tokenSchema }))
   .max(RANGE_ENDS_MAX);
 
 export type RangeEnd = Readonly<z.output<typeof rangeEndsSchema>[number]>;

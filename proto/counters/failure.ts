@@ -71,7 +71,7 @@ export const STOPPING: Failure = notProposed({
 });
 
 /** The cause and the remedy of the status MEMORY_FULL. */
-export const MEMORY_FULL_TEXT =
+const MEMORY_FULL_TEXT =
   "the new key or reservation does not fit in the group's memory budget or the keyspace's limit; " +
   'delete keys, give them a TTL, or raise the memory budget or the limit';
 

@@ -22,9 +22,14 @@ export const NOT_FOR_SEQUENCE = 15;
 /** The key is a sequence, and the add is larger than half of its step. */
 export const ADD_TOO_LARGE = 16;
 
+/** Whether the rule of a sequence has rejected an operation. */
+export function isOfSequence(status: number): boolean {
+  return status >= RANGE_EXHAUSTED;
+}
+
 /** Whether a limit or a rule has rejected an operation. That also undoes the operations linked to it. */
 export function isRejection(status: number): boolean {
-  return status === MEMORY_FULL || status >= RANGE_EXHAUSTED;
+  return status === MEMORY_FULL || isOfSequence(status);
 }
 
 // These statuses apply to all operations of a batch. The service reports them as a failure of the

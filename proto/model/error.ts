@@ -45,6 +45,12 @@ export function asRaftError(error: unknown): RaftError {
   return new RaftError('EIO', messageOf(error), { cause: error });
 }
 
+/** Throws the failure of an entry that writes have waited for as theirs, with outcome `notProposed`. */
+export function throwAsNotProposed(cause: unknown): never {
+  const { code, message } = asRaftError(cause);
+  throw new RaftError(code, message, { cause });
+}
+
 /** Returns the message of a thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

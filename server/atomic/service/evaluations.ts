@@ -222,8 +222,7 @@ export class Evaluations {
   #awaitOpening(parts: readonly Part[]): Promise<void> | undefined {
     return this.#deps.opening()?.then(
       () => {
-        this.#waiting.putBack(batchesOf(parts).map(({ pending }) => pending));
-        this.#waiting.refresh();
+        this.#evaluateAgain(batchesOf(parts));
       },
       (error: unknown) => {
         const failure = failureOfWrite(error, this.#deps.leader());
@@ -289,15 +288,18 @@ export class Evaluations {
     for (const [at, { pending, rows, outputs }] of batches.entries()) {
       if (rows !== undefined && left-- === 0) {
         const isSettled = this.#settleSkipped(pending, results.statuses[executed]);
-        const repeated = batches.slice(isSettled ? at + 1 : at);
-        this.#waiting.putBack(repeated.map((batch) => batch.pending));
-        this.#waiting.refresh();
+        this.#evaluateAgain(batches.slice(isSettled ? at + 1 : at));
         return;
       }
       if (rows !== undefined)
         counts.record(pending.keyspace, rows, new Uint8Array(rows.count).fill(DONE));
       pending.succeed(outputs, position);
     }
+  }
+
+  #evaluateAgain(batches: readonly EvaluatedBatch[]): void {
+    this.#waiting.putBack(batches.map(({ pending }) => pending));
+    this.#waiting.refresh();
   }
 
   /** Responds to a duplicate or to a batch that its session rejects. Returns false for any other. */

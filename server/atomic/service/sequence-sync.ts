@@ -7,7 +7,7 @@ import {
   type SequenceRule,
   type SequenceStatus,
 } from '../../../proto/counters/sequences.ts';
-import { RaftError, asRaftError, messageOf } from '../../../proto/model/error.ts';
+import { RaftError, messageOf, throwAsNotProposed } from '../../../proto/model/error.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
@@ -76,10 +76,7 @@ export class SequenceSync {
     if (this.#isOpen()) this.#readyTerm = term;
     else if (isNeeded) {
       this.#opening = this.#open(term)
-        .catch((cause: unknown) => {
-          const { code, message } = asRaftError(cause);
-          throw new RaftError(code, message, { cause });
-        })
+        .catch(throwAsNotProposed)
         .finally(() => (this.#opening = undefined));
     }
     return this.#opening;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RaftError, asRaftError, messageOf } from '../../../proto/model/error.ts';
+import { RaftError, messageOf, throwAsNotProposed } from '../../../proto/model/error.ts';
 import { BUDGET_MIB_MIN } from '../../../proto/model/memory-budget.ts';
 import type { Clock, Logger, PeerId, Term } from '../../raft/index.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
@@ -49,10 +49,7 @@ export class SettingsSync {
     const { state, leaderTerm } = this.#deps.stateMachine;
     if (this.#configuring !== undefined || state.settings !== undefined) return this.#configuring;
     this.#configuring = this.#configureFirst(leaderTerm)
-      .catch((cause: unknown) => {
-        const { code, message } = asRaftError(cause);
-        throw new RaftError(code, message, { cause });
-      })
+      .catch(throwAsNotProposed)
       .finally(() => (this.#configuring = undefined));
     return this.#configuring;
   }

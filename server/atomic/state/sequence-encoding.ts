@@ -4,10 +4,12 @@ import * as z from 'zod';
 import { raisesSchema } from '../../../proto/backup/raise.ts';
 import {
   keyPrefixSchema,
+  keyspaceSchema,
   numberSchema,
   rangeEndsSchema,
   sequenceRuleSchema,
   sequenceRulesSchema,
+  tokenSchema,
 } from '../../../proto/backup/sequence-rules.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { SEQUENCE_STATES } from '../../../proto/counters/sequences.ts';
@@ -15,7 +17,7 @@ import { messageOf } from '../../../proto/model/error.ts';
 import { parseJson } from '../../../proto/model/parse-json.ts';
 import { LINEAGE_LENGTH_MAX } from '../../../proto/model/lineage-path.ts';
 
-const token = z.string().max(64);
+const token = tokenSchema;
 const number = numberSchema.transform(BigInt);
 const lineage = z.string().max(LINEAGE_LENGTH_MAX);
 
@@ -40,7 +42,7 @@ const changeSchema = z.discriminatedUnion('type', [
   }),
   z.object({
     type: z.literal('deleteKey'),
-    keyspace: keyPrefixSchema.shape.keyspace,
+    keyspace: keyspaceSchema,
     key: z
       .string()
       .refine(

@@ -29,8 +29,9 @@ type Decoded<Each> = { client: Client; parts: (Reply | Each)[]; settings: Settin
 
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no
- * other operation comes between them. A limit of the server, such as the memory budget or a sequence's range, discards all
- * of them. As in Valkey, any other failure of one command does not undo the others.
+ * other operation comes between them. A limit of the server, such as the memory budget or a
+ * sequence's range, discards all of them. As in Valkey, any other failure of one command does not
+ * undo the others.
  *
  * With watched keys, with a command such as EVAL, or behind one in a pipeline, the leader evaluates
  * them as one step instead.

@@ -12,7 +12,7 @@ import { packParts } from '../../../../proto/counters/procedures.ts';
 import { RowError } from '../../../../proto/counters/row-reader.ts';
 import {
   MEMORY_FULL,
-  RANGE_EXHAUSTED,
+  isOfSequence,
   type ResultColumns,
 } from '../../../../proto/counters/results.ts';
 import {
@@ -48,7 +48,6 @@ export type SessionCall = {
   end(): unknown;
 };
 
-const isOfSequence = (status: number): boolean => status >= RANGE_EXHAUSTED;
 const inFirstFormat = (status: number): number => (isOfSequence(status) ? MEMORY_FULL : status);
 
 const NO_BYTES = new Uint8Array(0);
