@@ -349,7 +349,7 @@ export const CONDITIONS = {
       Low: 'A rule has less than a quarter of a step left.',
       Exhausted: 'A rule has no numbers left.',
       AccessDenied: "The Job's credentials are missing or wrong, or lack a permission.",
-      NotFound: 'The bucket does not exist.',
+      NotFound: 'The bucket does not exist, or it lacks the last range of a closed rule.',
       StorageUnavailable: 'The storage cannot be reached, is full or returns errors.',
       ConditionalWritesIgnored: 'The storage ignores If-None-Match, so it cannot hold ranges.',
       DestinationOwned: 'The destination belongs to a cluster with another namespace or name.',

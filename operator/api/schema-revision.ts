@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 5,
-  hash: '714c53b3660c283c77b617aab4c03b8542e9eb6182c1ad1ab01a54f780585399',
+  revision: 6,
+  hash: 'a132345996bfa6d3d92d39e20787003a41b4773289a7d0c57b92e435cb8d97f0',
 };

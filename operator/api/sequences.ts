@@ -75,7 +75,7 @@ export const sequencesStatusSchema = z
       .array(ruleStatusSchema)
       .max(2 * SEQUENCE_RULES_MAX)
       .meta({
-        description: 'The rules of the spec, and removed ones that the group still has.',
+        description: 'The rules of the spec, and up to 32 removed ones that the group still has.',
         'x-kubernetes-list-type': 'atomic',
       }),
     destination: z.string().max(1024).meta({ description: 'Where the Jobs record ranges.' }),

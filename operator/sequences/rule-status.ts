@@ -1,5 +1,10 @@
 // Derives `status.sequences`. It has no numbers, so it changes only with the state of a rule.
-import { needsRange, remainderOf, type SequenceStatus } from '../../proto/counters/sequences.ts';
+import {
+  needsRange,
+  remainderOf,
+  SEQUENCE_RULES_MAX,
+  type SequenceStatus,
+} from '../../proto/counters/sequences.ts';
 import { ruleName, type RuleStatus, type SequencesStatus } from '../api/sequences.ts';
 import type { Observation } from '../observation/observe.ts';
 import { destinationText } from '../resources/range-job.ts';
@@ -31,7 +36,9 @@ export function nextStatus(
   const missing = (spec.sequences ?? [])
     .filter((rule) => !known.some((one) => ruleName(one) === ruleName(rule)))
     .map(({ keyspace, prefix }) => ({ keyspace, prefix, state, protected: false }) as const);
-  const rules = [...known, ...missing];
+  const inSpec = new Set(spec.sequences?.map(ruleName));
+  const omitted = known.filter((rule) => !inSpec.has(ruleName(rule))).slice(SEQUENCE_RULES_MAX);
+  const rules = [...known.filter((rule) => !omitted.includes(rule)), ...missing];
   return rules.length === 0 ? undefined : { ...before, ...report, rules };
 }
 

@@ -2,8 +2,10 @@
 // backup destination, so no loss makes it repeat one. See docs/design/sequences.md.
 import { INT64_MAX } from './operation.ts';
 
-/** The most rules of one group. */
+/** The most rules of one member's flag. */
 export const SEQUENCE_RULES_MAX = 32;
+/** The most rules that a group keeps besides those, because a restore or a recovery has closed them. */
+export const ORPHANED_RULES_MAX = 256;
 /** The Redis port keeps this much of a long key in its name. */
 export const SEQUENCE_PREFIX_BYTES_MAX = 128;
 export const SEQUENCE_STEP_MIN = 2;

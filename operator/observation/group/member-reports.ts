@@ -2,7 +2,7 @@
 // numbers and lists outside the limits make a report invalid; free text is shortened instead.
 import { z } from 'zod';
 import type { ReplicaStatus } from '../../../client/index.ts';
-import { SEQUENCE_RULES_MAX } from '../../../proto/counters/sequences.ts';
+import { ORPHANED_RULES_MAX, SEQUENCE_RULES_MAX } from '../../../proto/counters/sequences.ts';
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { parsePosition } from '../../../proto/model/commit-position.ts';
 import { LINEAGE_LENGTH_MAX } from '../../../proto/model/lineage-path.ts';
@@ -114,7 +114,7 @@ export const diskSchema: z.ZodType<GetReplicaResponse> = z
   .transform(({ lastLog, snapshot, reset, ...disk }) => ({ ...disk, lastLog, snapshot, reset }));
 
 /** A ListSequences response. Its numbers are limited by their types. */
-export const rulesSchema = listOf(ruleKeySchema, SEQUENCE_RULES_MAX);
+export const rulesSchema = listOf(ruleKeySchema, SEQUENCE_RULES_MAX + ORPHANED_RULES_MAX);
 
 /** The fields by which a report names its server and the voters. */
 export type Membership = Pick<ReplicaStatus, 'peerId' | 'peers' | 'outgoingPeers'>;

@@ -3,6 +3,7 @@ import { canonicalKey } from '../../../proto/counters/operation.ts';
 import {
   covers,
   largest,
+  ORPHANED_RULES_MAX,
   overlaps,
   type KeyPrefix,
   type SequenceRule,
@@ -60,7 +61,7 @@ export class Sequences {
         return true;
       case 'setRules':
         yield* this.#adopt([
-          ...this.rules.filter((old) => isOrphaned(old, change.rules)),
+          ...this.rules.filter((old) => isOrphaned(old, change.rules)).slice(-ORPHANED_RULES_MAX),
           ...change.rules.map((rule) => this.#successorOf(rule, change.token)),
         ]);
         return true;
@@ -81,7 +82,9 @@ export class Sequences {
     this.lineage = lineage;
     const raised = yield* raiseInSteps(this.#keyspaces, raises, 'saturate');
     if (raises.length > 0) onRaised?.(raised);
-    const kept = this.rules.filter((old) => !rules.some((rule) => overlaps(rule, old)));
+    const kept = this.rules
+      .filter((old) => !rules.some((rule) => overlaps(rule, old)))
+      .slice(-ORPHANED_RULES_MAX);
     const closed = [...kept, ...rules.map((rule) => this.#successorOf(rule, token))].map(
       (rule): SequenceImage => ({
         ...rule,

@@ -3,8 +3,9 @@ import { ATOMIC_CLUSTER } from '../../../../operator/api/atomic-cluster.ts';
 import type { ConditionType } from '../../../../operator/api/condition-reasons.ts';
 import { ANNOTATIONS, LABELS } from '../../../../operator/api/names.ts';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
+import { rulesSchema } from '../../../../operator/observation/group/member-reports.ts';
 import { JOBS, STATEFUL_SETS } from '../../../../operator/resources/resource-types.ts';
-import type { SequenceStatus } from '../../../../proto/counters/sequences.ts';
+import { ORPHANED_RULES_MAX, type SequenceStatus } from '../../../../proto/counters/sequences.ts';
 import { BackupRig, BUCKET } from '../../../support/operator/backup-rig.ts';
 import { flagOf } from '../../../support/operator/fake-backup-jobs.ts';
 import { FakeRestoreJobs } from '../../../support/operator/fake-restore-jobs.ts';
@@ -57,6 +58,20 @@ async function create(spec: object = {}): Promise<void> {
 }
 
 describe('a new cluster with rules', () => {
+  it('takes ranges beside the many rules that a restore has left', async () => {
+    await create();
+    await grant();
+    const orphaned = Array.from({ length: ORPHANED_RULES_MAX }, (_, at) =>
+      listed({ prefix: `${at}:`, state: 'closed', isOrphaned: true }),
+    );
+    rig.kubernetes.members.sequences = [...orphaned, listed({ highest: 600n })];
+    await pass(30);
+    expect(rulesSchema.safeParse(rig.kubernetes.members.sequences).success).toBe(true);
+    expect(rig.jobs.only.spec.template.spec.containers[0]?.args).toContain('take_ranges');
+    expect(status()?.sequences?.rules).toHaveLength(33);
+    expect(status()?.sequences?.rules.at(-1)).toMatchObject({ prefix: 'orders', state: 'Open' });
+  });
+
   it('is ready once a Job has taken its first range', async () => {
     await create();
     expect(condition('Ready')).toMatch(/^False\/SequencesClosed: shop\/orders: closed/);
