@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 5
+          title: Schema revision 6
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -2267,7 +2267,7 @@ spec:
                           - prefix
                           - state
                           - protected
-                      description: The rules of the spec, and removed ones that the group still has.
+                      description: The rules of the spec, and up to 32 removed ones that the group still has.
                       x-kubernetes-list-type: atomic
                     destination:
                       type: string
@@ -2536,7 +2536,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 5
+          title: Schema revision 6
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2987,7 +2987,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 5
+          title: Schema revision 6
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -80,10 +80,11 @@ function serverFacts(
     version,
     wallTimeMs: Date.now,
     quorumSize: () => Math.floor(node.status().configuration.configuration.voters.size / 2) + 1,
+    hasSecondFormat: () => stateMachine.state.hasSecondFormat,
     usage: () => {
-      const { keys, expiringKeys, allocatedBytes } = stateMachine.state.keyspaces
-        .view(keyspace)
-        .usage();
+      const view = stateMachine.state.keyspaces.view(keyspace);
+      const { sizes: keys, expiringSizes: expiringKeys } = view.counters.table.digest;
+      const { allocatedBytes } = view.usage();
       const uptimeSeconds = Math.floor(process.uptime());
       return { uptimeSeconds, allocatedBytes, keys, expiringKeys };
     },

@@ -358,8 +358,8 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   /** Deletes a key under a rule, which may then repeat its numbers. Returns whether it existed. */
-  async deleteSequence(keyspace: string, key: string): Promise<boolean> {
-    const request = { group: this.#group, keyspace, key };
+  async deleteSequence(keyspace: string, key: string, database = 0): Promise<boolean> {
+    const request = { group: this.#group, keyspace, key, database };
     return (await this.#callMaintenance(MAINTENANCE.deleteSequence, request)).existed;
   }
 

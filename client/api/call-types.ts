@@ -120,6 +120,8 @@ export type Counter = {
   readonly value: bigint;
   /** Remaining time to live in milliseconds. It may be up to about a second too long. */
   readonly ttlMs: number | undefined;
+  /** Set if the key holds a text, which only the Redis protocol port can read. `value` is then 0. */
+  readonly isText?: true;
 };
 
 export type CounterPage = {

@@ -4,7 +4,6 @@ import { mismatchOf } from '../../proto/counters/reservations.ts';
 import {
   MEMORY_FULL,
   RANGE_EXHAUSTED,
-  isRejection,
   MISMATCH,
   OVERFLOW,
   resultAt,
@@ -31,7 +30,7 @@ export function errorOfResults(
 ): AtomicError | undefined {
   for (let index = 0; index < operations.length; index++) {
     const status = results.statuses[at + index] ?? 0;
-    if (status !== OVERFLOW && status !== MISMATCH && !isRejection(status)) continue;
+    if (status !== OVERFLOW && status !== MISMATCH && !REJECTIONS.has(status)) continue;
     const operation = operations[index];
     const where = transaction === true ? `operations[${index}]: ` : '';
     if (status === MISMATCH) return mismatchError(operation, resultAt(results, at + index), where);

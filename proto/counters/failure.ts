@@ -1,5 +1,12 @@
 import type { RaftErrorCode } from '../model/rejection.ts';
-import { ADD_TOO_LARGE, MEMORY_FULL, NOT_FOR_SEQUENCE, RANGE_EXHAUSTED } from './results.ts';
+import {
+  ADD_TOO_LARGE,
+  HOLDS_TEXT,
+  MEMORY_FULL,
+  NOT_A_COUNTER,
+  NOT_FOR_SEQUENCE,
+  RANGE_EXHAUSTED,
+} from './results.ts';
 
 /** The kind of a failure. Each port translates it to the errors of its protocol. */
 export type FailureCode =
@@ -22,6 +29,7 @@ export const SERVICE_REASONS = [
   'UPGRADE_PENDING',
   'RANGE_EXHAUSTED',
   'NOT_FOR_SEQUENCE',
+  'NOT_A_COUNTER',
   'HISTORY_LOST',
   'UNAUTHENTICATED',
   'INTERNAL',
@@ -72,14 +80,24 @@ export const STOPPING: Failure = notProposed({
 
 /** The cause and the remedy of the status MEMORY_FULL. */
 const MEMORY_FULL_TEXT =
-  "the new key or reservation does not fit in the group's memory budget or the keyspace's limit; " +
+  "the new key, text or reservation does not fit in the group's memory budget or the keyspace's limit; " +
   'delete keys, give them a TTL, or raise the memory budget or the limit';
 
 const notForSequence = (message: string): Failure =>
   notProposed({ code: 'invalid', reason: 'NOT_FOR_SEQUENCE', message });
 
-/** The failures of the statuses for which `isRejection` holds. */
+const TEXT_FOUND = notProposed({
+  code: 'invalid',
+  reason: 'NOT_A_COUNTER',
+  message:
+    'the key holds a text, which gRPC can only list, expire and delete; use another key, or the ' +
+    'Redis protocol port',
+});
+
+/** The failures of the statuses for which `isRejection` holds, and of those for a text. */
 export const REJECTIONS: ReadonlyMap<number | undefined, Failure> = new Map([
+  [HOLDS_TEXT, TEXT_FOUND],
+  [NOT_A_COUNTER, TEXT_FOUND],
   [MEMORY_FULL, exhausted('ENOSPC', MEMORY_FULL_TEXT)],
   [
     RANGE_EXHAUSTED,

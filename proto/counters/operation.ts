@@ -22,6 +22,8 @@ export type RowOperation = {
 }[RowType] & { readonly modifiers?: number | undefined };
 
 export const NAME_BYTES_MAX = 512;
+/** The longest value that is not a counter. */
+export const TEXT_BYTES_MAX = 1_024;
 export const REQUEST_ID_BYTES_MAX = 64;
 /** A UTF-16 code unit takes at most this many bytes in UTF-8. */
 export const BYTES_PER_CODE_UNIT_MAX = 3;

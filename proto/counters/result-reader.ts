@@ -1,7 +1,8 @@
 import {
   DONE,
-  KEY_ABSENT,
+  HOLDS_TEXT,
   isRejection,
+  KEY_ABSENT,
   resultAt,
   type Result,
   type ResultColumns,
@@ -63,6 +64,14 @@ export class ResultReader {
     const at = (this.#at + index) * FIELD_BYTES;
     const value = readSigned(this.#columns.values, at);
     return Number.isSafeInteger(value) ? value : readInt64(this.#columns.values, at);
+  }
+
+  /** Returns the text that a get has found, or the decimal form of the value. */
+  text(index = 0): string {
+    if (this.status(index) !== HOLDS_TEXT) return String(this.value(index));
+    const text = this.#columns.texts?.[this.#at + index];
+    if (text === undefined) throw new TypeError('only the results of a draft have texts');
+    return text;
   }
 
   /** Returns the remaining milliseconds, `NO_TTL` or `KEY_ABSENT`. */

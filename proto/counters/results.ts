@@ -21,15 +21,19 @@ export const RANGE_EXHAUSTED = 14;
 export const NOT_FOR_SEQUENCE = 15;
 /** The key is a sequence, and the add is larger than half of its step. */
 export const ADD_TOO_LARGE = 16;
+/** A get has found a text. That undoes the operations linked to it, so a procedure can repeat them. */
+export const HOLDS_TEXT = 17;
+/** Another operation has found a text, and needs a counter. */
+export const NOT_A_COUNTER = 18;
 
-/** Whether the rule of a sequence has rejected an operation. */
-export function isOfSequence(status: number): boolean {
-  return status >= RANGE_EXHAUSTED;
+/** Whether version 0.2.0 knows a status. */
+export function isInFirstFormat(status: number): boolean {
+  return status < RANGE_EXHAUSTED;
 }
 
 /** Whether a limit or a rule has rejected an operation. That also undoes the operations linked to it. */
 export function isRejection(status: number): boolean {
-  return status === MEMORY_FULL || isOfSequence(status);
+  return status === MEMORY_FULL || (status >= RANGE_EXHAUSTED && status <= ADD_TOO_LARGE);
 }
 
 // These statuses apply to all operations of a batch. The service reports them as a failure of the
@@ -62,6 +66,11 @@ export type ResultColumns = {
   readonly statuses: Uint8Array;
   readonly values: Uint8Array;
   readonly ttls: Uint8Array;
+  /**
+   * The byte string of each result with HOLDS_TEXT. Only the leader's draft returns texts, so no
+   * session stores one, and the limits of procedures bound them.
+   */
+  readonly texts?: readonly string[] | undefined;
 };
 
 /** One row of `ResultColumns`. */

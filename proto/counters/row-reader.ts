@@ -1,11 +1,12 @@
 import { Buffer, isUtf8 } from 'node:buffer';
-import { FIRST_FORMAT } from './format.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from './format.ts';
 import {
   ASCII_MAX,
+  canonicalKey,
   DIGIT_NINE,
   NAME_BYTES_MAX,
+  TEXT_BYTES_MAX,
   TTL_MS_MAX,
-  canonicalKey,
   type Key,
   type RowOperation,
 } from './operation.ts';
@@ -13,15 +14,18 @@ import type { Field } from './operations/layout.ts';
 import { LAYOUTS, OPERATIONS, layoutOf } from './operations/table.ts';
 import {
   ABSOLUTE,
-  FIELDS_MAX,
+  DATABASE_FLAGS,
+  DATABASE_SHIFT,
   FIELD_BITS_AT,
   FIELD_BYTES,
+  FIELDS_MAX,
   FLAGS_AT,
   NAME,
   NAME_LENGTH_BYTES,
   ROW_HEADER_BYTES,
-  type RowSource,
+  TEXT_LENGTH_BYTES,
   type Rows,
+  type RowSource,
 } from './rows.ts';
 import { compareInt64, readInt64, readUint16, readUnsigned } from './words.ts';
 
@@ -70,6 +74,10 @@ export class RowReader {
     return (this.flags & NAME) !== 0;
   }
 
+  get database(): number {
+    return (this.flags & DATABASE_FLAGS) >> DATABASE_SHIFT;
+  }
+
   /** Whether the row has a field of its layout. For a boolean, that is its value. */
   hasField({ bit }: Field): boolean {
     return (this.fieldBits & bit) !== 0;
@@ -88,6 +96,16 @@ export class RowReader {
   /** Returns a duration in milliseconds. */
   duration(field: Field): number | undefined {
     return this.hasField(field) ? readUnsigned(this.bytes, this.offsetOf(field)) : undefined;
+  }
+
+  /** Returns a view of a text's bytes. */
+  textBytes(field: Field): Uint8Array {
+    const at = this.offsetOf(field) + TEXT_LENGTH_BYTES;
+    return this.bytes.subarray(at, at + readUint16(this.bytes, at - TEXT_LENGTH_BYTES));
+  }
+
+  text(field: Field): string | undefined {
+    return this.hasField(field) ? Buffer.from(this.textBytes(field)).toString('latin1') : undefined;
   }
 
   get ttlMs(): number | undefined {
@@ -154,7 +172,15 @@ export class RowReader {
   /** Returns the offset after the key and the row's values among the fields with these bits. */
   #endOf(bits: number): number {
     const valueBytes = VALUE_BYTES[bits & this.fieldBits & this.layout.valueBits] ?? 0;
-    return this.keyAt + this.keyLength + valueBytes;
+    let end = this.keyAt + this.keyLength + valueBytes;
+    for (
+      let texts = bits & this.fieldBits & this.layout.textBits;
+      texts !== 0;
+      texts &= texts - 1
+    ) {
+      end += TEXT_LENGTH_BYTES + readUint16(this.bytes, end);
+    }
+    return end;
   }
 }
 
@@ -195,15 +221,19 @@ function checkRow(row: RowReader, source: RowSource): void {
   checkHeader(row, source);
   if (row.hasName) checkName(row);
   if ((row.fieldBits & row.layout.durationBits) !== 0) checkDurations(row, source);
+  if ((row.fieldBits & row.layout.textBits) !== 0) checkTexts(row);
   checkOrder(row);
   if (row.layout.boundedFields.length > 0) checkMinima(row);
 }
 
-/** Returns the highest `since` of the operations in valid rows. */
+/** Returns the first format version that has everything in valid rows. */
 export function formatOfRows({ bytes }: Rows): number {
   let format = FIRST_FORMAT;
   for (const row = new RowReader(bytes); row.next();) {
     format = Math.max(format, OPERATIONS[row.layout.type].since);
+    if (row.database > 0) format = Math.max(format, SECOND_FORMAT);
+    for (const field of row.layout.fields)
+      if (row.hasField(field)) format = Math.max(format, field.since);
   }
   return format;
 }
@@ -253,6 +283,14 @@ function checkDurations(row: RowReader, source: RowSource): void {
     if (ms !== undefined && (ms < msMin || ms > TTL_MS_MAX)) {
       throw row.error(`${field.name} is not valid; use ${msMin} ms to 100 years`);
     }
+  }
+}
+
+function checkTexts(row: RowReader): void {
+  for (const field of row.layout.fields) {
+    if (field.kind !== 'text' || !row.hasField(field)) continue;
+    if (readUint16(row.bytes, row.offsetOf(field)) <= TEXT_BYTES_MAX) continue;
+    throw row.error(`${field.name} is too long; use at most ${TEXT_BYTES_MAX} bytes`);
   }
 }
 

@@ -5,21 +5,23 @@ import type { Field, Layout } from './operations/layout.ts';
 import { layoutOf } from './operations/table.ts';
 import {
   ABSOLUTE,
-  FIELDS_MAX,
+  DATABASE_SHIFT,
   FIELD_BITS_AT,
   FIELD_BYTES,
+  FIELDS_MAX,
   FLAGS_AT,
   LINKED,
   NAME,
   NAME_LENGTH_BYTES,
   ROW_HEADER_BYTES,
+  TEXT_LENGTH_BYTES,
   type Rows,
 } from './rows.ts';
 import { readUint16, writeSigned, writeUint16 } from './words.ts';
 
 /** The size of a row without its key. */
 const FIXED_BYTES_MAX = ROW_HEADER_BYTES + NAME_LENGTH_BYTES + FIELDS_MAX * FIELD_BYTES;
-const INITIAL_BYTES = 256;
+const INITIAL_BYTES = 192;
 /** A writer keeps a buffer of up to this size for its next rows. */
 const KEPT_BYTES_MAX = 2_048;
 const NO_BYTES = Buffer.alloc(0);
@@ -34,6 +36,10 @@ export class RowWriter {
   end = 0;
   count = 0;
   hasAbsoluteTimes = false;
+  /** Whether a row is a read, or one was that has been removed since the writer was empty. */
+  hasReads = false;
+  /** That of the rows that are begun from now on. */
+  database = 0;
   /** The offset of each row, and that of the current one. */
   #starts = [0];
   #start = 0;
@@ -67,12 +73,13 @@ export class RowWriter {
   }
 
   /** Gives the current row a field, unless the value is undefined or false. */
-  set({ bit, name }: Field, value: bigint | number | boolean | undefined): this {
+  set({ bit, name }: Field, value: bigint | number | boolean | string | undefined): this {
     if (value === undefined || value === false) return this;
     const bits = this.buffer[this.#start + FIELD_BITS_AT] ?? 0;
     if (bits >= bit) throw new RangeError(`the field ${name} is set out of order`);
     this.buffer[this.#start + FIELD_BITS_AT] = bits | bit;
-    if (value !== true) this.#writeValue(value);
+    if (typeof value === 'string') this.#writeText(value);
+    else if (value !== true) this.#writeValue(value);
     return this;
   }
 
@@ -105,7 +112,7 @@ export class RowWriter {
     this.count = count;
     this.#leadingReads = Math.min(this.#leadingReads, count);
     if (count > 0) return;
-    this.hasAbsoluteTimes = false;
+    this.hasAbsoluteTimes = this.hasReads = false;
     if (this.buffer.length <= KEPT_BYTES_MAX) return;
     this.buffer = NO_BYTES;
     this.#starts = [0];
@@ -119,20 +126,30 @@ export class RowWriter {
     return this.end - nameBytes;
   }
 
-  /** Also makes room for the whole row. */
+  /** Also makes room for the whole row, apart from its texts. */
   #writeHeader({ code, isRead }: Layout, flags: number, keyBytes: number): void {
     const start = (this.#start = this.end);
-    if (start + FIXED_BYTES_MAX + keyBytes > this.buffer.length) {
-      const larger = Buffer.allocUnsafeSlow(2 * start + INITIAL_BYTES + keyBytes);
-      if (start > 0) larger.set(this.buffer);
-      this.buffer = larger;
-    }
+    this.#makeRoom(FIXED_BYTES_MAX + keyBytes);
+    this.hasReads ||= isRead;
     if (isRead && !this.hasWrites) this.#leadingReads++;
     this.#starts[this.count++] = start;
     this.buffer[start] = code;
-    writeUint16(this.buffer, start + FLAGS_AT, flags);
+    writeUint16(this.buffer, start + FLAGS_AT, flags | (this.database << DATABASE_SHIFT));
     this.buffer[start + FIELD_BITS_AT] = 0;
     this.end += ROW_HEADER_BYTES;
+  }
+
+  #makeRoom(bytes: number): void {
+    if (this.end + bytes <= this.buffer.length) return;
+    const larger = Buffer.allocUnsafeSlow(2 * this.end + INITIAL_BYTES + bytes);
+    if (this.end > 0) this.buffer.copy(larger, 0, 0, this.end);
+    this.buffer = larger;
+  }
+
+  #writeText(text: string): void {
+    this.#makeRoom(TEXT_LENGTH_BYTES + text.length);
+    writeUint16(this.buffer, this.end, text.length);
+    this.end = copyLatin1(this.buffer, this.end + TEXT_LENGTH_BYTES, text);
   }
 
   #addFlags(start: number, flags: number): void {

@@ -4,7 +4,8 @@
 // A row is: the operation's code (1 byte), flags (2), field bits (1), key, and field values. The key
 // is an ID (8) or, with the flag NAME, a length (2) and UTF-8 bytes. Bit N of the field bits says
 // that the row has field N of the operation's definition; see operations/. Each of those fields
-// follows in 8 bytes, except a boolean, which is only its bit. All numbers are little-endian.
+// follows in 8 bytes, except a boolean, which is only its bit, and a text, which is a length (2) and
+// its bytes. All numbers are little-endian.
 //
 // A member stops at an entry with a code, a flag or a field that it does not know, so the numbers
 // and the order of the fields must never change, and a new one requires a new format version.
@@ -29,11 +30,18 @@ export const LINKED = 1 << 8;
 /** The field `ttlMs` is a Unix time. The leader converts it, so no row in the log has this flag. */
 export const ABSOLUTE = 1 << 9;
 
+/** Each keyspace has this many separate sets of keys and reservations. gRPC uses the first. */
+export const DATABASES = 16;
+export const DATABASE_SHIFT = 10;
+/** These flags hold the number of the row's database. They are member-only, and need `SECOND_FORMAT`. */
+export const DATABASE_FLAGS = (DATABASES - 1) << DATABASE_SHIFT;
+
 /** Offsets within a row's header. */
 export const FLAGS_AT = 1;
 export const FIELD_BITS_AT = 3;
 export const ROW_HEADER_BYTES = 4;
 export const NAME_LENGTH_BYTES = 2;
+export const TEXT_LENGTH_BYTES = 2;
 export const FIELD_BYTES = 8;
 export const FIELDS_MAX = 8;
 

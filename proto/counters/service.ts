@@ -68,6 +68,8 @@ export type CloseCall = Call<void> & { readonly sessionId: number };
 export type ListCall = Call<CounterPage> & ListQuery;
 
 export type ListQuery = {
+  /** Default: 0. Only the Redis protocol port selects another. */
+  readonly database?: number | undefined;
   readonly prefix: string;
   /** The hash position at which the page starts, from 0 to 2^32 - 1. */
   readonly position: number;
@@ -89,6 +91,8 @@ export type CounterPage = {
     readonly name: string;
     readonly value: bigint;
     readonly ttlMs: number | undefined;
+    /** Set if the key holds a text. Its value is then 0. */
+    readonly isText?: true;
   }[];
   /** The position of the next page, or undefined after the last one. */
   readonly nextPosition: number | undefined;

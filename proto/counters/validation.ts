@@ -114,6 +114,7 @@ function fillInDefaults(draft: Draft<RowType>, dialect: Dialect): void {
 function checkField(field: Field | undefined, value: unknown): string | undefined {
   switch (field?.kind) {
     case undefined:
+    case 'text':
       return 'is not a field of this operation; omit it';
     case 'int64':
       return checkInt64(value, field.min);

@@ -185,8 +185,9 @@ export class Sender implements CounterService {
   }
 
   list(call: ListCall): PendingCall | undefined {
-    const { prefix, position, pageSize, signal } = call;
-    return this.#submit(call, { type: 'list', query: { prefix, position, pageSize, signal } });
+    const { database, prefix, position, pageSize, signal } = call;
+    const query = { database, prefix, position, pageSize, signal };
+    return this.#submit(call, { type: 'list', query });
   }
 
   registerSession(call: RegisterCall): void {

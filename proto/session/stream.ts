@@ -198,10 +198,12 @@ export class SenderStream implements LinkService {
     const { prefix, position, pageSize } = call;
     const batch = batchOf(Kind.KIND_LIST);
     batch.list = { prefix, pageToken: String(position), pageSize };
+    batch.database = call.database ?? 0;
     this.#enqueue(call, batch, 1, ({ page }, at) => {
-      const counters = (page?.counters ?? []).map(({ name, value = 0n, ttl }) => ({
+      const counters = (page?.counters ?? []).map(({ name, value, ttl }) => ({
         name,
-        value,
+        value: value ?? 0n,
+        ...(value === undefined && { isText: true as const }),
         ttlMs: ttl && Number(ttl.seconds) * 1_000 + Math.ceil(ttl.nanos / 1_000_000),
       }));
       const token = page?.nextPageToken ?? '';
@@ -342,6 +344,7 @@ function batchOf(kind: Kind, operations: Uint8Array = NO_BYTES): OperationBatch 
     sessionId: 0,
     list: undefined,
     onlyCopy: false,
+    database: 0,
   };
 }
 

@@ -113,7 +113,12 @@ function logCommands(): Decoder {
         token: 't',
         rules: [{ keyspace: DEFAULT_KEYSPACE, prefix: '', step: 9 }],
       }),
-      encodeSequenceChange({ type: 'deleteKey', keyspace: DEFAULT_KEYSPACE, key: 'k' }),
+      encodeSequenceChange({
+        type: 'deleteKey',
+        database: 0,
+        keyspace: DEFAULT_KEYSPACE,
+        key: 'k',
+      }),
       encodeVerdict(1, 2n),
       ...sampleEntries(),
       encodeTick(9, { from: 0, to: 2 ** 32 }),

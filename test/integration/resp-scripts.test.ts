@@ -103,7 +103,7 @@ it('counts and logs an unsupported command, without its arguments', async () => 
   const server = cluster.server(0);
   using client = await RawClient.connect(server.respPort);
   await client.call('CLIENT', 'SETNAME', 'shop');
-  await client.call('EVAL', 'redis.call("SET", KEYS[1], "secret")', '1', 'secret');
+  await client.call('EVAL', 'redis.call("SET", KEYS[1], ("secret"):rep(200))', '1', 'secret');
   const metrics = await (await cluster.http(server, '/metrics'))?.text();
   expect(metrics).toContain('atomic_resp_unsupported_commands_total{command="set"} 1');
   const log = (): string => readFileSync(server.log, 'utf8');

@@ -47,11 +47,11 @@ afterAll(async () => {
 
 describe('a transaction', () => {
   it.each([
-    ['SET bob text', 'only 64-bit integers'],
+    [`SET bob ${'x'.repeat(1_025)}`, 'the limit is 1024'],
+    ['INCRBYFLOAT bob 1e1024', 'the limit is 1024'],
     ['SET bob 1 EX 4000000000', '100 years'],
     ['EXPIREAT alice 9000000000000', '100 years'],
     ['INCREX bob BYFLOAT 1.5', 'BYINT'],
-    ['SELECT 1', 'only database 0'],
     ['SCAN 0', 'inside MULTI'],
     [`SCAN 0 MATCH ${'?'.repeat(1_025)}`, 'pattern is too long'],
   ])('is discarded if it exceeds a limit: case %#', async (command, cause) => {
@@ -102,7 +102,7 @@ describe('with a full memory budget', () => {
     expect(await send(state)).toEqual(before);
   });
 
-  it.each(['INCR bob', 'SET bob text'])(
+  it.each(['INCR bob', 'SET bob 1 EX 4000000000'])(
     'a transaction that is discarded for %s does not change its connection',
     async (command) => {
       const transaction = ['MULTI', 'HELLO 3', 'CLIENT SETNAME a', command, 'EXEC'];

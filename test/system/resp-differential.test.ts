@@ -10,8 +10,9 @@ import { ClusterProcess } from '../support/processes/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { DIFFERENCES, firstMismatch, signaturesOf } from '../support/resp/differences.ts';
 import {
-  KEYS,
+  DATABASES,
   increxSequences,
+  KEYS,
   valkeySequences,
   type Words,
 } from '../support/resp/random-commands.ts';
@@ -81,10 +82,13 @@ describe('random command sequences', () => {
   /** Shows the data that a sequence has left, and removes it. */
   const LAST: readonly Words[] = [
     ['RESET'],
-    ['MGET', ...KEYS],
-    ...KEYS.map((key) => ['PTTL', key]),
-    ['DBSIZE'],
-    ['DEL', ...KEYS],
+    ...DATABASES.flatMap((database) => [
+      ['SELECT', database],
+      ['MGET', 'f', ...KEYS],
+      ...KEYS.map((key) => ['PTTL', key]),
+      ['DBSIZE'],
+      ['DEL', 'f', ...KEYS],
+    ]),
     ['SCRIPT', 'FLUSH'],
     ['QUIT'],
   ];

@@ -2,6 +2,7 @@ import { FIRST_FORMAT } from '../format.ts';
 import { DONE } from '../results.ts';
 import { ABSOLUTE, IF_EXISTS, REPLACE_TTL } from '../rows.ts';
 import { defineOperation } from './define.ts';
+import { TEXT_FIELD } from './layout.ts';
 
 export type CompareExchangeResult = {
   /** Whether the new value was stored. */
@@ -20,6 +21,8 @@ export const compareExchange = defineOperation({
     expectedValue: { kind: 'int64', required: true },
     newValue: { kind: 'int64', required: true },
     ttlMs: { kind: 'duration', memberOnly: true },
+    expectedText: TEXT_FIELD,
+    newText: TEXT_FIELD,
   },
   modifiers: IF_EXISTS | REPLACE_TTL | ABSOLUTE,
   result: ({ status, value }): CompareExchangeResult => {

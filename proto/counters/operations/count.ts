@@ -1,7 +1,7 @@
 import { FIRST_FORMAT } from '../format.ts';
 import { defineMemberOperation } from './define.ts';
 
-/** Reads the number of keys, including expired ones that have not been swept. Ignores its key. */
+/** Reads the number of keys in its database, including expired ones that have not been swept. Ignores its key. */
 export const count = defineMemberOperation({
   type: 'count',
   code: 7,

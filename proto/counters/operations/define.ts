@@ -8,7 +8,9 @@ type ValueOf<Spec, Integer> = Spec extends { kind: 'int64' }
   ? Integer
   : Spec extends { kind: 'duration' }
     ? number
-    : boolean;
+    : Spec extends { kind: 'text' }
+      ? string
+      : boolean;
 
 /** One property for each field. It is optional unless the field's spec matches `Mandatory`. */
 type Properties<Fields, Mandatory, Integer> = {

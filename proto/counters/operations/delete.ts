@@ -1,6 +1,7 @@
 import { FIRST_FORMAT } from '../format.ts';
 import { defineOperation } from './define.ts';
 import { exchange, type ChangeResult } from './exchange.ts';
+import { TEXT_FIELD } from './layout.ts';
 
 export const deletion = defineOperation({
   type: 'delete',
@@ -10,6 +11,7 @@ export const deletion = defineOperation({
   fields: {
     /** Deletes the key only if it has this value. An absent key equals 0. */
     expectedValue: { kind: 'int64' },
+    expectedText: TEXT_FIELD,
   },
   result: (result, operation): ChangeResult => exchange.api.result(result, operation),
   change: (_, oldValue) => [oldValue, 0n],

@@ -2,6 +2,7 @@ import { FIRST_FORMAT } from '../format.ts';
 import { DONE } from '../results.ts';
 import { ABSOLUTE, IF_EXISTS, REPLACE_TTL } from '../rows.ts';
 import { defineOperation } from './define.ts';
+import { TEXT_FIELD } from './layout.ts';
 
 /** The result of a delete, or of an exchange within a transaction. */
 export type ChangeResult = {
@@ -13,6 +14,7 @@ export type ChangeResult = {
   readonly oldValue: bigint;
 };
 
+/** It replaces a text only if its row has a text, IF_EXISTS or REPLACE_TTL, which gRPC cannot set. */
 export const exchange = defineOperation({
   type: 'exchange',
   code: 2,
@@ -24,6 +26,7 @@ export const exchange = defineOperation({
     ttlMs: { kind: 'duration' },
     /** Stores the value only if the key does not exist. */
     ifAbsent: { kind: 'boolean' },
+    text: TEXT_FIELD,
   },
   modifiers: IF_EXISTS | REPLACE_TTL | ABSOLUTE,
   result: ({ status, value, exists }): ChangeResult => {

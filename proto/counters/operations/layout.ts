@@ -1,9 +1,15 @@
-import { FIELDS_MAX, LINKED, NAME } from '../rows.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../format.ts';
+import { DATABASE_FLAGS, FIELDS_MAX, LINKED, NAME } from '../rows.ts';
 
 /** An argument of an operation, other than its key. */
 export type FieldSpec = {
-  /** A duration is in whole milliseconds, from 1 ms to 100 years. */
-  readonly kind: 'int64' | 'duration' | 'boolean';
+  /**
+   * A duration is in whole milliseconds, from 1 ms to 100 years. A text is a string with one character
+   * for each byte. Texts are member-only, and follow the other fields.
+   */
+  readonly kind: 'int64' | 'duration' | 'boolean' | 'text';
+  /** The first format version that has the field, if the operation is older. */
+  readonly since?: number;
   readonly required?: true;
   /** The value if the caller omits the field. */
   readonly default?: bigint;
@@ -17,6 +23,9 @@ export type FieldSpec = {
   /** Only the Redis protocol port sets the field. The other APIs do not have it. */
   readonly memberOnly?: true;
 };
+
+/** A text in place of the int64 that a row stores or expects, which is then ignored. */
+export const TEXT_FIELD = { kind: 'text', since: SECOND_FORMAT, memberOnly: true } as const;
 
 export type FieldSpecs = Readonly<Record<string, FieldSpec>>;
 
@@ -46,6 +55,7 @@ export type LayoutSpec<Type extends string, Fields, Name = keyof Fields & string
 export type Field = {
   readonly name: string;
   readonly kind: FieldSpec['kind'];
+  readonly since: number;
   /** Whether every row has the field. */
   readonly isAlwaysSet: boolean;
   readonly defaultValue: bigint | undefined;
@@ -79,10 +89,11 @@ export class Layout<Type extends string = string, Name extends string = never> {
   /** Undefined if the operation is member-only. */
   readonly forClients: Allowed | undefined;
   readonly forMembers: Allowed;
-  /** The bits of the fields that every row has, that take 8 bytes, and that are durations. */
+  /** The bits of the fields that every row has, that take 8 bytes, that are durations, and texts. */
   readonly alwaysSetBits: number;
   readonly valueBits: number;
   readonly durationBits: number;
+  readonly textBits: number;
 
   constructor(
     spec: LayoutSpec<Type, Readonly<Record<Name, FieldSpec>>, Name>,
@@ -114,10 +125,12 @@ export class Layout<Type extends string = string, Name extends string = never> {
     this.forClients = isMemberOnly
       ? undefined
       : { flags: NAME, fieldBits: bitsOf(this.clientFields) };
-    this.forMembers = { flags: NAME | LINKED | (spec.modifiers ?? 0), fieldBits: bitsOf(fields) };
+    const flags = NAME | LINKED | DATABASE_FLAGS | (spec.modifiers ?? 0);
+    this.forMembers = { flags, fieldBits: bitsOf(fields) };
     this.alwaysSetBits = bitsOf(fields.filter(({ isAlwaysSet }) => isAlwaysSet));
-    this.valueBits = bitsOf(fields.filter(({ kind }) => kind !== 'boolean'));
     this.durationBits = bitsOf(fields.filter(({ kind }) => kind === 'duration'));
+    this.valueBits = this.durationBits | bitsOf(fields.filter(({ kind }) => kind === 'int64'));
+    this.textBits = bitsOf(fields.filter(({ kind }) => kind === 'text'));
   }
 }
 
@@ -129,8 +142,18 @@ export function findField(fields: readonly Field[], name: string): Field | undef
 function fieldOf([name, spec]: [string, FieldSpec], index: number): Field {
   const isAlwaysSet = spec.required === true || spec.default !== undefined;
   const isPositional = isAlwaysSet || spec.positional === true;
-  const { kind, default: defaultValue, min } = spec;
-  return { name, kind, isAlwaysSet, defaultValue, min, isPositional, index, bit: 1 << index };
+  const { kind, since = FIRST_FORMAT, default: defaultValue, min } = spec;
+  return {
+    name,
+    kind,
+    since,
+    isAlwaysSet,
+    defaultValue,
+    min,
+    isPositional,
+    index,
+    bit: 1 << index,
+  };
 }
 
 function bitsOf(fields: readonly Field[]): number {

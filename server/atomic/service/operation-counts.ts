@@ -1,16 +1,18 @@
 import { LAYOUTS, wordsOf } from '../../../proto/counters/operations/table.ts';
 import {
+  ADD_TOO_LARGE,
   CANCELLED,
   DONE,
+  HOLDS_TEXT,
   KEYSPACES_FULL,
   MEMORY_FULL,
-  ADD_TOO_LARGE,
-  NOT_FOR_SEQUENCE,
-  RANGE_EXHAUSTED,
   MISMATCH,
+  NOT_A_COUNTER,
   NOT_APPLIED,
-  RELEASE_PENDING,
+  NOT_FOR_SEQUENCE,
   OVERFLOW,
+  RANGE_EXHAUSTED,
+  RELEASE_PENDING,
   REQUEST_ID_REUSED,
   REQUEST_TABLE_FULL,
   SEQUENCE_REUSED,
@@ -32,6 +34,8 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
   [RANGE_EXHAUSTED, 'range_exhausted'],
   [NOT_FOR_SEQUENCE, 'not_for_sequence'],
   [ADD_TOO_LARGE, 'add_too_large'],
+  [HOLDS_TEXT, 'holds_text'],
+  [NOT_A_COUNTER, 'not_a_counter'],
   [RELEASE_PENDING, 'release_pending'],
   [SESSION_UNKNOWN, 'session_expired'],
   [SEQUENCE_REUSED, 'sequence_reused'],
@@ -42,7 +46,7 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
 ]);
 
 /** Statuses are below this number. */
-const STATUSES = 17;
+const STATUSES = Math.max(...STATUS_NAMES.keys()) + 1;
 const CODE_MAX = Math.max(...LAYOUTS.map(({ code }) => code));
 
 /** Callers can name keyspaces that do not exist. Beyond this number, their counts are dropped. */

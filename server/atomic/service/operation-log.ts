@@ -2,6 +2,7 @@ import type { RowOperation } from '../../../proto/counters/operation.ts';
 import { CLIENT_OPERATIONS, isOperationType } from '../../../proto/counters/operations/table.ts';
 import { DONE, resultAt } from '../../../proto/counters/results.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { DATABASE_FLAGS, DATABASE_SHIFT } from '../../../proto/counters/rows.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import type { Logger } from '../../raft/index.ts';
 import { BATCH_FAILURES } from './failures.ts';
@@ -10,7 +11,7 @@ import type { LoggedBatch } from '../state/fingerprint.ts';
 
 /**
  * Logs the operations of an applied entry, one line each, in the form that braft's example uses
- * with --log_applied_task. Omits batches that were rejected as a whole.
+ * with --log_applied_task. Omits batches that were rejected as a whole. A text appears as 0.
  */
 export function logWrites(
   logger: Logger,
@@ -41,7 +42,9 @@ export function logWrites(
   }
 }
 
-function subjectOf({ type, key }: RowOperation): string {
-  if (type === 'count') return 'all keys';
-  return typeof key === 'bigint' ? `id=${key}` : `name=${JSON.stringify(key)}`;
+function subjectOf({ type, key, modifiers = 0 }: RowOperation): string {
+  const database = (modifiers & DATABASE_FLAGS) >> DATABASE_SHIFT;
+  const where = database === 0 ? '' : ` database=${database}`;
+  if (type === 'count') return `all keys${where}`;
+  return (typeof key === 'bigint' ? `id=${key}` : `name=${JSON.stringify(key)}`) + where;
 }

@@ -70,11 +70,10 @@ export class SequenceSync {
     const term = stateMachine.leaderTerm;
     if (this.#opening !== undefined || term === undefined || term === this.#readyTerm)
       return this.#opening;
-    const isNeeded =
-      rules.length + stateMachine.state.sequences.rules.length > 0 ||
-      this.#prepared() !== undefined;
+    // A new group must not reject a text only because it has not raised its format yet.
+    const isNew = stateMachine.state.settings === undefined;
     if (this.#isOpen()) this.#readyTerm = term;
-    else if (isNeeded) {
+    else if (isNew || rules.length > 0 || this.#hasFormat() || this.#prepared() !== undefined) {
       this.#opening = this.#open(term)
         .catch(throwAsNotProposed)
         .finally(() => (this.#opening = undefined));
@@ -223,8 +222,7 @@ export class SequenceSync {
   /** Every member has loaded a state that was opened before, whatever a new configuration says. */
   #hasFormat(): boolean {
     const { node, stateMachine } = this.#deps;
-    const wasOpened = stateMachine.state.sequences.lineage !== undefined;
-    return wasOpened || node.formatStatus().version >= SECOND_FORMAT;
+    return stateMachine.state.hasSecondFormat || node.formatStatus().version >= SECOND_FORMAT;
   }
 
   #prepared(): Preparation | undefined {

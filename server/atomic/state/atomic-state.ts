@@ -52,6 +52,11 @@ export class AtomicState {
     return this.keyspaces.all.some(({ hasReleasesPending }) => hasReleasesPending);
   }
 
+  /** Whether entries may use `SECOND_FORMAT`. The first that does opens a lineage. */
+  get hasSecondFormat(): boolean {
+    return this.sequences.lineage !== undefined;
+  }
+
   /** Returns the totals of all keyspaces. */
   usage(): Usage {
     const usages = this.keyspaces.all.map((keyspace) => keyspace.usage());

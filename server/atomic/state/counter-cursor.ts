@@ -1,27 +1,30 @@
 // The value of a counter's record is its int64 (2 words). While reservations hold amounts in it,
 // its generation (2) and twice their number (1) follow. The lowest bit of that word says that
-// `reserve` has created the counter.
-import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
-import { KEY_ABSENT, NO_TTL } from '../../../proto/counters/results.ts';
+// `reserve` has created the counter. A key can hold a text instead; see record.ts.
+import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { HOLDS_TEXT, KEY_ABSENT, NO_TTL } from '../../../proto/counters/results.ts';
 import type { RowReader } from '../../../proto/counters/row-reader.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { RecordTable } from './key-table.ts';
 import { KeyVersions } from './key-versions.ts';
 import {
-  INT64_WORDS,
-  KEY_AT,
-  NEVER,
-  WORD_BYTES,
   expiryOf,
+  INT64_WORDS,
   isExpired,
-  nameLength,
+  isText,
+  KEY_AT,
+  keyBitsOf,
+  NEVER,
   numberAt,
   recordEnd,
   setExpiry,
   setHeader,
   setNumber,
   setRowKey,
+  setText,
+  textOf,
   valueAt,
+  WORD_BYTES,
 } from './record.ts';
 import type { Quota } from './quota.ts';
 import type { Results } from './results.ts';
@@ -49,7 +52,7 @@ const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
  * All cursors share it, because each draft has one, and an array of this size is slow to allocate.
  * An operation first writes its key, and ends before another one starts.
  */
-const RECORD = new Int32Array(KEY_AT + NAME_BYTES_MAX / WORD_BYTES + HELD_VALUE_WORDS);
+const RECORD = new Int32Array(KEY_AT + (NAME_BYTES_MAX + TEXT_BYTES_MAX) / WORD_BYTES);
 
 /** Reads and writes one counter at a time, without allocating. An expired counter is absent. */
 export class CounterCursor {
@@ -58,6 +61,8 @@ export class CounterCursor {
   readonly versions = new KeyVersions();
   // The current counter. Operations change these fields to what their result reports.
   exists = false;
+  /** The key holds a text. Its value is then 0. */
+  isText = false;
   low = 0;
   high = 0;
   expiresAt = NEVER;
@@ -83,12 +88,18 @@ export class CounterCursor {
   }
 
   get value(): bigint {
-    return (BigInt(this.high) << 32n) | BigInt(this.low >>> 0);
+    const { low, high } = this;
+    return high === low >> 31 ? BigInt(low) : (BigInt(high) << 32n) | BigInt(low >>> 0);
   }
 
   set value(value: bigint) {
     this.low = Number(BigInt.asIntN(32, value));
     this.high = Number(value >> 32n);
+  }
+
+  /** Only valid if `isText`, and until the next change. */
+  get text(): string {
+    return textOf(this.#table.found, this.#storedAt);
   }
 
   /** The part of the quota that is not used. It is negative after the quota was lowered. */
@@ -110,16 +121,16 @@ export class CounterCursor {
     this.#storedAt = at;
     this.holds = 0;
     this.exists = at !== NO_RECORD && !isExpired(expiryOf(words, at), this.#environment.timeMs);
-    if (!this.exists) {
+    this.isText = this.exists && isText(words, at);
+    this.expiresAt = this.exists ? expiryOf(words, at) : NEVER;
+    if (!this.exists || this.isText) {
       this.low = 0;
       this.high = 0;
-      this.expiresAt = NEVER;
       return;
     }
     const value = valueAt(words, at);
     this.low = words[value] ?? 0;
     this.high = words[value + 1] ?? 0;
-    this.expiresAt = expiryOf(words, at);
     if (recordEnd(words, at) - value === INT64_WORDS) return;
     const holdsWord = words[value + 2 * INT64_WORDS] ?? 0;
     this.generation = numberAt(words, value + INT64_WORDS);
@@ -132,26 +143,49 @@ export class CounterCursor {
    * exceeds the quota.
    */
   store(low: number, high: number, expiresAt: number): boolean {
-    if (expiresAt === PAST) {
-      this.remove();
-      return true;
-    }
     const { record } = this;
     const value = valueAt(record, 0);
-    const isNew = this.#storedAt === NO_RECORD;
-    if (isNew && logicalBytes(1, value + INT64_WORDS) > this.freeBytes) return false;
-    this.#undo.save(this.#table, record, this.#storedAt);
-    setExpiry(record, 0, expiresAt);
     record[value] = low;
     record[value + 1] = high;
     if (this.holds > 0) {
-      setHeader(record, nameLength(record, 0), HELD_VALUE_WORDS);
+      setHeader(record, keyBitsOf(record, 0), HELD_VALUE_WORDS);
       setNumber(record, value + INT64_WORDS, this.generation);
       record[value + 2 * INT64_WORDS] = (this.holds << 1) | Number(this.isCreatedByReserve);
     }
-    this.#table.put(record);
-    this.#recordChange();
-    return true;
+    const isNew = this.#storedAt === NO_RECORD;
+    return this.#put(expiresAt, isNew ? logicalBytes(1, value + INT64_WORDS) : 0);
+  }
+
+  /** As `store`. It also returns false if the text is longer than the value and exceeds the quota. */
+  storeText(text: Uint8Array, expiresAt: number): boolean {
+    const at = this.#storedAt;
+    const storedWords = at === NO_RECORD ? 0 : recordEnd(this.#table.found, at) - at;
+    setText(this.record, text);
+    const addedWords = recordEnd(this.record, 0) - storedWords;
+    return this.#put(expiresAt, logicalBytes(Number(at === NO_RECORD), addedWords));
+  }
+
+  /** Whether the current key holds this text. It overwrites the value in `record`. */
+  hasText(text: Uint8Array): boolean {
+    if (!this.isText) return false;
+    const { record } = this;
+    const header = record[0] ?? 0;
+    const words = this.#table.found;
+    const at = this.#storedAt;
+    setText(record, text);
+    let isEqual = record[0] === words[at];
+    for (let n = recordEnd(record, 0) - 1; n >= KEY_AT; n--)
+      isEqual &&= record[n] === words[at + n];
+    record[0] = header;
+    return isEqual;
+  }
+
+  /** As `store` for an existing key, whose value stays. */
+  storeExpiry(expiresAt: number): void {
+    const words = this.#table.found;
+    const at = this.#storedAt;
+    for (let n = recordEnd(words, at) - at - 1; n >= 0; n--) this.record[n] = words[at + n] ?? 0;
+    this.#put(expiresAt, 0);
   }
 
   remove(): void {
@@ -172,6 +206,20 @@ export class CounterCursor {
     const ttl = this.expiresAt === NEVER ? NO_TTL : Math.max(1, this.expiresAt - timeMs);
     results.set(at, status, this.low, this.high);
     results.setTtl(at, this.exists ? ttl : KEY_ABSENT);
+    if (status === HOLDS_TEXT && results.texts !== undefined) results.texts[at] = this.text;
+  }
+
+  #put(expiresAt: number, addedBytes: number): boolean {
+    if (expiresAt === PAST) {
+      this.remove();
+      return true;
+    }
+    if (addedBytes > 0 && addedBytes > this.freeBytes) return false;
+    this.#undo.save(this.#table, this.record, this.#storedAt);
+    setExpiry(this.record, 0, expiresAt);
+    this.#table.put(this.record);
+    this.#recordChange();
+    return true;
   }
 
   #recordChange(): void {

@@ -6,18 +6,21 @@ import { NANOS_PER_MS, Rate } from '../../../proto/counters/rate.ts';
 import {
   CANCELLED,
   DONE,
+  HOLDS_TEXT,
+  isRejection,
   MEMORY_FULL,
   MISMATCH,
+  NOT_A_COUNTER,
   NOT_APPLIED,
   NOT_FOR_SEQUENCE,
   OVERFLOW,
-  isRejection,
   resultAt,
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import {
+  DATABASE_SHIFT,
   IF_EARLIER,
   IF_EXISTS,
   IF_LATER,
@@ -69,7 +72,7 @@ const WITHOUT_COUNTER: ReadonlySet<string> = new Set([
 const STEP_ROWS = 128;
 
 /** When a unit of rows is undone. */
-type Atomicity = 'atAnyFailure' | 'atRejection';
+type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
 
 /** Defines the operations on counters. Executing a plain one outside a transaction allocates nothing. */
 export class Counters<Table extends RecordTable = KeyTable> {
@@ -150,7 +153,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
     for (const row = new RowReader(rows.bytes); row.next();) {
       const end = index + 1 + row.parts;
       const status = this.#run(row, results, at + index);
-      if (atomicity === 'atAnyFailure' ? status !== DONE : isRejection(status)) {
+      if (status !== DONE && undoes(status, atomicity)) {
         this.#undo.end(start, 'undo');
         sequences.forEach((sequence, n) => (sequence.highest = highest[n] ?? 0n));
         this.#current.changes = changes;
@@ -217,9 +220,10 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   /** Deletes a key if it is a sequence, for an administrator. Returns whether it has. */
-  deleteSequence(key: Key): boolean {
+  deleteSequence(key: Key, database: number): boolean {
     const current = this.#current;
-    const row = new RowReader(encodeRows([{ type: 'get', key }]).bytes);
+    const modifiers = database << DATABASE_SHIFT;
+    const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
     row.next();
     current.find(row);
     if (sequenceOf(this.#environment.sequences, current.record) === undefined) return false;
@@ -249,7 +253,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
       return 1 + parts;
     }
     const linked = linkedRows(row, left);
-    this.executeAtomically(linked, results, at, 'atRejection');
+    this.executeAtomically(linked, results, at, 'atRejectionOrText');
     return linked.count;
   }
 
@@ -272,6 +276,8 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   #apply(type: OperationType | 'count', row: RowReader): number {
+    if (this.#current.isText && !acceptsText(row))
+      return type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
     switch (type) {
       case 'get':
         return DONE;
@@ -279,10 +285,10 @@ export class Counters<Table extends RecordTable = KeyTable> {
         return this.#add(row);
       case 'exchange':
         if (row.hasField(EXCHANGE.ifAbsent) && this.#current.exists) return NOT_APPLIED;
-        return this.#exchange(row, EXCHANGE.value);
+        return this.#exchange(row, EXCHANGE.value, EXCHANGE.text);
       case 'compareExchange':
-        if (!this.#matches(row, COMPARE_EXCHANGE.expectedValue)) return NOT_APPLIED;
-        return this.#exchange(row, COMPARE_EXCHANGE.newValue);
+        if (!this.#matches(row, COMPARE_EXCHANGE)) return NOT_APPLIED;
+        return this.#exchange(row, COMPARE_EXCHANGE.newValue, COMPARE_EXCHANGE.newText);
       case 'delete':
         return this.#delete(row);
       case 'expire':
@@ -290,7 +296,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
       case 'throttle':
         return this.#throttle(row);
       case 'count':
-        return this.#count();
+        return this.#count(row);
     }
   }
 
@@ -299,8 +305,9 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const { type } = row.layout;
     // A key with a TTL is a bucket from before the rule, which will expire.
     if (row.ttlMs !== undefined || this.#current.expiresAt !== NEVER) return NOT_FOR_SEQUENCE;
+    if (this.#current.isText) return NOT_FOR_SEQUENCE;
     if (type === 'add' && !row.hasField(ADD.saturate)) return this.#issue(sequence, row);
-    if (type !== 'exchange') return NOT_FOR_SEQUENCE;
+    if (type !== 'exchange' || row.hasField(EXCHANGE.text)) return NOT_FOR_SEQUENCE;
     const next = readInt64(row.bytes, row.offsetOf(EXCHANGE.value));
     let status = sequence.checkSet(this.#current.value, next);
     if (status === DONE) status = this.#apply(type, row);
@@ -359,11 +366,13 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return true;
   }
 
-  #exchange(row: RowReader, value: Field): number {
+  #exchange(row: RowReader, value: Field, text: Field): number {
     const current = this.#current;
     if (row.has(IF_EXISTS) && !current.exists) return NOT_APPLIED;
     const keepsTtl = row.ttlMs === undefined && !row.has(REPLACE_TTL);
     const expiresAt = keepsTtl ? current.expiresAt : current.expiryFrom(row);
+    if (row.hasField(text))
+      return current.storeText(row.textBytes(text), expiresAt) ? DONE : MEMORY_FULL;
     const at = row.offsetOf(value);
     const low = readWord(row.bytes, at);
     const high = readWord(row.bytes, at + 4);
@@ -373,8 +382,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   #delete(row: RowReader): number {
-    const { expectedValue } = DELETE;
-    if (row.hasField(expectedValue) && !this.#matches(row, expectedValue)) return NOT_APPLIED;
+    if (row.fieldBits !== 0 && !this.#matches(row, DELETE)) return NOT_APPLIED;
     this.#current.remove();
     return DONE;
   }
@@ -388,7 +396,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const expiresAt = current.expiryFrom(row);
     // PERSIST of a key without a TTL is not a write for WATCH.
     if (expiresAt === NEVER && current.expiresAt === NEVER) return DONE;
-    current.store(current.low, current.high, expiresAt);
+    current.storeExpiry(expiresAt);
     current.expiresAt = expiresAt;
     return DONE;
   }
@@ -433,18 +441,20 @@ export class Counters<Table extends RecordTable = KeyTable> {
   }
 
   /** Reports the number of keys in place of the current key's value. */
-  #count(): number {
+  #count({ database }: RowReader): number {
     const current = this.#current;
     current.exists = true;
-    current.low = this.table.size | 0;
+    current.low = this.table.sizeOf(database) | 0;
     current.high = 0;
     current.expiresAt = NEVER;
     current.holds = 0;
     return DONE;
   }
 
-  #matches(row: RowReader, expected: Field): boolean {
-    return compareToField(this.#current.low, this.#current.high, row, expected) === 0;
+  #matches(row: RowReader, { expectedValue, expectedText }: typeof DELETE): boolean {
+    const current = this.#current;
+    if (row.hasField(expectedText)) return current.hasText(row.textBytes(expectedText));
+    return compareToField(current.low, current.high, row, expectedValue) === 0;
   }
 
   /** Reports the current state of the keys of all rows except those of the operation that failed. */
@@ -461,6 +471,20 @@ export class Counters<Table extends RecordTable = KeyTable> {
       this.#current.report(results, at + index, CANCELLED);
     }
   }
+}
+
+function undoes(status: number, atomicity: Atomicity): boolean {
+  if (atomicity === 'atAnyFailure' || isRejection(status)) return true;
+  return atomicity === 'atRejectionOrText' && status === HOLDS_TEXT;
+}
+
+/** Whether a row may be executed on a key that holds a text. */
+function acceptsText(row: RowReader): boolean {
+  const { type } = row.layout;
+  if (type === 'exchange') return row.hasField(EXCHANGE.text) || row.has(IF_EXISTS | REPLACE_TTL);
+  if (type === 'compareExchange') return row.hasField(COMPARE_EXCHANGE.expectedText);
+  if (type === 'delete') return !row.hasField(DELETE.expectedValue);
+  return type === 'expire' || type === 'count';
 }
 
 /** A typed array ignores writes beyond its end, which would lose results without a trace. */

@@ -1,7 +1,8 @@
 // A digest summarizes one part of the state. The state updates its digests with every change, so
 // they describe what the data should be. A digest computed from the data shows what it is.
+import { DATABASES } from '../../../proto/counters/rows.ts';
 import type { Hashing, Seed } from './hashing.ts';
-import { NEVER, expiryOf, recordEnd } from './record.ts';
+import { databaseOf, expiryOf, NEVER, recordEnd } from './record.ts';
 import type { SessionDigest } from './session.ts';
 import type { Settings } from './settings.ts';
 import { StateHash } from './state-hash.ts';
@@ -19,6 +20,9 @@ export class TableDigest {
   words = 0;
   /** Number of records that have an expiry time. */
   expiring = 0;
+  /** `size` and `expiring` of each database. */
+  readonly sizes = new Array<number>(DATABASES).fill(0);
+  readonly expiringSizes = new Array<number>(DATABASES).fill(0);
   /** Sum of the key hashes in the table's index, modulo 2^32. It is not part of the state hash. */
   indexSum = 0;
 
@@ -36,7 +40,11 @@ export class TableDigest {
     this.hash.countWords(words, at, end, sign);
     this.size += sign;
     this.words += sign * (end - at);
-    if (expiryOf(words, at) !== NEVER) this.expiring += sign;
+    const database = databaseOf(words, at);
+    this.sizes[database] = (this.sizes[database] ?? 0) + sign;
+    if (expiryOf(words, at) === NEVER) return;
+    this.expiring += sign;
+    this.expiringSizes[database] = (this.expiringSizes[database] ?? 0) + sign;
   }
 }
 

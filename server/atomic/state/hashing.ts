@@ -1,4 +1,4 @@
-import { KEY_AT, WORD_BYTES, INT64_WORDS, nameLength } from './record.ts';
+import { databaseOf, INT64_WORDS, KEY_AT, nameLength, WORD_BYTES } from './record.ts';
 
 export const SEED_BYTES = 8;
 
@@ -11,6 +11,9 @@ export type Hashing = {
   ofKey(words: Int32Array, at: number): number;
 };
 
+/** 2^32 divided by the golden ratio, whose multiples spread evenly. */
+const DATABASE_DISTANCE = 0x9e3779b9;
+
 /** Callers who do not know the seed cannot make keys collide. */
 export class KeyedHashing implements Hashing {
   readonly #seed: Seed;
@@ -22,7 +25,9 @@ export class KeyedHashing implements Hashing {
   ofKey(words: Int32Array, at: number): number {
     const length = nameLength(words, at);
     const bytes = length === 0 ? INT64_WORDS * WORD_BYTES : length;
-    return halfSipHash(this.#seed, words, at + KEY_AT, bytes);
+    // WATCH identifies a key by its position, so that must differ between the databases.
+    const offset = Math.imul(databaseOf(words, at), DATABASE_DISTANCE);
+    return halfSipHash(this.#seed, words, at + KEY_AT, bytes) ^ offset;
   }
 }
 

@@ -6,13 +6,14 @@ import { NO_RECORD } from './key-chunk.ts';
 import type { KeyTable } from './key-table.ts';
 import type { KeyVersions } from './key-versions.ts';
 import {
-  KEY_AT,
-  NEVER,
   expiryOf,
   int64At,
   isExpired,
+  isText,
+  KEY_AT,
   keyText,
   nameLength,
+  NEVER,
   recordEnd,
   valueAt,
 } from './record.ts';
@@ -50,7 +51,8 @@ export class PrefixTest {
 
 /**
  * Passes a copy of each live counter that a test matches to `update`, and stores the record that it
- * returns. The keys of `throttle` are left out, because it would reject them once they have changed.
+ * returns, in all databases. Texts are left out. So are the keys of `throttle`, because it would reject
+ * them once they have changed.
  */
 export function* updateCounters(
   { counters: { table, versions }, timeMs }: Scanned,
@@ -62,7 +64,7 @@ export function* updateCounters(
     const records: Int32Array[] = [];
     for (let slot = 0; slot < chunk.slotCount; slot++) {
       const at = chunk.recordAt(slot);
-      if (at === NO_RECORD || isExpired(expiryOf(words, at), timeMs)) continue;
+      if (at === NO_RECORD || isText(words, at) || isExpired(expiryOf(words, at), timeMs)) continue;
       if (!tests.some((test) => test.matches(words, at)) || isBucket(words, at)) continue;
       records.push(words.slice(at, recordEnd(words, at)));
     }

@@ -1,11 +1,13 @@
 import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
 import type { KeyTable } from './key-table.ts';
 import {
-  NEVER,
+  databaseOf,
   expiryOf,
   int64At,
   isExpired,
+  isText,
   keyText,
+  NEVER,
   recordEnd,
   valueAt,
   WORD_BYTES,
@@ -26,7 +28,8 @@ export function listCounters(table: KeyTable, query: ListQuery, view: View): Cou
   const nextPosition = visitPage(table, query, view, (name, words, at) => {
     const expiresAt = expiryOf(words, at);
     const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
-    counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+    if (isText(words, at)) counters.push({ name, value: 0n, ttlMs, isText: true });
+    else counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
     return name.length;
   });
   return { counters, nextPosition };
@@ -72,6 +75,7 @@ function visitPage(
     if (isFull && pair !== previousPair) return pair * 2 + orderBit;
     previousPair = pair;
     examined++;
+    if (databaseOf(words, at) !== (query.database ?? 0)) continue;
     if (isExpired(expiryOf(words, at), view.timeMs)) continue;
     const name = keyText(words, at);
     if (!name.startsWith(query.prefix)) continue;

@@ -2,11 +2,13 @@
 //
 //   header (1 word), expiry time (2), key, value
 //
-// The header holds the name's length in bytes (10 bits; 0 for an ID) and the value's length in
-// words (22 bits). An ID takes two words. A name is padded with zeros to whole words. Snapshots
-// contain these words, so the layout must never change.
+// The header holds the name's length in bytes (10 bits; 0 for an ID), the value's length in words
+// (14), the key's database (4), and for a text 1 more than the number of zero bytes that follow it (4).
+// The last two are 0 before `SECOND_FORMAT`. An ID takes two words. A name is padded with zeros to
+// whole words. Snapshots contain these words, so the layout must never change.
 import { Buffer } from 'node:buffer';
 import type { RowReader } from '../../../proto/counters/row-reader.ts';
+import { DATABASES } from '../../../proto/counters/rows.ts';
 import { readWord, writeWord } from '../../../proto/counters/words.ts';
 import { fail } from '../../raft/index.ts';
 
@@ -22,12 +24,24 @@ export const ID_RECORD_WORDS = KEY_AT + 2 * INT64_WORDS;
 
 const NAME_LENGTH_BITS = 10;
 const NAME_LENGTH_MASK = (1 << NAME_LENGTH_BITS) - 1;
-const VALUE_WORDS_MAX = 2 ** (32 - NAME_LENGTH_BITS) - 1;
+const DATABASE_AT = 24;
+const TEXT_MARK_AT = 28;
+const VALUE_WORDS_MAX = (1 << (DATABASE_AT - NAME_LENGTH_BITS)) - 1;
+const KEY_BITS_MASK = NAME_LENGTH_MASK | ((DATABASES - 1) << DATABASE_AT);
 const TWO_32 = 2 ** 32;
 
 /** Returns the length of the record's name in bytes, or 0 if its key is an ID. */
 export function nameLength(words: Int32Array, at: number): number {
   return (words[at] ?? 0) & NAME_LENGTH_MASK;
+}
+
+export function databaseOf(words: Int32Array, at: number): number {
+  return keyBitsOf(words, at) >> DATABASE_AT;
+}
+
+/** Returns the bits of the header that belong to the key: the name's length and the database. */
+export function keyBitsOf(words: Int32Array, at: number): number {
+  return (words[at] ?? 0) & KEY_BITS_MASK;
 }
 
 /** Returns the offset of the record's value in `words`. */
@@ -52,7 +66,7 @@ export function setNumber(words: Int32Array, at: number, value: number): void {
 
 /** Returns the offset of the first word after the record. */
 export function recordEnd(words: Int32Array, at: number): number {
-  return valueAt(words, at) + ((words[at] ?? 0) >>> NAME_LENGTH_BITS);
+  return valueAt(words, at) + (((words[at] ?? 0) >> NAME_LENGTH_BITS) & VALUE_WORDS_MAX);
 }
 
 /** Returns the group time at which the record expires, or `NEVER`. */
@@ -68,29 +82,22 @@ export function isExpired(expiresAt: number, timeMs: number): boolean {
   return expiresAt !== NEVER && expiresAt <= timeMs;
 }
 
-/** Sets the header of the record at the start of `words`. */
-export function setHeader(words: Int32Array, nameBytes: number, valueWords: number): void {
-  if (nameBytes > NAME_LENGTH_MASK || valueWords > VALUE_WORDS_MAX) {
-    fail(`a header cannot hold a name of ${nameBytes} bytes and a value of ${valueWords} words`);
+/** Sets the header of the record at the start of `words`. In database 0, `keyBits` is the name's length. */
+export function setHeader(words: Int32Array, keyBits: number, valueWords: number): void {
+  if ((keyBits & ~KEY_BITS_MASK) !== 0 || valueWords > VALUE_WORDS_MAX) {
+    fail(`a header cannot hold a name of ${keyBits} bytes and a value of ${valueWords} words`);
   }
-  words[0] = nameBytes | (valueWords << NAME_LENGTH_BITS);
+  words[0] = keyBits | (valueWords << NAME_LENGTH_BITS);
 }
 
 /** Sets the key of the record at the start of `words` to `length` bytes of `bytes`. */
 export function setKey(words: Int32Array, bytes: Uint8Array, from: number, length: number): void {
-  const end = from + length;
-  if (end > bytes.length || length > (words.length - KEY_AT) * WORD_BYTES) {
-    fail(`cannot copy bytes ${from}..${end} of ${bytes.length} to a key in ${words.length} words`);
-  }
-  let to = KEY_AT;
-  let at = from;
-  for (; at + WORD_BYTES <= end; at += WORD_BYTES) words[to++] = readWord(bytes, at);
-  if (at < end) words[to] = readWord(bytes, at) & ((1 << (8 * (end - at))) - 1);
+  pack(words, KEY_AT, bytes, from, from + length);
 }
 
 /** Gives the record at the start of `words` the key of a row. */
 export function setRowKey(words: Int32Array, row: RowReader, valueWords: number): void {
-  setHeader(words, row.hasName ? row.keyLength : 0, valueWords);
+  setHeader(words, (row.hasName ? row.keyLength : 0) | (row.database << DATABASE_AT), valueWords);
   setKey(words, row.bytes, row.keyAt, row.keyLength);
 }
 
@@ -98,11 +105,55 @@ export function setRowKey(words: Int32Array, row: RowReader, valueWords: number)
 export function keyText(words: Int32Array, at: number): string {
   const length = nameLength(words, at);
   if (length === 0) return int64At(words, at + KEY_AT).toString();
+  return unpack(words, at + KEY_AT, length).toString('utf8', 0, length);
+}
+
+export function isText(words: Int32Array, at: number): boolean {
+  return (words[at] ?? 0) >>> TEXT_MARK_AT !== 0;
+}
+
+/** Returns the words of a text. It takes at least those of a counter, so a counter can always replace it. */
+export function textWords(length: number): number {
+  return Math.max(INT64_WORDS, Math.ceil(length / WORD_BYTES));
+}
+
+/** Makes a text the value of the record at the start of `words`, which has its key. */
+export function setText(words: Int32Array, text: Uint8Array): void {
+  const at = valueAt(words, 0);
+  const length = textWords(text.length);
+  setHeader(words, keyBitsOf(words, 0), length);
+  words[0] = (words[0] ?? 0) | ((1 + length * WORD_BYTES - text.length) << TEXT_MARK_AT);
+  words[at] = words[at + 1] = 0;
+  pack(words, at, text, 0, text.length);
+}
+
+/** Returns the value of a record for which `isText` holds, with one character for each byte. */
+export function textOf(words: Int32Array, at: number): string {
+  const from = valueAt(words, at);
+  const zeros = ((words[at] ?? 0) >>> TEXT_MARK_AT) - 1;
+  const length = (recordEnd(words, at) - from) * WORD_BYTES - zeros;
+  return unpack(words, from, length).toString('latin1', 0, length);
+}
+
+/** Copies a range of `bytes` to the words from `to`, and pads the last one with zeros. */
+// eslint-disable-next-line max-params -- As for `copyBytes`.
+function pack(words: Int32Array, to: number, bytes: Uint8Array, from: number, end: number): void {
+  if (end > bytes.length || end - from > (words.length - to) * WORD_BYTES) {
+    fail(`cannot copy bytes ${from}..${end} of ${bytes.length} to ${to} in ${words.length} words`);
+  }
+  let word = to;
+  let at = from;
+  for (; at + WORD_BYTES <= end; at += WORD_BYTES) words[word++] = readWord(bytes, at);
+  if (at < end) words[word] = readWord(bytes, at) & ((1 << (8 * (end - at))) - 1);
+}
+
+/** Returns a buffer that starts with the `length` bytes in the words from `at`. */
+function unpack(words: Int32Array, at: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length + WORD_BYTES);
-  for (let to = 0, from = at + KEY_AT; to < length; to += WORD_BYTES, from++) {
+  for (let to = 0, from = at; to < length; to += WORD_BYTES, from++) {
     writeWord(bytes, to, words[from] ?? 0);
   }
-  return bytes.toString('utf8', 0, length);
+  return bytes;
 }
 
 export function int64At(words: Int32Array, at: number): bigint {
@@ -110,8 +161,8 @@ export function int64At(words: Int32Array, at: number): bigint {
 }
 
 /**
- * Orders the keys of two records: IDs first, as unsigned numbers, and then names. Returns 0 if the
- * keys are equal.
+ * Orders the keys of two records by database: IDs first, as unsigned numbers, and then names. Returns
+ * 0 if the keys are equal.
  */
 export function compareKeys(
   words: Int32Array,
@@ -119,8 +170,8 @@ export function compareKeys(
   otherWords: Int32Array,
   otherAt: number,
 ): number {
-  const lengths = nameLength(words, at) - nameLength(otherWords, otherAt);
-  if (lengths !== 0) return lengths;
+  const order = keyBitsOf(words, at) - keyBitsOf(otherWords, otherAt);
+  if (order !== 0) return order;
   for (let offset = valueAt(words, at) - at - 1; offset >= KEY_AT; offset--) {
     const word = words[at + offset] ?? 0;
     const other = otherWords[otherAt + offset] ?? 0;

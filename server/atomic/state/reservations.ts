@@ -8,6 +8,7 @@ import {
   KEY_ABSENT,
   MEMORY_FULL,
   MISMATCH,
+  NOT_A_COUNTER,
   NOT_APPLIED,
   NOT_FOR_SEQUENCE,
 } from '../../../proto/counters/results.ts';
@@ -19,15 +20,15 @@ import { fingerprintOf } from './fingerprint.ts';
 import { NO_RECORD } from './key-chunk.ts';
 import type { KeyTable, RecordTable } from './key-table.ts';
 import {
-  INT64_WORDS,
-  KEY_AT,
-  NEVER,
-  WORD_BYTES,
   expiryOf,
+  INT64_WORDS,
   int64At,
   isExpired,
+  KEY_AT,
+  keyBitsOf,
   keyWords,
   nameLength,
+  NEVER,
   numberAt,
   recordEnd,
   setExpiry,
@@ -35,18 +36,19 @@ import {
   setNumber,
   setRowKey,
   valueAt,
+  WORD_BYTES,
 } from './record.ts';
 import {
   AMOUNT_AT,
+  copyHeldKey,
   FINGERPRINT_AT,
   GENERATION_AT,
-  HOLDS_AT,
   HOLD_KEY_AT,
-  KEEPS_AT,
-  NAME_LENGTH_AT,
-  copyHeldKey,
+  HOLDS_AT,
   holdsOf,
+  KEEPS_AT,
   keepsAmounts,
+  KEY_BITS_AT,
 } from './reservation-record.ts';
 import type { Results } from './results.ts';
 import type { UndoLog } from './undo-log.ts';
@@ -206,7 +208,7 @@ export class Reservations {
       if (status !== DONE) return { status, index };
       end = this.#writeHold(row, end);
     }
-    setHeader(record, nameLength(record, 0), end - value);
+    setHeader(record, keyBitsOf(record, 0), end - value);
     this.#put(record);
     return this.#counter.freeBytes < 0 ? { status: MEMORY_FULL } : undefined;
   }
@@ -216,6 +218,7 @@ export class Reservations {
     counter.find(row);
     if (sequenceOf(this.#environment.sequences, counter.record) !== undefined)
       return NOT_FOR_SEQUENCE;
+    if (counter.isText) return NOT_A_COUNTER;
     const sum = counter.value + readInt64(row.bytes, row.offsetOf(HOLD.amount));
     if (sum > readInt64(row.bytes, row.offsetOf(HOLD.max))) return NOT_APPLIED;
     if (counter.holds++ === 0) {
@@ -236,7 +239,7 @@ export class Reservations {
     setNumber(record, at + GENERATION_AT, generation);
     record[at + AMOUNT_AT] = readWord(row.bytes, amountAt);
     record[at + AMOUNT_AT + 1] = readWord(row.bytes, amountAt + WORD_BYTES);
-    record[at + NAME_LENGTH_AT] = length;
+    record[at + KEY_BITS_AT] = keyBitsOf(key, 0);
     for (let n = 0; n < keyWords(length); n++) record[at + HOLD_KEY_AT + n] = key[KEY_AT + n] ?? 0;
     return at + HOLD_KEY_AT + keyWords(length);
   }
@@ -346,7 +349,7 @@ function lastExtendsOf(bytes: Uint8Array): ReadonlyMap<string, number> {
 
 /** The key of a map must be a text, which V8 hashes with a secret seed. Callers choose the IDs. */
 function idOf(row: RowReader): string {
-  return `${row.hasName ? 'name' : 'number'} ${row.key()}`;
+  return `${row.database} ${row.hasName ? 'name' : 'number'} ${row.key()}`;
 }
 
 /** Advances `row` over its parts, and returns it together with them. */

@@ -9,7 +9,11 @@ export class Results {
   readonly values: Uint8Array;
   readonly ttls: Uint8Array;
 
-  constructor(operations: number) {
+  /** Receives the texts that gets find, if it is defined. */
+  readonly texts: string[] | undefined;
+
+  constructor(operations: number, texts?: string[]) {
+    this.texts = texts;
     this.statuses = new Uint8Array(operations);
     this.values = new Uint8Array(operations * FIELD_BYTES);
     this.ttls = new Uint8Array(operations * FIELD_BYTES);

@@ -12,6 +12,7 @@ import {
   tokenSchema,
 } from '../../../proto/backup/sequence-rules.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { DATABASES } from '../../../proto/counters/rows.ts';
 import { SEQUENCE_STATES } from '../../../proto/counters/sequences.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 import { parseJson } from '../../../proto/model/parse-json.ts';
@@ -43,6 +44,10 @@ const changeSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('deleteKey'),
     keyspace: keyspaceSchema,
+    database: z
+      .int()
+      .min(0)
+      .max(DATABASES - 1),
     key: z
       .string()
       .refine(

@@ -14,14 +14,14 @@ import {
 } from '../../../proto/counters/sequences.ts';
 import { PrefixTest } from './key-scan.ts';
 import {
+  expiryOf,
   INT64_WORDS,
-  NEVER,
   int64At,
-  nameLength,
+  keyBitsOf,
+  NEVER,
   recordEnd,
   setExpiry,
   setHeader,
-  expiryOf,
   valueAt,
 } from './record.ts';
 
@@ -77,8 +77,8 @@ export class Sequence {
   /** Returns DONE if a key with `value` may be set to `next`, from which no number was issued. */
   checkSet(value: bigint, next: bigint): number {
     const { state, ceiling } = this.#image;
-    if (next > SEQUENCE_SET_MAX || next <= (state === 'pending' ? largest(value) : ceiling))
-      return NOT_FOR_SEQUENCE;
+    const lowest = state === 'pending' ? largest(value, 1n) : ceiling + 1n;
+    if (next < lowest || next > SEQUENCE_SET_MAX) return NOT_FOR_SEQUENCE;
     // Other histories may have issued numbers beyond the ceiling of a closed rule.
     return state === 'closed' ? RANGE_EXHAUSTED : DONE;
   }
@@ -96,7 +96,7 @@ export class Sequence {
     this.reach(value);
     if (expiryOf(record, 0) === NEVER && recordEnd(record, 0) === at + INT64_WORDS)
       return undefined;
-    setHeader(record, nameLength(record, 0), INT64_WORDS);
+    setHeader(record, keyBitsOf(record, 0), INT64_WORDS);
     setExpiry(record, 0, NEVER);
     return record;
   }

@@ -73,7 +73,7 @@ export class Sequences {
       case 'deleteKey':
         return this.#keyspaces
           .view(change.keyspace)
-          .counters.deleteSequence(canonicalKey(change.key));
+          .counters.deleteSequence(canonicalKey(change.key), change.database);
     }
   }
 

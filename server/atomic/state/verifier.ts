@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { AtomicState } from './atomic-state.ts';
 import { TableDigest, combinedHash, type KeyspaceDigests, type StateScalars } from './digest.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
@@ -10,7 +11,9 @@ export class CorruptStateError extends Error {
   override readonly name = 'CorruptStateError';
 }
 
-type ExpectedTable = Readonly<Pick<TableDigest, 'hashing' | 'words' | 'expiring' | 'indexSum'>>;
+type ExpectedTable = Readonly<
+  Pick<TableDigest, 'hashing' | 'words' | 'expiring' | 'sizes' | 'indexSum'>
+>;
 
 /** What the data of a state must add up to. Later writes do not affect it. */
 export type ExpectedState = {
@@ -44,8 +47,8 @@ export function expectedKeyspace(digests: KeyspaceDigests): ExpectedKeyspace {
   };
 }
 
-function copyOf({ hashing, words, expiring, indexSum }: TableDigest): ExpectedTable {
-  return { hashing, words, expiring, indexSum };
+function copyOf({ hashing, words, expiring, sizes, indexSum }: TableDigest): ExpectedTable {
+  return { hashing, words, expiring, sizes: [...sizes], indexSum };
 }
 
 /**
@@ -131,12 +134,13 @@ export class TableVerifier {
   }
 
   finish(): TableDigest {
-    const { words, expiring, indexSum } = this.#expected;
+    const { words, expiring, sizes, indexSum } = this.#expected;
     const digest = this.#digest;
     if (digest.indexSum !== indexSum || this.#positions !== POSITIONS) {
       throw this.#error('the index does not match the keys');
     }
-    if (digest.words === words && digest.expiring === expiring) return digest;
+    const hasSizes = isDeepStrictEqual(digest.sizes, sizes);
+    if (hasSizes && digest.words === words && digest.expiring === expiring) return digest;
     throw this.#error('the totals do not match the keys');
   }
 

@@ -59,8 +59,8 @@ function listCommand(terminal: Terminal): Command {
     const counters = client.list({ prefix: flags.prefix, pageSize: LIST_PAGE_SIZE, signal });
     try {
       for await (const counter of counters) {
-        const { name, value, ttlMs } = counter;
-        const columns = [printableName(name), value, ttlText(ttlMs)];
+        const { name, value, ttlMs, isText } = counter;
+        const columns = [printableName(name), isText ? 'text' : value, ttlText(ttlMs)];
         terminal.print(flags.json === true ? jsonOf(counter) : columns.join('\t'));
       }
     } catch (error) {

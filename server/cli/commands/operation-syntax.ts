@@ -80,7 +80,9 @@ function declareArgument(command: Command, field: Field, help?: string): () => u
 
 /** Returns a getter for the parsed value. */
 function declareFlag(command: Command, { name, kind }: Field, help?: string): () => unknown {
-  const operand = { int64: ' <value>', duration: ' <duration>', boolean: '' }[kind];
+  const operand = { int64: ' <value>', duration: ' <duration>', boolean: '', text: ' <text>' }[
+    kind
+  ];
   const option = new Option(`--${flagOf(name)}${operand}`, help);
   if (kind !== 'boolean') option.argParser<unknown>(kind === 'duration' ? duration : int64);
   command.addOption(option);

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
+import { DATABASES } from '../../../proto/counters/rows.ts';
 import {
   largest,
   remainderOf,
@@ -13,7 +14,7 @@ import { fromGroup, missingRules, takeRanges, type TakenRanges } from '../sequen
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, tableText, type Terminal } from '../terminal.ts';
 import { keyspaceName } from './access-flags.ts';
-import { int64, withGroupFlags, type GroupFlags } from './arguments.ts';
+import { int64, wholeNumber, withGroupFlags, type GroupFlags } from './arguments.ts';
 import { groupClientOf } from './keyspaces.ts';
 import {
   locationOf,
@@ -34,6 +35,7 @@ type TakeFlags = GroupFlags &
 type GrantFlags = GroupFlags & KeyPrefix & { readonly from?: bigint; readonly to: bigint };
 
 type DeleteFlags = GroupFlags & {
+  readonly database: number;
   readonly keyspace: string;
   readonly key: string;
   readonly yes?: boolean;
@@ -181,6 +183,12 @@ function deleteCommand(terminal: Terminal): Command {
   const command = commandOf('delete_sequence', 'Delete one key of a sequence, which users cannot.')
     .requiredOption('--keyspace <name>', 'the keyspace of the key', keyspaceName)
     .requiredOption('--key <name>', 'the key to delete')
+    .option(
+      '--database <number>',
+      'its database on the Redis port',
+      wholeNumber(0, DATABASES - 1),
+      0,
+    )
     .option('--yes', 'confirm that the key repeats its numbers if it is used again');
   return command.action(async () => {
     const flags = command.opts<DeleteFlags>();
@@ -191,7 +199,7 @@ function deleteCommand(terminal: Terminal): Command {
     }
     await using client = groupClientOf(flags);
     const existed = await withCommandError('delete_sequence', () =>
-      client.deleteSequence(keyspace, key),
+      client.deleteSequence(keyspace, key, flags.database),
     );
     const name = `sequence ${printableName(key)}`;
     if (!existed) terminal.warn(`atomic: warning: the keyspace ${keyspace} has no ${name}`);

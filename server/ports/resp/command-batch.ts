@@ -1,5 +1,5 @@
 import { ResultReader } from '../../../proto/counters/result-reader.ts';
-import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { HOLDS_TEXT, isRejection, type ResultColumns } from '../../../proto/counters/results.ts';
 import type { RowWriter } from '../../../proto/counters/row-writer.ts';
 import type { Failure } from '../../../proto/counters/failure.ts';
 import { NONE, appended } from '../resources/short-list.ts';
@@ -11,11 +11,13 @@ import {
   type RowsReply,
   type Scan,
 } from './commands/command.ts';
-import { CommandStep } from './procedures/pending-step.ts';
+import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
+import { Procedure } from './procedures/procedure.ts';
+import { modeOf } from './procedures/step.ts';
 import { encoded, error, utf8Bytes, type Protocol, type Reply } from './protocol/reply.ts';
 import type { Request } from './protocol/request.ts';
 
-/** A connection decodes no further command in one step once it has built this many bytes of replies. */
+/** A connection decodes no further command in one step once it has this many bytes of replies or requests. */
 export const READY_BYTES_MAX = 64 * 1_024;
 
 /** A command or a transaction whose rows are in its connection's forming batch. */
@@ -23,27 +25,45 @@ export type PendingRows = {
   readonly type: 'rows';
   /** `reply` may change the `Client`, so the next command must not be decoded before it has run. */
   readonly changesClient: boolean;
+  /** The size of its requests. */
+  readonly bytes: number;
   /** Advances `results` to its rows. */
   reply(results: ResultReader): Reply;
+  /** Returns the same commands, for the leader to evaluate instead. */
+  step(): PendingStep;
 };
 
 export class CommandRows implements PendingRows {
   readonly type = 'rows';
   readonly rowCount: number;
   readonly changesClient = false;
-  readonly protocol: Protocol;
   readonly #reply: RowsReply;
+  readonly #request: Request;
+  readonly #client: Client;
+  readonly #protocol: Protocol;
+  readonly #database: number;
 
-  constructor(reply: RowsReply, rowCount: number, protocol: Protocol) {
+  constructor(reply: RowsReply, rowCount: number, request: Request, client: Client) {
     this.#reply = reply;
     this.rowCount = rowCount;
-    this.protocol = protocol;
+    this.#request = request;
+    this.#client = client;
+    this.#protocol = client.protocol;
+    this.#database = client.rows.database;
+  }
+
+  get bytes(): number {
+    return this.#request.size;
+  }
+
+  step(): CommandStep {
+    return new CommandStep(this.#request, this.#client, modeOf(this.#protocol, this.#database));
   }
 
   reply(results: ResultReader): Reply {
     const { rejection } = results.next(this.rowCount);
     if (rejection !== undefined) return error(rejectionMessage(rejection));
-    return encoded(this.#reply(results, this.protocol));
+    return encoded(this.#reply(results, this.#protocol));
   }
 }
 
@@ -58,27 +78,35 @@ export function decodeCommand(
   try {
     const decoded = command.decode(request, client);
     if (typeof decoded === 'function')
-      return new CommandRows(decoded, rows.count - count, protocol);
+      return new CommandRows(decoded, rows.count - count, request, client);
     if (typeof decoded === 'string' || decoded.type !== 'leader') return decoded;
-    return new CommandStep(request, client, protocol, decoded);
+    return new CommandStep(request, client, modeOf(protocol, rows.database), decoded);
   } catch (thrown) {
     rows.truncate(count);
     throw thrown;
   }
 }
 
-/** Consecutive commands of one connection whose rows are executed together, in order. */
+/**
+ * Consecutive commands of one connection whose rows are executed together, in order.
+ *
+ * Results have no texts. A batch that reads one therefore has no effect, and becomes a procedure.
+ */
 export class CommandBatch {
   /** The connection's writer, which the batch empties once it has its replies. */
   readonly rows: RowWriter;
+  /** When the first command arrived. */
+  readonly arrivedAt: number;
+  /** The size of the requests, which it keeps for a procedure, and of the replies that are ready. */
+  bytes = 0;
   readonly #size: number;
   #commands: (Reply | PendingRows)[] = NONE;
-  #readyBytes = 0;
   #changesClient = false;
 
   /** @param size - the batch ends once it has this many commands or rows. */
-  constructor(rows: RowWriter, size: number) {
+  constructor(rows: RowWriter, arrivedAt: number, size: number) {
     this.rows = rows;
+    this.arrivedAt = arrivedAt;
     this.#size = size;
   }
 
@@ -86,16 +114,37 @@ export class CommandBatch {
     return this.rows.count;
   }
 
-  /** Also false after large replies, or after a command whose result decides how the next is decoded. */
+  /** Also false after large commands, or after a command whose result decides how the next is decoded. */
   get isOpen(): boolean {
-    if (this.#changesClient || this.#readyBytes >= READY_BYTES_MAX) return false;
+    if (this.#changesClient || this.bytes >= READY_BYTES_MAX) return false;
     return Math.max(this.#commands.length, this.rows.count) < this.#size;
   }
 
   add(command: Reply | PendingRows): void {
     this.#commands = appended(this.#commands, command);
-    if (typeof command === 'string') this.#readyBytes += command.length;
-    else this.#changesClient = command.changesClient;
+    this.bytes += typeof command === 'string' ? command.length : command.bytes;
+    if (typeof command !== 'string') this.#changesClient = command.changesClient;
+  }
+
+  /** Call it after the last command. It lets a read that finds a text undo the writes. */
+  seal(): void {
+    if (this.rows.hasReads && this.rows.hasWrites) this.rows.linkAfter(0);
+  }
+
+  /** Whether the rows have had no effect, and only a procedure can give each command its reply. */
+  needsProcedure({ statuses }: ResultColumns, at: number): boolean {
+    for (let row = 0; this.rows.hasReads && row < this.rows.count; row++) {
+      const status = statuses[at + row] ?? 0;
+      if (status === HOLDS_TEXT || isRejection(status)) return true;
+    }
+    return false;
+  }
+
+  /** Moves the commands to an empty procedure, and returns that. */
+  moveTo(procedure: Procedure): Procedure {
+    this.rows.truncate(0);
+    for (const each of this.#commands) procedure.add(typeof each === 'string' ? each : each.step());
+    return procedure;
   }
 
   /** @param at - the position of the first result. */

@@ -1,8 +1,9 @@
 import { RowWriter } from '../../../proto/counters/row-writer.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import type { Client, LoginChange, LoginState, Scan, ServerFacts } from './commands/command.ts';
+import { selectedBy } from './commands/server.ts';
 import { checkPermission, findCommand, labelOf } from './commands/table.ts';
-import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
+import { ownStep, type PendingStep } from './procedures/pending-step.ts';
 import {
   CommandError,
   LimitError,
@@ -53,6 +54,8 @@ export class Interpreter implements Client {
   readonly #owner: InterpreterOwner;
   readonly #watched = new WatchedKeys();
   #transaction: Transaction | undefined;
+  /** Set while the client wants a database that it has not got; see `#mustReconnect`. */
+  #selection: 'unknown' | 'rejected' | undefined;
   #server: ServerFacts | undefined;
   #serverIdentity: LoginState['identity'];
 
@@ -96,6 +99,10 @@ export class Interpreter implements Client {
    * @throws ProtocolError if the caller uses HTTP.
    */
   decode(request: Request, joinsProcedure: boolean): Pending {
+    if (this.#mustReconnect()) {
+      this.hasEnded = true;
+      return '';
+    }
     this.server.counts.totalCommands++;
     const name = request.word(0);
     // A web page can send a request to a local port, whose body would be read as inline commands.
@@ -130,7 +137,7 @@ export class Interpreter implements Client {
     if (!joinsProcedure || !(pending instanceof CommandRows)) return pending;
     if (pending.rowCount > STEP_ROWS_MAX) return pending;
     this.rows.truncate(0);
-    return new CommandStep(request, this, this.protocol);
+    return pending.step();
   }
 
   #decodeCommand(name: string, request: Request): Pending {
@@ -144,6 +151,7 @@ export class Interpreter implements Client {
     if (name === 'watch') return this.#watch(request);
     if (this.#transaction !== undefined) return this.#transaction.queue(command, request);
     if (name === 'unwatch') this.#watched.take();
+    if (name === 'select') return this.#select(request);
     const pending = decodeCommand(command, request, this);
     return typeof pending !== 'string' && pending.type === 'login' ? this.#logIn(pending) : pending;
   }
@@ -158,8 +166,36 @@ export class Interpreter implements Client {
     return { ...change, reply };
   }
 
+  /** Only the leader knows whether a group that has just started, or is being upgraded, has databases. */
+  #select(request: Request): Reply | PendingStep {
+    const database = selectedBy(request);
+    const select = (): Reply => {
+      this.#selection = undefined;
+      this.rows.database = database;
+      return OK;
+    };
+    if (database === 0 || this.server.hasSecondFormat()) return select();
+    this.#selection = 'unknown';
+    const step = ownStep(request.texts(), ({ status, replies: [reply = ''] }) => {
+      if (reply === OK) return select();
+      this.#selection = 'rejected';
+      this.sentUnsupported('select');
+      return status === 'done' ? reply : error(reply);
+    });
+    return { ...step, changesClient: true };
+  }
+
+  /**
+   * ioredis ignores a failed SELECT. Its commands must not reach database 0 while other connections
+   * get the database, so the connection is closed, and the next one selects it again.
+   */
+  #mustReconnect(): boolean {
+    if (this.#selection === undefined) return false;
+    return this.#selection === 'unknown' || this.server.hasSecondFormat();
+  }
+
   #watch(request: Request): PendingStep {
-    if (this.#transaction === undefined) return this.#watched.add(request);
+    if (this.#transaction === undefined) return this.#watched.add(request, this.rows.database);
     throw new CommandError("ERR Command 'watch' not allowed inside a transaction");
   }
 
@@ -189,7 +225,8 @@ export class Interpreter implements Client {
   #reset(): Reply | LoginChange {
     this.#endTransaction();
     this.protocol = 2;
-    this.name = undefined;
+    this.name = this.#selection = undefined;
+    this.rows.database = 0;
     const reply = (): Reply => simple('RESET');
     return this.login.isInitial ? reply() : { type: 'login', credentials: undefined, reply };
   }

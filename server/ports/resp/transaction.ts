@@ -1,5 +1,6 @@
 import type { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { NONE } from '../resources/short-list.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import { compactKey } from './commands/arguments.ts';
 import { rejectionMessage, keyPositions, type Client, type Command } from './commands/command.ts';
@@ -19,13 +20,17 @@ const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
 const QUEUED = simple('QUEUED');
 
-/** What HELLO and CLIENT SETNAME change, which a discarded transaction must not. */
-type Settings = Pick<Client, 'protocol' | 'name'>;
+/** What HELLO, CLIENT SETNAME and SELECT change, which a discarded transaction must not. */
+type Settings = Pick<Client, 'protocol' | 'name'> & { readonly database: number };
 
 type Part = Reply | CommandRows | CommandStep;
 
 /** `settings` is undefined if the transaction changes none. */
-type Decoded<Each> = { client: Client; parts: (Reply | Each)[]; settings: Settings | undefined };
+type Decoded<Each> = {
+  client: Client;
+  parts: readonly (Reply | Each)[];
+  settings: Settings | undefined;
+};
 
 /**
  * The commands between MULTI and EXEC. They become consecutive operations of one log entry, so no
@@ -86,7 +91,7 @@ export class Transaction {
     if (this.#isAborted)
       return error('EXECABORT Transaction discarded because of previous errors.');
     const { rows, protocol, name } = client;
-    const { count } = rows;
+    const { count, database } = rows;
     let parts: Part[];
     let settings: Settings | undefined;
     try {
@@ -95,45 +100,57 @@ export class Transaction {
     } catch (thrown) {
       if (!(thrown instanceof LimitError)) throw thrown;
       rows.truncate(count);
-      Object.assign(client, { protocol, name });
+      apply(client, { protocol, name, database });
       return discarded(thrown.message);
     }
-    if (client.protocol !== protocol || client.name !== name) {
-      settings = { protocol: client.protocol, name: client.name };
-      Object.assign(client, { protocol, name });
+    if (client.protocol !== protocol || client.name !== name || rows.database !== database) {
+      settings = { protocol: client.protocol, name: client.name, database: rows.database };
+      apply(client, { protocol, name, database });
     }
     if (watched.length === 0 && !joinsProcedure && parts.every(needsNoLeader)) {
       rows.linkAfter(count);
-      return rowsOf({ client, parts, settings }, rows.count - count);
+      return rowsOf({ client, parts, settings }, rows.count - count, this.#bytes);
     }
     rows.truncate(count);
-    const steps = this.#queued.map(({ request }, at) => {
-      const part = parts[at] ?? '';
-      return part instanceof CommandRows ? new CommandStep(request, client, part.protocol) : part;
-    });
-    return stepOf({ client, parts: steps, settings }, watched);
+    return stepOf({ client, parts, settings }, watched);
   }
 }
 
-function rowsOf({ client, parts, settings }: Decoded<CommandRows>, rowCount: number): PendingRows {
+function apply(client: Client, settings: Settings | undefined): void {
+  if (settings === undefined) return;
+  client.protocol = settings.protocol;
+  client.name = settings.name;
+  client.rows.database = settings.database;
+}
+
+function rowsOf(decoded: Decoded<CommandRows>, rowCount: number, bytes: number): PendingRows {
+  const { client, parts, settings } = decoded;
   const reply = (results: ResultReader): Reply => {
     const { rejection } = results.next(rowCount);
     if (rejection !== undefined) return discarded(rejectionMessage(rejection));
-    Object.assign(client, settings);
+    apply(client, settings);
     // The parts advance over the same rows.
     results.count = 0;
     return array(parts.map((part) => (isReply(part) ? part : part.reply(results))));
   };
-  return { type: 'rows', changesClient: settings !== undefined, reply };
+  return {
+    type: 'rows',
+    changesClient: settings !== undefined,
+    bytes,
+    reply,
+    step: () => stepOf(decoded, NONE),
+  };
 }
 
-function stepOf({ client, parts, settings }: Decoded<CommandStep>, watched: string[]): PendingStep {
+function stepOf(decoded: Decoded<Part>, watched: string[]): PendingStep {
+  const { client, settings } = decoded;
   const { protocol } = client;
+  const parts = decoded.parts.map((part) => (part instanceof CommandRows ? part.step() : part));
   const steps = parts.filter((part) => part instanceof CommandStep);
   return {
     type: 'step',
     requests: steps.map(({ requests }) => requests[0]),
-    protocols: steps.map(({ protocols }) => protocols).join(''),
+    modes: steps.map(({ modes }) => modes).join(''),
     digests: [...new Set(steps.flatMap(({ digests }) => digests))],
     watched,
     changesClient: settings !== undefined,
@@ -141,7 +158,7 @@ function stepOf({ client, parts, settings }: Decoded<CommandStep>, watched: stri
       if (unsupported !== '') client.sentUnsupported(unsupported);
       if (status === 'changed') return nilArray(protocol);
       if (status !== 'done') return discarded(replies[0] ?? '');
-      Object.assign(client, settings);
+      apply(client, settings);
       let at = 0;
       return array(parts.map((part) => (isReply(part) ? part : part.receive(replies[at++] ?? ''))));
     },

@@ -3,6 +3,7 @@ import { ratioOf } from '../report/results.ts';
 import type { Goal } from '../report/verdict.ts';
 import { failuresOf } from '../systems/slot.ts';
 import {
+  SYNCED,
   WORKLOAD_NAMES,
   WORKLOADS,
   type CountingSlot,
@@ -117,6 +118,7 @@ export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
       const what = `${WORKLOADS[workload].title} / baseline`;
       return measured === undefined ? [] : [{ what, ...bounds, measured }];
     }),
+    ...lockGoal(slots),
     ...loggedGoal(slots),
     ...latencyGoal(slots),
     ...memoryGoal(memory),
@@ -124,6 +126,13 @@ export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
     { what: 'Failed calls', atMost: 0, measured: failuresOf(slots) },
     { what: 'Slots whose counters differ from the calls', atMost: 0, measured: inexact.length },
   ];
+}
+
+/** The baseline has no locks. */
+function lockGoal(slots: readonly CountingSlot[]): readonly Goal[] {
+  const measured = compare({ workload: 'lock', others: SYNCED }, slots)?.ratio;
+  const what = `${WORKLOADS.lock.title} / synced Valkey`;
+  return measured === undefined ? [] : [{ what, atLeast: 1, aim: 1.3, measured }];
 }
 
 function latencyGoal(slots: readonly CountingSlot[]): readonly Goal[] {

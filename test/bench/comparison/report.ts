@@ -42,6 +42,7 @@ const PAIRINGS: readonly Pairing[] = [
   { workload: 'script', others: SYNCED },
   { workload: 'hot-script', others: SYNCED, on: 'script' },
   { workload: 'throttle', others: SYNCED, on: 'script' },
+  { workload: 'lock', others: SYNCED },
   { workload: 'client', others: ['etcd'] },
   { workload: 'stock', others: ['etcd'] },
 ];

@@ -55,6 +55,7 @@ const RESP_WORKLOADS: readonly RespWorkload[] = [
   { workload: 'script', plan: { request: 'script', keys: KEYS }, valkey: SYNCED },
   { workload: 'hot-script', plan: { request: 'script', keys: 1 }, isSpread: true },
   { workload: 'throttle', plan: { request: 'throttle', keys: KEYS } },
+  { workload: 'lock', plan: { request: 'lock' }, skipsBaseline: true, valkey: SYNCED },
 ];
 
 /** Starts a group of this commit or of the baseline, with its loads over the Redis protocol. */

@@ -32,6 +32,8 @@ type respWorkload struct {
 	changesNothing bool
 	// Reads one reply, and fails unless it is the expected one.
 	readReply func(respConnection) error
+	// If set, a call sends the requests of these workloads instead, each after the last one's reply.
+	stepsByCaller [][]respWorkload
 }
 
 var plainIncr = respWorkload{
@@ -109,7 +111,17 @@ func runResp(addresses []string, p respPlan) (countingReport, error) {
 	// All callers start together, which can make their first WAITAOF stall for a second. That would
 	// take most of a short slot from Valkey.
 	p.fromFirstReply = p.Wait != "none"
-	increment := func(caller int64) error { return connections[caller].increment(workload, p.Wait) }
+	increment := func(caller int64) error {
+		if workload.stepsByCaller == nil {
+			return connections[caller].increment(workload, p.Wait)
+		}
+		for _, step := range workload.stepsByCaller[caller] {
+			if err := connections[caller].increment(step, p.Wait); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	total := func() (int64, error) {
 		var total int64
 		for _, connection := range connections[:max(1, len(p.Logins))] {
@@ -157,6 +169,8 @@ func workloadOf(p respPlan, connections []respConnection) (respWorkload, error) 
 		return transaction(connections[0], p.Keys)
 	case "script":
 		return fixedWindow(connections, p.Keys)
+	case "lock":
+		return locks(connections)
 	case "throttle":
 		return throttle(connections[0], p.Keys)
 	case "get":

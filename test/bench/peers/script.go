@@ -21,21 +21,28 @@ const (
 // fixedWindow loads the script over every connection, and returns a workload that calls it with
 // EVALSHA on a random one of keyCount keys.
 func fixedWindow(connections []respConnection, keyCount int) (respWorkload, error) {
-	var digest string
-	for _, connection := range connections {
-		if err := connection.send(encodeCommand("SCRIPT", "LOAD", fixedWindowScript)); err != nil {
-			return respWorkload{}, err
-		}
-		var err error
-		if digest, err = connection.readBulk(); err != nil {
-			return respWorkload{}, err
-		}
+	digest, err := loadScript(connections, fixedWindowScript)
+	if err != nil {
+		return respWorkload{}, err
 	}
 	workload := onRandomKey("rate-limit:", keyCount, func(key string) []byte {
 		return encodeCommand("EVALSHA", digest, "1", key, windowMs)
 	})
 	workload.readReply = func(c respConnection) error { return c.readPositive("*::") }
 	return workload, connections[0].delete(workload.keys[:keyCount/newWindowsOneIn])
+}
+
+// loadScript loads a script over every connection, and returns its digest.
+func loadScript(connections []respConnection, source string) (digest string, err error) {
+	for _, connection := range connections {
+		if err = connection.send(encodeCommand("SCRIPT", "LOAD", source)); err != nil {
+			return "", err
+		}
+		if digest, err = connection.readBulk(); err != nil {
+			return "", err
+		}
+	}
+	return digest, nil
 }
 
 // onRandomKey returns a workload without readReply, whose requests each take a random key.

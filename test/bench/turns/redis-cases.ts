@@ -1,4 +1,5 @@
 // Every Redis command with its most expensive arguments. redis-shapes.ts multiplies each row.
+import { TEXT_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
 import type { Request } from '../../support/resp/raw-client.ts';
 import type { Case } from './case.ts';
@@ -105,6 +106,22 @@ const KEY_CASES = [
   withOptions(['GETEX', KEY], ['EX', HOUR]),
   withOptions(['EXPIRE', KEY, LATER], ['XX']),
   withOptions(['MEMORY', 'USAGE', KEY], ['SAMPLES', '1']),
+];
+
+const LONGEST_TEXT = 'x'.repeat(TEXT_BYTES_MAX);
+const HAS_TEXT: RedisOptions = { seed: () => [['SET', 'text', LONGEST_TEXT]] };
+
+const TEXT_CASES = [
+  redis('set new texts', (n) => [['SET', longKey(n + 1), LONGEST_TEXT, 'GET']], ROOMY),
+  redis('set ifeq', () => [['SET', 'text', LONGEST_TEXT, 'IFEQ', LONGEST_TEXT]], HAS_TEXT),
+  redis('pexpire of a text', () => [['PEXPIRE', 'text', HOUR]], HAS_TEXT),
+  redis('getrange', () => [['GETRANGE', 'text', '1', '-1']], { ...HAS_TEXT, ...ALSO_CONNECTIONS }),
+  redis('mget one text', (_, width) => [['MGET', ...fill(width, 'text')]], {
+    ...HAS_TEXT,
+    reply: /^\*|the reply has more/,
+    shapes: ['single', 'pipeline', 'connections'],
+  }),
+  redis('incrbyfloat', () => [['INCRBYFLOAT', 'sum', `${'7'.repeat(1_000)}e-500`]]),
 ];
 
 const MANY_KEY_CASES = [
@@ -285,6 +302,7 @@ const CONNECTION_CASES = [
 
 export const REDIS_CASES: readonly Case[] = [
   KEY_CASES,
+  TEXT_CASES,
   MANY_KEY_CASES,
   RESERVATION_CASES,
   SCRIPT_CASES,

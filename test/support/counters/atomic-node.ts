@@ -106,7 +106,7 @@ export class FakeAtomicNode implements Pick<
   };
   formats: FormatStatus = {
     version: FIRST_FORMAT,
-    older: [],
+    older: [OTHER],
     unknown: [],
     unbound: [],
     others: [OTHER],

@@ -10,23 +10,23 @@ import { requestOf } from '../../../server/ports/resp/protocol/request-parser.ts
 import { fixturesOf } from './fixtures.ts';
 
 /** A step in the form of the fixtures. */
-type Step = Omit<ParsedStep, 'requests' | 'protocols'> & {
+type Step = Omit<ParsedStep, 'requests' | 'modes'> & {
   readonly requests: readonly (readonly string[])[];
   readonly protocols: readonly number[];
 };
 
 export const encodeSample = (step: Step): string =>
   new StepWriter()
-    .step({ ...step, protocols: step.protocols.join(''), requests: step.requests.map(requestOf) })
+    .step({ ...step, modes: step.protocols.join(''), requests: step.requests.map(requestOf) })
     .finish()
     .toString('latin1');
 
 export const encodeOutcome = (outcome: Outcome): string =>
   new StepWriter().outcome(outcome).finish().toString('latin1');
 
-export const sampleOf = (step: ParsedStep): Step => ({
+export const sampleOf = ({ modes, ...step }: ParsedStep): Step => ({
   ...step,
-  protocols: Array.from(step.protocols, Number),
+  protocols: Array.from(modes, Number),
   requests: step.requests.map((request) => request.texts()),
 });
 

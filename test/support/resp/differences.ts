@@ -19,10 +19,10 @@ const TIME_TOLERANCE_SECONDS = 300;
 
 /** All differences from Valkey. A test checks that docs/reference/redis-commands.md lists the same examples. */
 export const DIFFERENCES: readonly Difference[] = [
-  { example: 'SET k text' },
+  { example: `EVAL "return redis.call('SET', 'k', ('x'):rep(1025))" 0` },
+  { example: 'INCRBYFLOAT k 1000.1' },
   { example: 'SET "" 1; SCAN 0' },
   { example: 'SET k 1 EX 4000000000' },
-  { example: 'SELECT 1' },
   { example: 'APPEND k 1' },
   { example: 'INCREX k' },
   {
@@ -74,10 +74,16 @@ export type Exchange = { readonly command: Words; readonly ours: string; readonl
 
 /** Returns the first exchange of a connection whose replies differ in an undocumented way. */
 export function firstMismatch(exchanges: readonly Exchange[]): Exchange | undefined {
-  return withoutTransactions(exchanges).find(({ command, ours, theirs }) => {
-    const name = nameOf(command);
-    return ours !== theirs && !TOLERANCES.some((byName) => byName[name]?.(ours, theirs) === true);
-  });
+  // A generated script may not compile. Calling it discards our transaction, and the data then differs.
+  const discarded = exchanges.findIndex(
+    ({ ours, theirs }) => /^-EXECABORT .*NOSCRIPT/.test(ours) && theirs.includes('\n-NOSCRIPT'),
+  );
+  return withoutTransactions(discarded === -1 ? exchanges : exchanges.slice(0, discarded)).find(
+    ({ command, ours, theirs }) => {
+      const name = nameOf(command);
+      return ours !== theirs && !TOLERANCES.some((byName) => byName[name]?.(ours, theirs) === true);
+    },
+  );
 }
 
 /** Replaces each EXEC with the commands that it has executed. */

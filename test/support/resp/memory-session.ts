@@ -1,5 +1,4 @@
 import { encodingOf, type Payload } from '../../../proto/counters/procedures.ts';
-import { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { parseRows, RowReader } from '../../../proto/counters/row-reader.ts';
 import { joinRows } from '../../../proto/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
@@ -11,7 +10,6 @@ import { Draft } from '../../../server/atomic/service/draft.ts';
 import { silentLogger, systemClock } from '../../../server/raft/index.ts';
 import { StepEvaluator } from '../../../server/ports/resp/procedures/evaluator.ts';
 import { Procedure } from '../../../server/ports/resp/procedures/procedure.ts';
-import type { PendingStep } from '../../../server/ports/resp/procedures/pending-step.ts';
 import type { Pending } from '../../../server/ports/resp/interpreter.ts';
 import { CommandReader } from '../../../server/ports/resp/command-reader.ts';
 import { encodeRequest } from './raw-client.ts';
@@ -19,10 +17,13 @@ import { serverFacts } from './server-facts.ts';
 import { openDefault } from '../counters/default-keyspace.ts';
 import { Identity } from '../../../server/ports/access/identity.ts';
 import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
+import { CommandBatch } from '../../../server/ports/resp/command-batch.ts';
+import { needsUpgrade } from '../../../server/ports/resp/commands/command.ts';
 
 function newState(): AtomicState {
   const state = new AtomicState();
   state.advanceTime(1);
+  state.sequences.restore({ lineage: 'test', rules: [], removed: [] });
   return state;
 }
 const LOGIN = {
@@ -45,6 +46,7 @@ export class MemorySession {
   readonly #scripts = new ScriptCaches();
   readonly #server = serverFacts({
     wallTimeMs: () => this.wallTimeMs,
+    hasSecondFormat: () => this.state.hasSecondFormat,
     scripts: this.#scripts.of(DEFAULT_KEYSPACE),
   });
   readonly #evaluator = new StepEvaluator({
@@ -83,19 +85,28 @@ export class MemorySession {
     if (typeof next === 'string') return next;
     if (next.type === 'login') return next.reply();
     if (next.type === 'scan') return scanReply(next, { counters: [], nextPosition: undefined });
-    if (next.type === 'step') return this.#evaluate(next);
-    const { rows } = this.#commands.interpreter;
+    const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
+    if (next.type === 'step') {
+      procedure.add(next);
+      return this.#evaluate(procedure);
+    }
+    const { interpreter } = this.#commands;
+    const { rows } = interpreter;
+    const batch = new CommandBatch(rows, 0, 1);
+    batch.add(next);
+    batch.seal();
+    if (needsUpgrade(interpreter)) return this.#evaluate(batch.moveTo(procedure));
     const forwarded = parseRows(joinRows([rows]).bytes, 'member');
     const { bytes, count } = parseRows(
       withRelativeTimes(forwarded, this.wallTimeMs).bytes,
       'member',
     );
-    rows.truncate(0);
     const results = new Results(count);
     this.#startEntry();
     this.counters.execute(new RowReader(bytes), count, results, 0);
     this.executions++;
-    return next.reply(new ResultReader(forwarded.bytes, results.columns(0, count), 0));
+    if (batch.needsProcedure(results, 0)) return this.#evaluate(batch.moveTo(procedure));
+    return batch.takeReplies(results, 0);
   }
 
   #startEntry(): void {
@@ -110,10 +121,8 @@ export class MemorySession {
     return this.#procedures++ % 2 === 0 ? payload : bytes;
   }
 
-  #evaluate(next: PendingStep): string {
+  #evaluate(procedure: Procedure): string {
     const { state, counters, wallTimeMs } = this;
-    const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
-    procedure.add(next);
     let replies = '';
     while (procedure.operations > 0) {
       const draft = new Draft(state, DEFAULT_KEYSPACE, { timeMs: state.timeMs, wallTimeMs });

@@ -1,5 +1,5 @@
 // Random Redis commands whose replies do not depend on timing. They avoid the documented limits, such
-// as values that are not integers, after which the data of two servers would differ.
+// as long values, after which the data of two servers would differ.
 import fc from 'fast-check';
 import { createHash } from 'node:crypto';
 import { utf8Bytes } from '../../../server/ports/resp/protocol/reply.ts';
@@ -62,10 +62,25 @@ function upTo(maxLength: number, ...choices: readonly Part[]): Part {
 }
 
 const key = mostly(oneOf('k'), oneOf(...KEYS), 1);
-const value = mostly(oneOf('0', '1', '2', '-1'), oneOf(...BOUNDARIES), 2);
-const number = mostly(value, oneOf(...NOT_INTEGERS));
+const counter = mostly(oneOf('0', '1', '2', '-1'), oneOf(...BOUNDARIES), 2);
+const number = mostly(counter, oneOf(...NOT_INTEGERS));
 // Valkey drops the byte 0xFF from an inline command.
 const text = oneOf('a', 'a b', '', 'a\r\nb', '"', '\xfe', 'x'.repeat(200));
+/** Texts of every alignment, some of which differ only in their length or in zero bytes. */
+const TEXTS = [
+  '',
+  '\0',
+  'a',
+  'a\0',
+  'token',
+  'eight by',
+  'nine byte',
+  '\xfe\r\n',
+  'x'.repeat(1_024),
+];
+const value = mostly(counter, mostly(oneOf('token'), oneOf(...TEXTS, ...NOT_INTEGERS), 1), 2);
+/** The databases that the sequences write to. */
+export const DATABASES = ['0', '1', '15'];
 
 function time(unit: 'ex' | 'px' | 'exat' | 'pxat'): Part {
   const start = unit.endsWith('at') ? Math.floor(Date.now() / 1000) : 0;
@@ -82,7 +97,7 @@ function time(unit: 'ex' | 'px' | 'exat' | 'pxat'): Part {
 const expiry = fc.oneof(...(['ex', 'px', 'exat', 'pxat'] as const).map((u) => words(u, time(u))));
 const unknownOption = keyword('foo persist keepttl nx get');
 const conditions = upTo(2, mostly(keyword('nx xx gt lt'), unknownOption, 15));
-const setOption = fc.oneof(expiry, keyword('nx xx get keepttl'), words('ifeq', number));
+const setOption = fc.oneof(expiry, keyword('nx xx get keepttl'), words('ifeq', value));
 const set = words('set', key, value, upTo(3, mostly(setOption, unknownOption, 15)));
 const expire = fc.oneof(
   words('expire', key, time('ex'), conditions),
@@ -95,7 +110,10 @@ const timelessCommand = fc.oneof(
   { weight: 4, arbitrary: set },
   { weight: 4, arbitrary: expire },
   { weight: 2, arbitrary: words('incr decr get getdel type persist strlen', key) },
-  { weight: 2, arbitrary: words('incrby decrby delifeq', key, number) },
+  { weight: 2, arbitrary: words('incrby decrby', key, number) },
+  words('delifeq', key, value),
+  words('getrange', key, number, mostly(number, oneOf('-2', '-5', '4'), 1)),
+  words('select', oneOf(...DATABASES)),
   words('setnx getset', key, value),
   fc.oneof(words('setex', key, time('ex'), value), words('psetex', key, time('px'), value)),
   words('rename renamenx', key, key),
@@ -104,7 +122,38 @@ const timelessCommand = fc.oneof(
   words('getex', key, upTo(2, expiry, mostly(keyword('persist'), unknownOption))),
 );
 
-const dataCommand = mostly(timelessCommand, words('ttl pttl expiretime pexpiretime', key));
+/** On a key of its own, and with fractions that are exact in binary, so that Valkey does not round. */
+const floatCommand = fc.oneof(
+  words(
+    'incrbyfloat',
+    oneOf('f'),
+    oneOf(
+      '1',
+      '-1',
+      '0.5',
+      '-.25',
+      '+2.',
+      '1e3',
+      '125E-3',
+      '-0',
+      '007',
+      'x',
+      '',
+      '.',
+      '1e',
+      ' 1',
+      'nan',
+    ),
+  ),
+  words('set', oneOf('f'), oneOf('3', '1.50', '1e2', 'x'), upTo(1, expiry)),
+  words('incr get pttl', oneOf('f')),
+);
+
+const dataCommand = mostly(
+  timelessCommand,
+  fc.oneof(words('ttl pttl expiretime pexpiretime', key), floatCommand),
+  4,
+);
 
 const script = scriptsCalling(withAnyArity(timelessCommand));
 const usualInput = words(oneOf('2'), key, key, value, value);

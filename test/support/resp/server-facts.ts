@@ -6,13 +6,14 @@ import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.t
 export function serverFacts(overrides: Partial<ServerFacts> = {}): ServerFacts {
   return {
     version: '0',
+    hasSecondFormat: () => true,
     wallTimeMs: () => 0,
     quorumSize: () => 2,
     usage: () => ({
       uptimeSeconds: 0,
       allocatedBytes: 0,
-      keys: 0,
-      expiringKeys: 0,
+      keys: [],
+      expiringKeys: [],
     }),
     counts: { openConnections: 0, totalConnections: 0, totalCommands: 0 },
     scripts: new ScriptCaches().of(DEFAULT_KEYSPACE),

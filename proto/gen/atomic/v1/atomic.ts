@@ -461,6 +461,7 @@ export interface ListResponse {
 export interface Counter {
   /** For an id, its decimal form. */
   name: string;
+  /** Unset if the key holds a text, which only the Redis protocol port can read. */
   value?:
     | bigint
     | undefined;
@@ -526,6 +527,8 @@ export interface OperationBatch {
    * A proxy can replay a stream until the response headers have arrived, so do not set it earlier.
    */
   onlyCopy: boolean;
+  /** For KIND_LIST: the database of the Redis protocol port. Only members may set it. */
+  database: number;
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
@@ -587,8 +590,8 @@ export interface BatchResult {
    */
   ttls: Uint8Array;
   /**
-   * Replaces `statuses` if it is set. These then show MEMORY_FULL for each status of a sequence,
-   * because a client of version 0.2.0 would take an unknown status for a result.
+   * Replaces `statuses` if it is set. These then show MEMORY_FULL for each status that a client of
+   * version 0.2.0 does not know, because it would take that for a result.
    */
   exactStatuses?:
     | Uint8Array
@@ -758,6 +761,8 @@ export interface DeleteSequenceRequest {
   group: string;
   keyspace: string;
   key: string;
+  /** The database of the Redis protocol port, from 0 to 15. */
+  database: number;
 }
 
 export interface DeleteSequenceResponse {
@@ -4285,6 +4290,7 @@ function createBaseOperationBatch(): OperationBatch {
     sessionId: 0,
     list: undefined,
     onlyCopy: false,
+    database: 0,
   };
 }
 
@@ -4325,6 +4331,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.onlyCopy !== false) {
       writer.uint32(120).bool(message.onlyCopy);
+    }
+    if (message.database !== 0) {
+      writer.uint32(128).uint32(message.database);
     }
     return writer;
   },
@@ -4430,6 +4439,14 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.onlyCopy = reader.bool();
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4462,6 +4479,7 @@ export const OperationBatch: MessageFns<OperationBatch> = {
       ? ListRequest.fromPartial(object.list)
       : undefined;
     message.onlyCopy = object.onlyCopy ?? false;
+    message.database = object.database ?? 0;
     return message;
   },
 };
@@ -6140,7 +6158,7 @@ export const CloseSequencesResponse: MessageFns<CloseSequencesResponse> = {
 };
 
 function createBaseDeleteSequenceRequest(): DeleteSequenceRequest {
-  return { group: "", keyspace: "", key: "" };
+  return { group: "", keyspace: "", key: "", database: 0 };
 }
 
 export const DeleteSequenceRequest: MessageFns<DeleteSequenceRequest> = {
@@ -6153,6 +6171,9 @@ export const DeleteSequenceRequest: MessageFns<DeleteSequenceRequest> = {
     }
     if (message.key !== "") {
       writer.uint32(26).string(message.key);
+    }
+    if (message.database !== 0) {
+      writer.uint32(32).uint32(message.database);
     }
     return writer;
   },
@@ -6194,6 +6215,14 @@ export const DeleteSequenceRequest: MessageFns<DeleteSequenceRequest> = {
             message.key = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.database = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6214,6 +6243,7 @@ export const DeleteSequenceRequest: MessageFns<DeleteSequenceRequest> = {
     message.group = object.group ?? "";
     message.keyspace = object.keyspace ?? "";
     message.key = object.key ?? "";
+    message.database = object.database ?? 0;
     return message;
   },
 };

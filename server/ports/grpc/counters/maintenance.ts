@@ -121,8 +121,8 @@ export function createMaintenanceService(
       return { applied: await service.sequences.change({ type: 'grant', ...grant }) };
     }),
     closeSequences: unary(({ service }) => service.sequences.close().then(() => ({}))),
-    deleteSequence: unary(async ({ service }, { keyspace, key }) => ({
-      existed: await service.sequences.change({ type: 'deleteKey', keyspace, key }),
+    deleteSequence: unary(async ({ service }, { keyspace, key, database }) => ({
+      existed: await service.sequences.change({ type: 'deleteKey', keyspace, key, database }),
     })),
     prepareReopening: unary(prepareReopening),
     backup: (call: BackupCall) => {

@@ -59,7 +59,11 @@ export function responseOf(operation: Operation, result: Result): object {
 
 export function listResponseOf({ counters, nextPosition }: CounterPage): api.ListResponse {
   return {
-    counters: counters.map(({ name, value, ttlMs }) => ({ name, value, ttl: durationOf(ttlMs) })),
+    counters: counters.map(({ name, value, ttlMs, isText }) => ({
+      name,
+      value: isText ? undefined : value,
+      ttl: durationOf(ttlMs),
+    })),
     nextPageToken: nextPosition?.toString() ?? '',
   };
 }

@@ -11,8 +11,8 @@ import {
 import { packParts } from '../../../../proto/counters/procedures.ts';
 import { RowError } from '../../../../proto/counters/row-reader.ts';
 import {
+  isInFirstFormat,
   MEMORY_FULL,
-  isOfSequence,
   type ResultColumns,
 } from '../../../../proto/counters/results.ts';
 import {
@@ -48,7 +48,7 @@ export type SessionCall = {
   end(): unknown;
 };
 
-const inFirstFormat = (status: number): number => (isOfSequence(status) ? MEMORY_FULL : status);
+const inFirstFormat = (status: number): number => (isInFirstFormat(status) ? status : MEMORY_FULL);
 
 const NO_BYTES = new Uint8Array(0);
 const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
@@ -191,7 +191,7 @@ export class ReceiverStream {
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
     const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
       const { values, ttls } = results;
-      const exactStatuses = results.statuses.some(isOfSequence) ? results.statuses : undefined;
+      const exactStatuses = results.statuses.every(isInFirstFormat) ? undefined : results.statuses;
       const statuses = exactStatuses?.map(inFirstFormat) ?? results.statuses;
       this.#finish({ number, statuses, exactStatuses, values, ttls, sessionId: 0 }, position);
     };
@@ -228,9 +228,9 @@ export class ReceiverStream {
   }
 
   #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
-    const { number, kind, sessionId, list = ListRequest.create() } = batch;
+    const { number, kind, sessionId, database, list = ListRequest.create() } = batch;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const query = listQueryOf(list);
+    const query = { ...listQueryOf(list), database };
     // These callbacks must not refer to `batch`, whose unused fields no limit counts.
     const callOf = <Value>(fieldsOf: (value: Value) => Partial<BatchResult>): Call<Value> => {
       this.#others++;
@@ -251,6 +251,8 @@ export class ReceiverStream {
       throw new ArgumentError('operations: must be empty for this kind');
     const isMember = kind === Kind.KIND_REGISTER_MEMBER;
     if (isMember && this.#source !== 'member') throw new ArgumentError('kind: is only for members');
+    if (database > 0 && this.#source !== 'member')
+      throw new ArgumentError('database: is only for members');
     switch (kind) {
       case Kind.KIND_REGISTER_SESSION:
       case Kind.KIND_REGISTER_MEMBER:

@@ -1,7 +1,12 @@
 // Error messages that have no remedy are those of Valkey, because applications match them.
 import { Buffer, isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
-import { ASCII_MAX, DIGIT_NINE, NAME_BYTES_MAX } from '../../../../proto/counters/operation.ts';
+import {
+  ASCII_MAX,
+  DIGIT_NINE,
+  NAME_BYTES_MAX,
+  TEXT_BYTES_MAX,
+} from '../../../../proto/counters/operation.ts';
 import type { Layout } from '../../../../proto/counters/operations/layout.ts';
 import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Dialect } from '../../../../proto/counters/validation.ts';
@@ -26,15 +31,26 @@ export function integerBetween(request: Request, index: number, min: number, max
   throw new CommandError(`ERR value is out of range, value must between ${min} and ${max}`);
 }
 
-/** Parses a value to store. Redis accepts any text here. */
-export function valueAt(request: Request, index: number): Int64 {
-  const value = request.integer(index);
-  if (value !== undefined) return value;
-  throw new LimitError(
-    'ERR value is not an integer or out of range; this server stores only 64-bit integers in ' +
-      'plain decimal form, so keep other values in Redis or Valkey',
+/**
+ * Returns the text of a value, or undefined if it is a counter: an int64 in the form that Valkey
+ * treats as an integer.
+ */
+export function textAt(request: Request, index: number): string | undefined {
+  if (request.sizeOf(index) > TEXT_BYTES_MAX) throw textTooLong(request.sizeOf(index));
+  return request.integer(index) === undefined ? request.text(index) : undefined;
+}
+
+export function textTooLong(bytes: number): LimitError {
+  return new LimitError(
+    `ERR the value has ${bytes} bytes, but the limit is ${TEXT_BYTES_MAX}; store a hash of it, or ` +
+      'keep it in Redis or Valkey',
   );
 }
+
+/** The cause and the remedy if a command needs `SECOND_FORMAT`, and the group does not have it. */
+export const UPGRADE_PENDING =
+  'ERR texts and databases other than 0 are enabled once all members run version 0.3.0 or later; ' +
+  'finish the upgrade';
 
 /** Begins a row for the key that is an argument of a request. */
 export function beginRow(rows: RowWriter, layout: Layout, request: Request, index = 1): RowWriter {

@@ -1,13 +1,15 @@
 import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { REJECTIONS } from '../../../../proto/counters/failure.ts';
-import type { RowWriter } from '../../../../proto/counters/row-writer.ts';
+import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
+import { joinRows, type RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { ListQuery } from '../../../../proto/counters/service.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
-import { bulk, nil, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
+import { bulk, error, nil, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ScriptCache } from './script-cache.ts';
 import { MEMORY_FULL, RANGE_EXHAUSTED } from '../../../../proto/counters/results.ts';
+import { formatOfRows } from '../../../../proto/counters/row-reader.ts';
 
 /** Returns the error for a status for which `isRejection` holds. */
 export function rejectionMessage(status: number): string {
@@ -21,8 +23,9 @@ export type ServerUsage = {
   readonly uptimeSeconds: number;
   /** The memory that is allocated for the state. */
   readonly allocatedBytes: number;
-  readonly keys: number;
-  readonly expiringKeys: number;
+  /** For each database, its keys and those of them that have a TTL. */
+  readonly keys: readonly number[];
+  readonly expiringKeys: readonly number[];
 };
 
 /** What the commands of one keyspace know about the server. */
@@ -33,6 +36,8 @@ export type ServerFacts = {
   readonly wallTimeMs: () => number;
   /** Returns how many members have synced a write before it is acknowledged. */
   readonly quorumSize: () => number;
+  /** Whether the group has texts and databases. A member that is not the leader may learn it late. */
+  readonly hasSecondFormat: () => boolean;
   readonly usage: () => ServerUsage;
   /** For INFO. The connections keep these up to date, and the totals are since the server started. */
   readonly counts: { openConnections: number; totalConnections: number; totalCommands: number };
@@ -41,10 +46,10 @@ export type ServerFacts = {
 
 /** What a command needs if it does not depend on its connection. */
 export type CommandContext = {
-  /** The forming batch, which receives the command's rows. */
+  /** The forming batch, which receives the command's rows. It also has the selected database. */
   readonly rows: RowWriter;
   readonly protocol: Protocol;
-  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts'>;
+  readonly server: Pick<ServerFacts, 'wallTimeMs' | 'scripts' | 'hasSecondFormat'>;
 };
 
 /** Who a connection is. Only a `LoginChange` changes it. */
@@ -104,7 +109,7 @@ export type Leader = CommandContext & {
    * @throws AbortError if the rows exceed the memory budget or another limit.
    */
   execute(): ResultReader;
-  /** Returns a word that changes when the key is written or expires, or another member leads. */
+  /** Returns a word that changes when a key of the selected database is written or expires, or another member leads. */
   versionOf(key: string): string;
   /** @throws CommandError if the script does not compile. */
   compile(script: Script): void;
@@ -161,6 +166,11 @@ export type DataCommands = Readonly<Record<string, DataCommand>>;
 export const READS_KEY = { access: 'read', keys: { last: 1, step: 1 } } as const;
 export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
 
+/** Whether the forming batch has a text or a database, and the group is not known to have those. */
+export function needsUpgrade({ rows, server }: CommandContext): boolean {
+  return !server.hasSecondFormat() && formatOfRows(joinRows([rows])) > FIRST_FORMAT;
+}
+
 export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request): boolean {
   return arity < 0 ? length >= -arity : length === arity;
 }
@@ -177,8 +187,11 @@ export function keyPositions({ keys }: Pick<Command, 'keys'>, length: number): n
 
 /** Replies with a result's value as text, or with null if it is absent. */
 export function valueReply(results: ResultReader, protocol: Protocol, index = 0): Reply {
-  return results.exists(index) ? bulk(String(results.value(index))) : nil(protocol);
+  return results.exists(index) ? bulk(results.text(index)) : nil(protocol);
 }
+
+/** The reply of a command that needs a counter and has found a text. */
+export const NOT_AN_INTEGER = error('ERR value is not an integer or out of range');
 
 /** Replies with 1 if the operation has succeeded on a key that existed. */
 export function changedReply(results: ResultReader): number {

@@ -98,8 +98,9 @@ function decodePersist(request: Request, { rows }: CommandContext): RowsReply {
 function decodeGetAndExpire(request: Request, context: CommandContext): RowsReply {
   const option = parseGetexOptions(request);
   const { ttlMs, modifiers } = optionExpiryOf(request, option, context);
-  if (option === undefined) beginRow(context.rows, get.layout, request);
-  else beginRow(context.rows, expire.layout, request).set(FIELD.ttlMs, ttlMs).modify(modifiers);
+  beginRow(context.rows, get.layout, request);
+  if (option !== undefined)
+    beginRow(context.rows, expire.layout, request).set(FIELD.ttlMs, ttlMs).modify(modifiers);
   return valueReply;
 }
 

@@ -5,7 +5,13 @@ import { CommandError } from '../protocol/errors.ts';
 import { error, type Int64 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, integerAt } from './arguments.ts';
-import { WRITES_KEY, type DataCommand, type DataCommands, type RowsReply } from './command.ts';
+import {
+  NOT_AN_INTEGER,
+  WRITES_KEY,
+  type DataCommand,
+  type DataCommands,
+  type RowsReply,
+} from './command.ts';
 
 export const INCREMENT_COMMANDS: DataCommands = {
   incr: addCommand(2, () => 1),
@@ -18,10 +24,12 @@ export const INCREMENT_COMMANDS: DataCommands = {
   }),
 };
 
-const sumReply: RowsReply = (results) =>
-  results.status() === OVERFLOW
+const sumReply: RowsReply = (results) => {
+  if (results.isDone()) return results.value();
+  return results.status() === OVERFLOW
     ? error('ERR increment or decrement would overflow')
-    : results.value();
+    : NOT_AN_INTEGER;
+};
 
 function addCommand(arity: number, deltaOf: (request: Request) => Int64): DataCommand {
   return {

@@ -1,13 +1,19 @@
 // INCREX, the bounded increment of Redis 8.8.
 import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { add, saturatedSum } from '../../../../proto/counters/operations/add.ts';
-import { OVERFLOW } from '../../../../proto/counters/results.ts';
+import { NOT_A_COUNTER, OVERFLOW } from '../../../../proto/counters/results.ts';
 import { REPLACE_TTL } from '../../../../proto/counters/rows.ts';
 import { CommandError, LimitError, syntaxError } from '../protocol/errors.ts';
 import { array, error, integer, type Int64, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { beginRow, integerAt } from './arguments.ts';
-import { WRITES_KEY, type CommandContext, type DataCommands, type RowsReply } from './command.ts';
+import {
+  NOT_AN_INTEGER,
+  WRITES_KEY,
+  type CommandContext,
+  type DataCommands,
+  type RowsReply,
+} from './command.ts';
 import { isTimeUnit, optionExpiryOf, type ExpiryTime } from './expiry-time.ts';
 
 export const INCREX_COMMANDS: DataCommands = {
@@ -22,7 +28,8 @@ type Options = {
 };
 
 const FIELD = add.layout.field;
-const NO_FLOATS = 'ERR BYFLOAT is not supported; count in a smaller unit with BYINT';
+const NO_FLOATS =
+  'ERR BYFLOAT is not supported; count in a smaller unit with BYINT, or use INCRBYFLOAT';
 const FLAGS: ReadonlySet<string> = new Set(['saturate', 'persist', 'enx']);
 
 function decodeIncrex(request: Request, context: CommandContext): RowsReply {
@@ -49,6 +56,7 @@ function decodeIncrex(request: Request, context: CommandContext): RowsReply {
 
 /** The value, and the amount by which it has changed. */
 function increxReply(results: ResultReader): Reply {
+  if (results.status() === NOT_A_COUNTER) return NOT_AN_INTEGER;
   const row = results.row();
   const saturates = row.hasField(FIELD.saturate);
   if (saturates && results.status() === OVERFLOW)

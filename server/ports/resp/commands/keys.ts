@@ -6,9 +6,9 @@ import { get } from '../../../../proto/counters/operations/get.ts';
 import type { Layout } from '../../../../proto/counters/operations/layout.ts';
 import { counterBytes } from '../../../atomic/counter-bytes.ts';
 import { syntaxError } from '../protocol/errors.ts';
-import { integer, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
+import { bulk, nil, simple, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { beginRow, integerAt } from './arguments.ts';
+import { beginRow, integerAt, textAt } from './arguments.ts';
 import {
   READS_KEY,
   WRITES_KEY,
@@ -25,8 +25,9 @@ const ALL_KEYS = { arity: -2, keys: { last: -1, step: 1 } } as const;
 export const KEY_COMMANDS: DataCommands = {
   get: readsKey(valueReply),
   type: readsKey((results) => simple(results.exists() ? 'string' : 'none')),
-  strlen: readsKey((results) => (results.exists() ? String(results.value()).length : 0)),
-  getdel: { ...WRITES_KEY, arity: 2, decode: onEachKey(deletion.layout, valueReply) },
+  strlen: readsKey((results) => (results.exists() ? results.text().length : 0)),
+  getrange: { ...READS_KEY, arity: 4, decode: decodeGetRange },
+  getdel: { ...WRITES_KEY, arity: 2, decode: decodeGetAndDelete },
   mget: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, valuesReply) },
   exists: { ...ALL_KEYS, access: 'read', decode: onEachKey(get.layout, countExisting) },
   del: { ...ALL_KEYS, access: 'write', decode: onEachKey(deletion.layout, countExisting) },
@@ -68,10 +69,30 @@ export function countExisting(results: ResultReader): number {
   return existing;
 }
 
-function decodeDeleteIfEqual(request: Request, { rows }: CommandContext): Reply | RowsReply {
-  const expected = request.integer(2);
-  if (expected === undefined) return integer(0);
-  beginRow(rows, deletion.layout, request).set(deletion.layout.field.expectedValue, expected);
+/** Both ends are included, and a negative one counts from the end of the value. */
+function decodeGetRange(request: Request, { rows }: CommandContext): RowsReply {
+  const start = Number(integerAt(request, 2));
+  const end = Number(integerAt(request, 3));
+  beginRow(rows, get.layout, request);
+  return (results) => {
+    if (!results.exists() || (start < 0 && end < start)) return bulk('');
+    const text = results.text();
+    const offsetOf = (index: number): number =>
+      index < 0 ? Math.max(0, text.length + index) : index;
+    return bulk(text.slice(offsetOf(start), offsetOf(end) + 1));
+  };
+}
+
+function decodeGetAndDelete(request: Request, { rows }: CommandContext): RowsReply {
+  beginRow(rows, get.layout, request);
+  beginRow(rows, deletion.layout, request);
+  return valueReply;
+}
+
+function decodeDeleteIfEqual(request: Request, { rows }: CommandContext): RowsReply {
+  const { field } = deletion.layout;
+  beginRow(rows, deletion.layout, request).set(field.expectedValue, request.integer(2));
+  rows.set(field.expectedText, textAt(request, 2));
   return changedReply;
 }
 
@@ -83,8 +104,10 @@ function decodeSize(_request: Request, { rows }: CommandContext): RowsReply {
 }
 
 /** Reports what the key counts towards the memory budget. */
-const memoryUsageReply: RowsReply = (results, protocol) =>
-  results.exists() ? counterBytes(results.row().key()) : nil(protocol);
+const memoryUsageReply: RowsReply = (results, protocol) => {
+  if (!results.exists()) return nil(protocol);
+  return counterBytes(results.row().key(), results.isDone() ? undefined : results.text());
+};
 
 function decodeMemoryUsage(request: Request, { rows }: CommandContext): RowsReply {
   for (let at = 3; at < request.length; at += 2) {

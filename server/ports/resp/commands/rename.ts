@@ -33,9 +33,12 @@ function exists(request: Request, leader: Leader, at: number): boolean {
 /** Moves the value and the TTL. */
 function move(request: Request, leader: Leader): void {
   const { field } = exchange.layout;
+  beginRow(leader.rows, get.layout, request, 1);
   beginRow(leader.rows, deletion.layout, request, 1);
-  const { value, ttlMs } = leader.execute().result();
-  const row = beginRow(leader.rows, exchange.layout, request, 2);
-  row.set(field.value, value).set(field.ttlMs, ttlMs).modify(REPLACE_TTL);
+  const results = leader.execute();
+  const { value, ttlMs } = results.result();
+  const row = beginRow(leader.rows, exchange.layout, request, 2).modify(REPLACE_TTL);
+  row.set(field.value, value).set(field.ttlMs, ttlMs);
+  row.set(field.text, results.isDone() ? undefined : results.text());
   leader.execute();
 }

@@ -8,11 +8,17 @@ import {
   settleOperations,
   type Hold,
 } from '../../../../proto/counters/reservations.ts';
+import { NOT_A_COUNTER } from '../../../../proto/counters/results.ts';
 import { CommandError, arityError } from '../protocol/errors.ts';
 import { array, error, integer, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { dialectOf, integerAt, keyOf } from './arguments.ts';
-import type { CommandContext, DataCommands, RowsReply } from './command.ts';
+import {
+  NOT_AN_INTEGER,
+  type CommandContext,
+  type DataCommands,
+  type RowsReply,
+} from './command.ts';
 
 const FIRST_HOLD_AT = 4;
 const HOLD_ARGUMENTS = 3;
@@ -70,6 +76,7 @@ function decodeReserve(request: Request, { rows }: CommandContext): RowsReply {
 
 /** Whether the reservation was made, and the value of each key. */
 function reserveReply(results: ResultReader): Reply {
+  if (results.status() === NOT_A_COUNTER) return NOT_AN_INTEGER;
   const applied = appliedReply(results);
   if (typeof applied === 'string') return applied;
   const values = Array.from({ length: results.count - 1 }, (_, at) => results.value(at + 1));

@@ -1,5 +1,6 @@
 // Commands that describe the server.
 import { INT64_MAX } from '../../../../proto/counters/operation.ts';
+import { DATABASES } from '../../../../proto/counters/rows.ts';
 import { CommandError, LimitError, arityError } from '../protocol/errors.ts';
 import {
   OK,
@@ -12,8 +13,8 @@ import {
   type Reply,
 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { integerAt, integerBetween } from './arguments.ts';
-import type { Client, Commands, DataCommands, Leader } from './command.ts';
+import { integerAt, integerBetween, UPGRADE_PENDING } from './arguments.ts';
+import type { Client, CommandContext, Commands, DataCommands, Leader } from './command.ts';
 
 /** Clients select their features by this version. Valkey reports the same one. */
 export const REDIS_VERSION = '7.2.4';
@@ -31,8 +32,6 @@ export const SERVER_COMMANDS: Commands = {
   waitaof: { arity: 4, decode: waitForSync },
 };
 
-/** Valkey has this many databases by default, so a URL may well name one of them. */
-const VALKEY_DATABASES = 16;
 const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything']);
 
 function ping(request: Request): Reply {
@@ -40,15 +39,18 @@ function ping(request: Request): Reply {
   return request.length === 1 ? simple('PONG') : bulk(request.text(1));
 }
 
-function select(request: Request): Reply {
-  const index = integerBetween(request, 1, -(2 ** 31), 2 ** 31 - 1);
-  if (index === 0) return OK;
-  const message = 'ERR DB index is out of range';
-  if (index < 0 || index >= VALKEY_DATABASES) throw new CommandError(message);
-  throw new LimitError(
-    `${message}; only database 0 exists, and this connection still uses it; remove the number ` +
-      'from the URL and use a key prefix',
-  );
+function select(request: Request, { rows, server }: CommandContext): Reply {
+  const database = selectedBy(request);
+  if (database > 0 && !server.hasSecondFormat()) throw new LimitError(UPGRADE_PENDING);
+  rows.database = database;
+  return OK;
+}
+
+/** Returns the database of SELECT. */
+export function selectedBy(request: Request): number {
+  const database = integerBetween(request, 1, -(2 ** 31), 2 ** 31 - 1);
+  if (database >= 0 && database < DATABASES) return database;
+  throw new CommandError('ERR DB index is out of range');
 }
 
 /** Seconds and microseconds. */
@@ -78,8 +80,9 @@ function info(request: Request, { server, protocol }: Client): Reply {
     Replication: ['role:master'],
     Cluster: ['cluster_enabled:0'],
     // In Redis, an average TTL of 0 means that there is no estimate. Parsers expect the field.
-    Keyspace:
-      usage.keys === 0 ? [] : [`db0:keys=${usage.keys},expires=${usage.expiringKeys},avg_ttl=0`],
+    Keyspace: usage.keys.flatMap((keys, at) =>
+      keys === 0 ? [] : [`db${at}:keys=${keys},expires=${usage.expiringKeys[at] ?? 0},avg_ttl=0`],
+    ),
   };
   const names = request.texts(1, request.length, 'word');
   const selectsAll = names.length === 0 || names.some((name) => ALL_SECTIONS.has(name));

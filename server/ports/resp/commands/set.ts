@@ -6,7 +6,7 @@ import { IF_EXISTS, REPLACE_TTL } from '../../../../proto/counters/rows.ts';
 import { arityError, syntaxError } from '../protocol/errors.ts';
 import { OK, nil } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { beginRow, valueAt } from './arguments.ts';
+import { beginRow, textAt } from './arguments.ts';
 import {
   WRITES_KEY,
   valueReply,
@@ -23,7 +23,7 @@ const FIELD = exchange.layout.field;
 const WRITES_PAIRS = { arity: -3, access: 'write', keys: { last: -1, step: 2 } } as const;
 
 const setReply: RowsReply = (results, protocol) => (results.isDone() ? OK : nil(protocol));
-const notSetReply: RowsReply = (_results, protocol) => nil(protocol);
+const okReply: RowsReply = () => OK;
 const doneReply: RowsReply = (results) => Number(results.isDone());
 
 export const SET_COMMANDS: DataCommands = {
@@ -34,7 +34,7 @@ export const SET_COMMANDS: DataCommands = {
     ...WRITES_KEY,
     arity: 3,
     decode: (request, { rows }) => {
-      beginExchange(rows, request).set(FIELD.ifAbsent, true);
+      writeExchange(rows, request, { keyAt: 1, ifAbsent: true });
       return doneReply;
     },
   },
@@ -42,7 +42,8 @@ export const SET_COMMANDS: DataCommands = {
     ...WRITES_KEY,
     arity: 3,
     decode: (request, { rows }) => {
-      beginExchange(rows, request).modify(REPLACE_TTL);
+      beginRow(rows, get.layout, request);
+      writeExchange(rows, request, { keyAt: 1 }).modify(REPLACE_TTL);
       return valueReply;
     },
   },
@@ -72,8 +73,16 @@ type Options = {
   returnsOldValue: boolean;
 };
 
-function beginExchange(rows: RowWriter, request: Request, keyAt = 1, at = keyAt + 1): RowWriter {
-  return beginRow(rows, exchange.layout, request, keyAt).set(FIELD.value, valueAt(request, at));
+/** The positions of a key and of its value, which by default follows it, and the other fields of their row. */
+type Exchange = { keyAt: number; valueAt?: number; ttlMs?: number | undefined; ifAbsent?: boolean };
+
+function writeExchange(rows: RowWriter, request: Request, fields: Exchange): RowWriter {
+  const { keyAt, valueAt = keyAt + 1, ttlMs, ifAbsent } = fields;
+  return beginRow(rows, exchange.layout, request, keyAt)
+    .set(FIELD.value, request.integer(valueAt) ?? 0)
+    .set(FIELD.ttlMs, ttlMs)
+    .set(FIELD.ifAbsent, ifAbsent)
+    .set(FIELD.text, textAt(request, valueAt));
 }
 
 function setWithTtl(unit: TimeUnit): DataCommand {
@@ -82,7 +91,7 @@ function setWithTtl(unit: TimeUnit): DataCommand {
     arity: 4,
     decode: (request, context) => {
       const { ttlMs } = optionExpiryOf(request, { unit, at: 2 }, context);
-      beginExchange(context.rows, request, 1, 3).set(FIELD.ttlMs, ttlMs);
+      writeExchange(context.rows, request, { keyAt: 1, valueAt: 3, ttlMs }).modify(REPLACE_TTL);
       return setReply;
     },
   };
@@ -92,21 +101,26 @@ function decodeSet(request: Request, context: CommandContext): RowsReply {
   const { rows } = context;
   const { condition, expiry, returnsOldValue } = parseOptions(request);
   const { ttlMs, modifiers } = optionExpiryOf(request, expiry, context);
+  const keepsTtl = expiry === 'keepttl';
+  if (returnsOldValue) beginRow(rows, get.layout, request);
   if (typeof condition === 'number') {
     const { field } = compareExchange.layout;
-    const value = valueAt(request, 2);
-    const expected = request.integer(condition);
-    // IFEQ compares text, so no counter equals `07` or `x`.
-    beginRow(rows, expected === undefined ? get.layout : compareExchange.layout, request);
-    if (expected === undefined) return returnsOldValue ? valueReply : notSetReply;
-    rows.set(field.expectedValue, expected).set(field.newValue, value).set(field.ttlMs, ttlMs);
+    beginRow(rows, compareExchange.layout, request)
+      .set(field.expectedValue, request.integer(condition) ?? 0)
+      .set(field.newValue, request.integer(2) ?? 0)
+      .set(field.ttlMs, ttlMs)
+      .set(field.expectedText, textAt(request, condition))
+      .set(field.newText, textAt(request, 2));
   } else {
-    beginExchange(rows, request).set(FIELD.ttlMs, ttlMs);
+    writeExchange(rows, request, { keyAt: 1, ttlMs, ifAbsent: condition === 'nx' });
   }
-  if (condition === 'nx') rows.set(FIELD.ifAbsent, true);
-  else if (condition !== undefined) rows.modify(IF_EXISTS);
-  rows.modify(expiry === undefined ? REPLACE_TTL : modifiers);
-  return returnsOldValue ? valueReply : setReply;
+  rows.modify(keepsTtl ? 0 : modifiers | REPLACE_TTL);
+  if (condition !== 'nx' && (condition !== undefined || keepsTtl)) rows.modify(IF_EXISTS);
+  // A counter replaces a text only in a row with a modifier, so an absent key needs a row of its own.
+  if (condition === undefined && keepsTtl)
+    writeExchange(rows, request, { keyAt: 1, ifAbsent: true });
+  if (returnsOldValue) return valueReply;
+  return condition === undefined ? okReply : setReply;
 }
 
 function parseOptions(request: Request): Options {
@@ -147,10 +161,10 @@ const SET_ALL_IF_ABSENT: LeaderPart = {
 
 function checkPairs(request: Request): void {
   if (request.length % 2 === 0) throw arityError(request.word(0));
-  for (let at = 2; at < request.length; at += 2) valueAt(request, at);
+  for (let at = 2; at < request.length; at += 2) textAt(request, at);
 }
 
 function writePairs(rows: RowWriter, request: Request): void {
   for (let at = 1; at < request.length; at += 2)
-    beginExchange(rows, request, at).modify(REPLACE_TTL);
+    writeExchange(rows, request, { keyAt: at }).modify(REPLACE_TTL);
 }

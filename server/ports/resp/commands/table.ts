@@ -3,6 +3,7 @@ import { arityError } from '../protocol/errors.ts';
 import type { Request } from '../protocol/request.ts';
 import { commandInfoCommands, type CommandTraits } from './command-info.ts';
 import { hasArity, type Command, type DataCommand } from './command.ts';
+import { DECIMAL_COMMANDS } from './decimal.ts';
 import { EXPIRE_COMMANDS } from './expire.ts';
 import { HANDSHAKE_COMMANDS } from './handshake.ts';
 import { INCREMENT_COMMANDS } from './increment.ts';
@@ -22,6 +23,7 @@ import { WATCH_COMMANDS } from './watch.ts';
 export const DATA_COMMANDS: ReadonlyMap<string, DataCommand> = new Map(
   Object.entries({
     ...INCREMENT_COMMANDS,
+    ...DECIMAL_COMMANDS,
     ...INCREX_COMMANDS,
     ...THROTTLE_COMMANDS,
     ...RESERVATION_COMMANDS,

@@ -2,7 +2,7 @@
 import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { INT64_MAX, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
 import { NOT_A_BUCKET_TEXT, throttle } from '../../../../proto/counters/operations/throttle.ts';
-import { MISMATCH } from '../../../../proto/counters/results.ts';
+import { MISMATCH, NOT_A_COUNTER } from '../../../../proto/counters/results.ts';
 import { operationOf } from '../../../../proto/counters/validation.ts';
 import { arityError } from '../protocol/errors.ts';
 import { array, error, integer, type Reply } from '../protocol/reply.ts';
@@ -44,6 +44,8 @@ function decodeThrottle(request: Request, { rows }: CommandContext): RowsReply {
 
 function throttleReply(results: ResultReader): Reply {
   if (results.status() === MISMATCH) return error(`WRONGTYPE the key ${NOT_A_BUCKET_TEXT}`);
+  if (results.status() === NOT_A_COUNTER)
+    return error('WRONGTYPE the key holds a text; use another key');
   const row = results.row();
   const burst = row.int64(FIELD.burst) ?? 0n;
   const { applied, remaining, retryAfterMs, resetAfterMs } = throttle.api.result(results.result(), {

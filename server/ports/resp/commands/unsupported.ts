@@ -4,7 +4,6 @@ import type { Request } from '../protocol/request.ts';
 /** Redis commands that this server lacks, with the reason and the alternative. */
 const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
   ['fcall fcall_ro function', 'functions are not supported; use EVAL or EVALSHA'],
-  ['incrbyfloat', 'only integers are supported; count in a smaller unit with INCRBY'],
   ['keys randomkey', 'this command is not supported; use SCAN'],
   ['flushdb flushall', 'this command is not supported; use SCAN and DEL'],
   ['msetex', 'this command is not supported; use SET in MULTI'],
@@ -18,9 +17,9 @@ const UNSUPPORTED: readonly (readonly [names: string, message: string])[] = [
     'RDB and AOF files and Redis replication are not supported; use `atomic admin backup`',
   ],
   [
-    'append getrange setrange substr lcs digest setbit getbit bitcount bitpos bitop ' +
+    'append setrange substr lcs digest setbit getbit bitcount bitpos bitop ' +
       'bitfield bitfield_ro',
-    'values are integers, not text or bits; use GET, SET and INCRBY',
+    'a value can only be replaced as a whole; use GET, GETRANGE, SET and INCRBY',
   ],
   [
     'hset hsetnx hsetex hget hgetex hgetdel hmset hmget hgetall hdel hexists hincrby hincrbyfloat ' +

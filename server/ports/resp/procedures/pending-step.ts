@@ -1,6 +1,6 @@
 import { NONE } from '../../resources/short-list.ts';
 import type { Client, LeaderPart } from '../commands/command.ts';
-import { error, type Protocol, type Reply } from '../protocol/reply.ts';
+import { error, type Reply } from '../protocol/reply.ts';
 import { requestOf } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
 import type { Outcome, Step } from './step.ts';
@@ -18,22 +18,22 @@ export type PendingStep = Omit<Step, 'caller' | 'sources'> & {
 /** Returns a step whose reply only this member reads. */
 export function ownStep(words: readonly string[], reply: PendingStep['reply']): PendingStep {
   const requests = [requestOf(words)];
-  return { type: 'step', protocols: '2', requests, watched: NONE, digests: NONE, reply };
+  return { type: 'step', modes: '2', requests, watched: NONE, digests: NONE, reply };
 }
 
-/** The step of a single command. `part` is undefined if the command only joins those that need the leader. */
+/** The step of a single command. `part` is undefined if the command could have been sent as rows. */
 export class CommandStep implements PendingStep {
   readonly type = 'step';
   readonly requests: readonly [Request];
-  readonly protocols: string;
+  readonly modes: string;
   readonly watched = NONE;
   readonly digests: readonly string[];
   readonly #client: Client;
   readonly #part: LeaderPart | undefined;
 
-  constructor(request: Request, client: Client, protocol: Protocol, part?: LeaderPart) {
+  constructor(request: Request, client: Client, mode: string, part?: LeaderPart) {
     this.requests = [request];
-    this.protocols = protocol === 3 ? '3' : '2';
+    this.modes = mode;
     this.digests = part?.digestsOf?.(request) ?? NONE;
     this.#client = client;
     this.#part = part;

@@ -1,10 +1,13 @@
+import { get } from '../../../../proto/counters/operations/get.ts';
 import { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
+import { UPGRADE_PENDING } from '../commands/arguments.ts';
 import {
-  rejectionMessage,
   hasArity,
+  needsUpgrade,
+  rejectionMessage,
   type DataCommand,
   type Leader,
   type Script,
@@ -13,16 +16,16 @@ import {
 import { NO_SCRIPT, type ScriptCache } from '../commands/script-cache.ts';
 import { checkPermission, dataCommandOf, isSupported, labelOf } from '../commands/table.ts';
 import { isKnownUnsupported, unsupportedError } from '../commands/unsupported.ts';
-import { versionsOf } from '../commands/watch.ts';
+import { hasChanged } from '../commands/watch.ts';
 import { REPLY_BYTES_MAX, replyTooLarge } from '../lua/conversions.ts';
 import type { LuaEngine } from '../lua/engine.ts';
 import { AbortError, CommandError, LimitError } from '../protocol/errors.ts';
 import { encoded, error, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
-import type { Outcome, Step } from './step.ts';
+import { databaseAt, protocolAt, type Outcome, type Step } from './step.ts';
 import type { TimeLimit } from './time-limit.ts';
 
-/** Bounds the size of a log entry. Most commands take one operation for each of their keys. */
+/** Bounds the size of a script's log entry. Most commands take one operation for each of their keys. */
 const OPERATIONS_MAX = 8_192;
 
 const ROWS = new RowWriter();
@@ -58,7 +61,11 @@ export class StepRun implements Leader {
   constructor(deps: StepRunDependencies) {
     const { draft, scripts } = deps;
     this.#deps = deps;
-    this.server = { scripts, wallTimeMs: () => draft.wallTimeMs };
+    this.server = {
+      scripts,
+      wallTimeMs: () => draft.wallTimeMs,
+      hasSecondFormat: () => draft.hasSecondFormat,
+    };
   }
 
   /** The caller rolls the draft back unless the status is `done`. */
@@ -73,7 +80,7 @@ export class StepRun implements Leader {
     const lacksScript = step.digests.some((digest) => scripts.get(digest) === undefined);
     if (lacksScript && step.sources.length === 0) return this.#outcome('needsScripts', []);
     try {
-      if (this.#hasChanged(step.watched)) return this.#outcome('changed', []);
+      if (hasChanged(this, step.watched)) return this.#outcome('changed', []);
       return this.#outcome('done', this.#runRequests(step));
     } catch (thrown) {
       if (!(thrown instanceof AbortError)) throw thrown;
@@ -88,7 +95,8 @@ export class StepRun implements Leader {
     }
     const { rows } = this;
     const { buffer, count } = rows;
-    this.#count(count);
+    if (needsUpgrade(this)) throw new LimitError(UPGRADE_PENDING);
+    this.#operations += count;
     const results = new ResultReader(buffer, this.#deps.draft.execute(rows), 0).next(count);
     rows.truncate(0);
     const { rejection } = results;
@@ -97,7 +105,8 @@ export class StepRun implements Leader {
   }
 
   versionOf(key: string): string {
-    return this.#deps.draft.versionOf(key, this.#deps.watchedKeysMax);
+    this.rows.truncate(0);
+    return this.#deps.draft.versionOf(this.rows.begin(get.layout, key), this.#deps.watchedKeysMax);
   }
 
   compile(script: Script): void {
@@ -122,13 +131,7 @@ export class StepRun implements Leader {
     return { status, unsupported: this.#unsupported, replies };
   }
 
-  #hasChanged(watched: readonly string[]): boolean {
-    if (watched.length === 0) return false;
-    const keys = watched.filter((_, at) => at % 2 === 0);
-    return versionsOf(this, keys).some((version, at) => version !== watched[2 * at + 1]);
-  }
-
-  #runRequests({ requests, protocols }: Step): Reply[] {
+  #runRequests({ requests, modes }: Step): Reply[] {
     let bytes = 0;
     return requests.map((request, at) => {
       if (at > 0) this.#deps.timeLimit.check();
@@ -137,7 +140,8 @@ export class StepRun implements Leader {
       if (command === undefined) {
         throw new AbortError(`ERR the leader does not know '${labelOf(name)}'; upgrade it`);
       }
-      const reply = encoded(this.#run(command, request, protocols[at] === '3' ? 3 : 2));
+      this.rows.database = databaseAt(modes, at);
+      const reply = encoded(this.#run(command, request, protocolAt(modes, at)));
       bytes += reply.length;
       if (bytes > REPLY_BYTES_MAX) throw replyTooLarge();
       return reply;
@@ -159,7 +163,11 @@ export class StepRun implements Leader {
     if (this.#isReadOnlyScript && command.access === 'write') {
       return error('ERR Write commands are not allowed from read-only scripts.');
     }
-    return this.#run(command, request, protocol);
+    const reply = this.#run(command, request, protocol, true);
+    if (this.#operations <= OPERATIONS_MAX) return reply;
+    throw new AbortError(
+      `ERR a script or a transaction may execute at most ${OPERATIONS_MAX} operations on keys; split it`,
+    );
   };
 
   #rejectUnknown(name: string, request: Request): Reply {
@@ -169,7 +177,12 @@ export class StepRun implements Leader {
     return error(unsupportedError(request).message);
   }
 
-  #run(command: DataCommand, request: Request, protocol: Protocol): Reply | Int64 {
+  #run(
+    command: DataCommand,
+    request: Request,
+    protocol: Protocol,
+    isInScript = false,
+  ): Reply | Int64 {
     this.protocol = protocol;
     this.rows.truncate(0);
     try {
@@ -185,16 +198,9 @@ export class StepRun implements Leader {
       if (thrown instanceof LimitError) {
         this.#unsupported = labelOf(request.word(0));
         this.#limitsHit++;
+        if (this.#isTransaction && !isInScript) throw new AbortError(thrown.message);
       }
       return error(thrown.message);
     }
-  }
-
-  #count(operations: number): void {
-    this.#operations += operations;
-    if (this.#operations <= OPERATIONS_MAX) return;
-    throw new AbortError(
-      `ERR a script or a transaction may execute at most ${OPERATIONS_MAX} operations on keys; split it`,
-    );
   }
 }

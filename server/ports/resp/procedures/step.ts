@@ -3,9 +3,10 @@
 import { Buffer } from 'node:buffer';
 import { copyBytes, copyLatin1 } from '../../../../proto/counters/copy.ts';
 import { encodingOf, type Payload } from '../../../../proto/counters/procedures.ts';
+import { DATABASES } from '../../../../proto/counters/rows.ts';
 import type { Grant } from '../../access/identity.ts';
 import { ProtocolError } from '../protocol/errors.ts';
-import type { Reply } from '../protocol/reply.ts';
+import type { Protocol, Reply } from '../protocol/reply.ts';
 import { ASTERISK, DOLLAR, RequestParser, type RequestLimits } from '../protocol/request-parser.ts';
 import type { Request } from '../protocol/request.ts';
 
@@ -13,8 +14,8 @@ import type { Request } from '../protocol/request.ts';
 export type Step = {
   /** Who has sent it. The leader checks the commands of its scripts. */
   readonly caller: Omit<Grant, 'keyspace'>;
-  /** The digit of each request's protocol. HELLO can change it within a transaction. */
-  readonly protocols: string;
+  /** The `modeOf` each request. HELLO and SELECT can change it within a transaction. */
+  readonly modes: string;
   readonly requests: readonly Request[];
   /** Each watched key, followed by its version. */
   readonly watched: readonly string[];
@@ -23,6 +24,22 @@ export type Step = {
   /** The scripts that its member supplies, because the leader lacked one. */
   readonly sources: readonly string[];
 };
+
+/** In database 0, a mode is the digit of its protocol. Each later database has the next two characters. */
+const FIRST_MODE = 0x32;
+
+/** Returns one character for the protocol and the database of a request. */
+export function modeOf(protocol: Protocol, database: number): string {
+  return String.fromCharCode(FIRST_MODE + 2 * database + protocol - 2);
+}
+
+export function protocolAt(modes: string, at: number): Protocol {
+  return ((modes.charCodeAt(at) - FIRST_MODE) & 1) === 0 ? 2 : 3;
+}
+
+export function databaseAt(modes: string, at: number): number {
+  return ((modes.charCodeAt(at) - FIRST_MODE) >> 1) & (DATABASES - 1);
+}
 
 const STATUSES = [
   'done', // There is one reply for each request.
@@ -41,7 +58,7 @@ export type Outcome = {
   readonly replies: readonly Reply[];
 };
 
-/** In the header of a step, the watched keys follow the protocols, three counts and the caller. */
+/** In the header of a step, the watched keys follow the modes, three counts and the caller. */
 const WATCHED_AT = 6;
 
 /** Above what a connection can cause: 1 MiB of requests, with watched keys and scripts. */
@@ -102,9 +119,9 @@ export class StepWriter {
   #bytes = KEPT_BUFFER;
 
   /** The requests must come from a parser, so that their bytes are already arrays. */
-  step({ caller, protocols, requests, watched, digests, sources }: Step): this {
+  step({ caller, modes, requests, watched, digests, sources }: Step): this {
     this.#header(ASTERISK, WATCHED_AT + watched.length + digests.length + sources.length);
-    this.#bulk(protocols).#bulk(String(requests.length)).#bulk(String(watched.length));
+    this.#bulk(modes).#bulk(String(requests.length)).#bulk(String(watched.length));
     this.#bulk(String(digests.length)).#bulk(caller.user).#bulk(caller.access);
     this.#bulks(watched).#bulks(digests).#bulks(sources);
     for (const request of requests) {
@@ -176,7 +193,7 @@ export class StepReader {
     const access = header.word(5) === 'readwrite' ? 'ReadWrite' : 'ReadOnly';
     return {
       caller: { user: header.text(4), access },
-      protocols: header.text(0),
+      modes: header.text(0),
       requests,
       watched: header.texts(WATCHED_AT, digestsAt),
       digests: header.texts(digestsAt, sourcesAt, 'word'),
@@ -216,10 +233,9 @@ export function abridged(output: Uint8Array): Uint8Array | undefined {
 }
 
 /** Returns the number of bytes that `StepWriter.step` writes. */
-function sizeOf({ caller, protocols, requests, watched, digests, sources }: Step): number {
+function sizeOf({ caller, modes, requests, watched, digests, sources }: Step): number {
   let size = headerSize(WATCHED_AT + watched.length + digests.length + sources.length);
-  size +=
-    bulkSize(protocols.length) + bulkSize(caller.user.length) + bulkSize(caller.access.length);
+  size += bulkSize(modes.length) + bulkSize(caller.user.length) + bulkSize(caller.access.length);
   size += countSize(requests) + countSize(watched) + countSize(digests);
   size += bulksSize(watched) + bulksSize(digests) + bulksSize(sources);
   for (const request of requests) {

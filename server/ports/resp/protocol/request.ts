@@ -10,6 +10,7 @@ export const BUFFER_OVERHEAD_BYTES = 384;
 const DIGIT_ZERO = 0x30;
 /** A number holds every integer with this many digits. */
 const SAFE_DIGITS_MAX = 15;
+const INT64_LENGTH_MAX = 20;
 /** The length of a script's digest. */
 const WORD_BYTES_MAX = 40;
 /** Longer words are not names of commands or options. */
@@ -97,6 +98,7 @@ export class Request {
     const size = this.endOf(index) - start;
     const natural = size > SAFE_DIGITS_MAX ? undefined : naturalAt(this.bytes, start, start + size);
     if (natural !== undefined) return natural;
+    if (size > INT64_LENGTH_MAX) return undefined;
     const parsed = canonicalKey(this.text(index));
     return typeof parsed === 'bigint' ? parsed : undefined;
   }

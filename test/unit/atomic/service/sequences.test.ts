@@ -140,7 +140,7 @@ describe('a sequence', () => {
   it('can be deleted by the administrator, unlike another key', async () => {
     const group = await opened();
     const remove = (key: string) =>
-      group.finish(group.core.sequences.change({ type: 'deleteKey', keyspace, key }));
+      group.finish(group.core.sequences.change({ type: 'deleteKey', database: 0, keyspace, key }));
     for (const key of ['orders', 'other']) await add(group, key);
     expect([await remove('orders'), await remove('orders'), await remove('other')]).toEqual([
       true,

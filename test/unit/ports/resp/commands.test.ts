@@ -39,10 +39,7 @@ describe.each([2, 3] as const)('the recorded sequences in RESP%i', (protocol) =>
 describe('a rejected command', () => {
   it.each([
     ['FCALL f 0', 'use EVAL'],
-    ['INCRBYFLOAT k 1.5', 'INCRBY'],
     ['INCREX k BYFLOAT 1.5', 'BYINT'],
-    ['SELECT 1', 'DB index is out of range; .* key prefix'],
-    ['SELECT 15', 'key prefix'],
     ['RESTORE k 0 x', 'SET with PX'],
     ['MIGRATE host 1 k 0 1', 'SET with PX'],
     ...['SYNC', 'PSYNC ? -1', 'SAVE'].map((command) => [command, 'atomic admin backup']),
@@ -50,16 +47,9 @@ describe('a rejected command', () => {
     ['FLUSHDB', 'use SCAN and DEL'],
     ['MSETEX 1 k 1', 'use SET in MULTI'],
     ['DELEX k', 'DELIFEQ'],
-    ['APPEND k 1', 'use GET, SET and INCRBY'],
+    ['APPEND k 1', 'use GET, GETRANGE, SET and INCRBY'],
     ['hincrby k f 1', 'one counter per field'],
     ['ZADD k 1 a', 'use INCRBY'],
-    ...['SET k x', 'SET k 07', 'SET k 1.5 NX', 'SET k 9223372036854775808', 'SETNX k ""'].map(
-      (command) => [command, 'keep other values in Redis'],
-    ),
-    ...['SETEX k 9 x', 'GETSET k x', 'MSET j 1 k x'].map((command) => [
-      command,
-      'only 64-bit integers',
-    ]),
     ['SET k 2 EX 4000000000', 'at most 100 years'],
     ['PEXPIREAT k 9223372036854775807', 'at most 100 years'],
   ])('%s names an alternative and changes nothing', (command, alternative) => {

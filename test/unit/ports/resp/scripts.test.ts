@@ -103,7 +103,7 @@ describe('a script', () => {
 
   it.each([
     ['"HSET", "h", "f", 1', 'hset'],
-    ['"SET", "s", "text"', 'set'],
+    ['"SET", "s", ("x"):rep(1025)', 'set'],
     ['"ECHO", cjson.encode(1)', 'eval'],
   ])('has no effect when it stops at the unsupported %s', (command, label) => {
     const session = new MemorySession();
@@ -280,13 +280,18 @@ it('keeps unusual keys distinct, in bounded memory', () => {
 it('reports what it rejects by command name', () => {
   const session = new MemorySession();
   const requests = [
-    ['SET', 'k', 'text'],
+    ['SET', 'k', 'x'.repeat(1_025)],
     ['ZADD', 'z'],
     ['NO-SUCH'],
     ['INCRBY', 'k', 'x'],
     ['GET'],
   ];
-  for (const request of [...requests, ['MULTI'], ['SETEX', 'k', '1', 'x'], ['EXEC']]) {
+  for (const request of [
+    ...requests,
+    ['MULTI'],
+    ['SETEX', 'k', '1', 'x'.repeat(1_025)],
+    ['EXEC'],
+  ]) {
     session.call(...request);
   }
   expect(session.unsupported).toEqual(['set', 'zadd', 'other', 'setex']);

@@ -44,7 +44,7 @@ const PROTO = fromBinary(
 const METHODS = PROTO.service.find(({ name }) => name === 'AtomicService')?.method ?? [];
 const DURATION = '.google.protobuf.Duration';
 /** An int64 must be optional, because 0 and "not set" differ. */
-const PROTO_TYPES = { int64: 'optional INT64', duration: DURATION, boolean: 'BOOL' };
+const PROTO_TYPES = { int64: 'optional INT64', duration: DURATION, boolean: 'BOOL', text: 'BYTES' };
 
 /** Returns the types of a message's fields by their names in TypeScript. */
 function fieldsOf(message: string): Record<string, string> {
