@@ -82,19 +82,23 @@ export class Counters<Table extends RecordTable = KeyTable> {
   readonly #undo = new UndoLog();
   /** The counter of the current operation. */
   readonly #current: CounterCursor;
-  readonly #reservations: Reservations;
+  #createdReservations: Reservations | undefined;
 
   constructor(tables: Tables<Table>, environment: Environment) {
     this.table = tables.counters;
     this.reservationTable = tables.reservations;
     this.#environment = environment;
     this.#current = new CounterCursor(tables, environment, this.#undo);
-    this.#reservations = new Reservations({
-      table: tables.reservations,
+  }
+
+  /** Created on first use, because a round of scripts has an instance for each keyspace. */
+  get #reservations(): Reservations {
+    return (this.#createdReservations ??= new Reservations({
+      table: this.reservationTable,
       counter: this.#current,
-      environment,
+      environment: this.#environment,
       undo: this.#undo,
-    });
+    }));
   }
 
   /** Number of keys, including expired ones that have not been swept. */

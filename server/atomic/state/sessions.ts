@@ -40,6 +40,7 @@ export class Sessions {
   readonly digest = new SessionDigest();
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>();
+  #newest: Session | undefined;
 
   /** Returns the sessions in the order that `restore` expects. Later writes do not affect them. */
   freeze(): readonly SessionImage[] {
@@ -48,7 +49,7 @@ export class Sessions {
 
   /** Adds a session as the most recently used one. */
   restore(image: SessionImage): void {
-    this.#sessions.set(image.id, new Session(image));
+    this.#sessions.set(image.id, (this.#newest = new Session(image)));
     this.digest.count(image, 1);
   }
 
@@ -123,8 +124,9 @@ export class Sessions {
   }
 
   #use(session: Session, lowestPending: number, index: number): void {
-    this.#sessions.delete(session.id);
-    this.#sessions.set(session.id, session);
+    // Moving an entry makes the map allocate a new table every few times.
+    if (session !== this.#newest) this.#sessions.delete(session.id);
+    this.#sessions.set(session.id, (this.#newest = session));
     this.digest.countHeader(session, -1);
     session.lastIndex = index;
     session.acknowledge(lowestPending, this.digest);
