@@ -1,8 +1,9 @@
 import type { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { NONE } from '../resources/short-list.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
-import { compactKey } from './commands/arguments.ts';
+import { compactKey, UPGRADE_PENDING } from './commands/arguments.ts';
 import { rejectionMessage, keyPositions, type Client, type Command } from './commands/command.ts';
 import { labelOf } from './commands/table.ts';
 import { CommandStep, type PendingStep } from './procedures/pending-step.ts';
@@ -19,6 +20,11 @@ import {
 const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
 const QUEUED = simple('QUEUED');
+/**
+ * A leader of 0.2.0 would reject only the command with a text, and apply the others. It does not know
+ * this read, so it discards a transaction that ends with it.
+ */
+const VERSION_PROBE = requestOf(['getrange', '0', '0', '0']);
 
 /** What HELLO, CLIENT SETNAME and SELECT change, which a discarded transaction must not. */
 type Settings = Pick<Client, 'protocol' | 'name'> & { readonly database: number };
@@ -30,6 +36,7 @@ type Decoded<Each> = {
   client: Client;
   parts: readonly (Reply | Each)[];
   settings: Settings | undefined;
+  needsProbe: boolean;
 };
 
 /**
@@ -107,12 +114,22 @@ export class Transaction {
       settings = { protocol: client.protocol, name: client.name, database: rows.database };
       apply(client, { protocol, name, database });
     }
+    const needsProbe = this.#needsProbe(client, count);
     if (watched.length === 0 && !joinsProcedure && parts.every(needsNoLeader)) {
       rows.linkAfter(count);
-      return rowsOf({ client, parts, settings }, rows.count - count, this.#bytes);
+      return rowsOf({ client, parts, settings, needsProbe }, rows.count - count, this.#bytes);
     }
     rows.truncate(count);
-    return stepOf({ client, parts, settings }, watched);
+    return stepOf({ client, parts, settings, needsProbe }, watched);
+  }
+
+  /** @param from - the number of rows before those of the transaction. */
+  #needsProbe({ rows, server }: Client, from: number): boolean {
+    if (server.hasSecondFormat()) return false;
+    const row = new RowReader(rows.buffer.subarray(0, rows.end));
+    for (let at = 0; row.next(); at++)
+      if (at >= from && (row.fieldBits & row.layout.textBits) !== 0) return true;
+    return this.#queued.some(({ command, request }) => command.hasText?.(request));
   }
 }
 
@@ -143,21 +160,25 @@ function rowsOf(decoded: Decoded<CommandRows>, rowCount: number, bytes: number):
 }
 
 function stepOf(decoded: Decoded<Part>, watched: string[]): PendingStep {
-  const { client, settings } = decoded;
+  const { client, settings, needsProbe } = decoded;
   const { protocol } = client;
   const parts = decoded.parts.map((part) => (part instanceof CommandRows ? part.step() : part));
   const steps = parts.filter((part) => part instanceof CommandStep);
+  const requests = steps.map(({ requests: [request] }) => request);
+  if (needsProbe) requests.push(VERSION_PROBE);
   return {
     type: 'step',
-    requests: steps.map(({ requests }) => requests[0]),
-    modes: steps.map(({ modes }) => modes).join(''),
+    requests,
+    modes: steps.map(({ modes }) => modes).join('') + (needsProbe ? '2' : ''),
     digests: [...new Set(steps.flatMap(({ digests }) => digests))],
     watched,
     changesClient: settings !== undefined,
     reply: ({ status, unsupported, replies }) => {
       if (unsupported !== '') client.sentUnsupported(unsupported);
       if (status === 'changed') return nilArray(protocol);
-      if (status !== 'done') return discarded(replies[0] ?? '');
+      const [cause = ''] = replies;
+      if (status !== 'done')
+        return discarded(needsProbe && cause.includes("'getrange'") ? UPGRADE_PENDING : cause);
       apply(client, settings);
       let at = 0;
       return array(parts.map((part) => (isReply(part) ? part : part.receive(replies[at++] ?? ''))));

@@ -147,6 +147,8 @@ export type Command<Context = Client, Result = Decoded | LoginChange> = {
   readonly keys?: KeyRange;
   /** Counts a request towards the limit of a transaction, if its keys do not. */
   readonly countOperations?: (request: Pick<Request, 'length'>) => number;
+  /** For a command whose rows only the leader writes: whether a valid request has a text. */
+  readonly hasText?: (request: Request) => boolean;
   readonly isDeniedInScripts?: true;
   /**
    * Validates a request, and writes its rows to the context if it returns a `RowsReply`.

@@ -63,6 +63,8 @@ export const SET_COMMANDS: DataCommands = {
       checkPairs(request);
       return SET_ALL_IF_ABSENT;
     },
+    hasText: (request) =>
+      request.texts().some((_, at) => at > 0 && at % 2 === 0 && request.integer(at) === undefined),
   },
 };
 
