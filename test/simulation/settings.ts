@@ -84,6 +84,8 @@ export type Settings = {
   readonly upgradeAfter: number | undefined;
   /** The share of the calls in `namedShare` that use the rows that only members may send. */
   readonly modifierShare: number;
+  /** The share of the calls in `namedShare` that use texts. Above 0, clients also use databases. */
+  readonly textShare: number;
   /** The share of the other calls in `namedShare` that use reservations or rates. */
   readonly budgetShare: number;
   /** The share of those that use keys or IDs that other operations also change. */
@@ -200,6 +202,7 @@ export function drawSteadySettings(seed: number): Settings {
     ...drawKeyspaceSettings(new SimulationRandom(seed, 'keyspaces'), counters.memoryBudgetBytes),
     ...drawRedisSettings(new SimulationRandom(seed, 'redis')),
     ...drawBudgetSettings(new SimulationRandom(seed, 'budgets')),
+    ...drawTextSettings(new SimulationRandom(seed, 'texts')),
   };
 }
 
@@ -223,6 +226,10 @@ function drawBudgetSettings(random: SimulationRandom) {
     budgetShare: random.pick([0, 0.3, 0.6, 0.6]) ?? 0,
     overlapShare: random.pick([0.2, 0.5]) ?? 0,
   };
+}
+
+function drawTextSettings(random: SimulationRandom) {
+  return { textShare: random.pick([0, 0, 0.2, 0.4]) ?? 0 };
 }
 
 function drawRedisSettings(random: SimulationRandom) {

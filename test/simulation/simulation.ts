@@ -99,6 +99,7 @@ const BLACK_BOX_EVERY = 5;
  */
 const BLACK_BOX_LIMITS: Partial<Settings> = {
   modifierShare: 0,
+  textShare: 0,
   overlapShare: 0,
   barriers: false,
   deleteChance: 0,
@@ -333,6 +334,7 @@ class Simulation {
         hugeValues,
         namedShare: this.#settings.namedShare,
         modifierShare: this.#settings.modifierShare,
+        textShare: this.#settings.textShare,
         budgetShare: this.#settings.budgetShare,
         overlapShare: this.#settings.overlapShare,
         retries: RETRIES[number % RETRIES.length] ?? 'none',

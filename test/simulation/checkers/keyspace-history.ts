@@ -1,9 +1,10 @@
-import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
-import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
-import { DONE, type Result } from '../../../proto/counters/results.ts';
+import { expiresAtOf, valueOf } from '../../../client/testing/counter-model.ts';
+import { DONE, HOLDS_TEXT, type Result } from '../../../proto/counters/results.ts';
 import type { CounterPage } from '../../../proto/counters/service.ts';
 import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
 import type { KeysModel } from '../model/keys-model.ts';
+import { databaseAt, keyAt, placeIn, USED_DATABASES, type Place } from '../model/place.ts';
+import type { Stored } from '../model/row-transition.ts';
 import type { Execution } from '../model/service-model.ts';
 import { CANARY } from './canary.ts';
 import { LiveReservations, type Listed } from './live-reservations.ts';
@@ -16,7 +17,14 @@ export type Span = { readonly calledAfter: number; readonly returnedAt: number }
 type CompletedWrite = Write & { readonly requestId?: string | undefined };
 
 /** The state of a key from the log index `from` on, at which the group time was `timeMs`. */
-type Version = { readonly from: number; readonly timeMs: number; readonly state: KeyState };
+type Version = {
+  readonly from: number;
+  readonly timeMs: number;
+  readonly state: Stored | undefined;
+};
+
+/** The result of a get, with the text that it has found. */
+export type Content = Result & { readonly text: string | undefined };
 
 const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
 
@@ -28,18 +36,23 @@ const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
 export class KeyspaceHistory {
   readonly #reservations = new LiveReservations();
   readonly #unlogged = new UnloggedWrites();
-  /** The number of keys from each log index on at which it changed. */
-  readonly #sizes = [{ from: 0, size: 0 }];
-  readonly #versions = new Map<Key, Version[]>();
+  /** For each database, the number of keys from each log index on at which it changed. */
+  readonly #sizes = new Map<number, { readonly from: number; readonly size: number }[]>(
+    USED_DATABASES.map((database) => [database, [{ from: 0, size: 0 }]]),
+  );
+  readonly #versions = new Map<Place, Version[]>();
   /** Executions that have not been acknowledged to a client, by the identity of their write. */
   readonly #unacknowledged = new Map<string, Execution[]>();
 
   /** Records the model's keys after the entry at `index`. */
   committed(index: number, keys: KeysModel): void {
-    const { timeMs, size, reservations } = keys;
+    const { timeMs, reservations } = keys;
     this.#reservations.committed(index, reservations);
     this.#unlogged.committed(index, keys);
-    if (size !== this.#sizes.at(-1)?.size) this.#sizes.push({ from: index, size });
+    for (const [database, sizes] of this.#sizes) {
+      const size = keys.sizeOf(database);
+      if (size !== sizes.at(-1)?.size) sizes.push({ from: index, size });
+    }
     for (const [key, state] of keys.takeChanges()) {
       append(this.#versions, key, { from: index, timeMs, state });
     }
@@ -81,10 +94,10 @@ export class KeyspaceHistory {
     return 'logged';
   }
 
-  readCompleted(key: Key, result: Result | undefined, span: Span): void {
-    const versions = this.#versionsIn(canonicalKey(key), span);
+  readCompleted(key: Place, result: Result | undefined, span: Span): void {
+    const versions = this.#versionsIn(key, span);
     check(
-      result?.status === DONE && versions.some((version) => isVersion(version, result)),
+      result !== undefined && versions.some((version) => isVersion(version, result)),
       'read safety',
       () =>
         `a read of ${key} between ${span.calledAfter} and ${span.returnedAt} returned ` +
@@ -92,9 +105,11 @@ export class KeyspaceHistory {
     );
   }
 
-  countCompleted(result: Result | undefined, { calledAfter, returnedAt }: Span): void {
-    const sizes = this.#sizes
-      .slice(this.#sizes.findLastIndex(({ from }) => from <= calledAfter))
+  countCompleted(database: number, result: Result | undefined, span: Span): void {
+    const { calledAfter, returnedAt } = span;
+    const all = this.#sizes.get(database) ?? [];
+    const sizes = all
+      .slice(all.findLastIndex(({ from }) => from <= calledAfter))
       .filter(({ from }) => from <= returnedAt);
     check(
       sizes.some(({ size }) => BigInt(size) === result?.value),
@@ -106,18 +121,24 @@ export class KeyspaceHistory {
   }
 
   /** Checks that a scan returned every key that existed throughout it, and no invented state. */
-  scanCompleted(prefix: string, counters: CounterPage['counters'], span: Span): void {
-    for (const { name, value, ttlMs } of counters) {
+  scanCompleted(
+    { database, prefix }: { readonly database: number; readonly prefix: string },
+    counters: CounterPage['counters'],
+    span: Span,
+  ): void {
+    for (const { name, value, ttlMs, isText } of counters) {
       check(name.startsWith(prefix), 'list', () => `a scan of "${prefix}" returned ${name}`);
       if (name === `${CANARY.key}`) continue;
-      this.readCompleted(name, { status: DONE, exists: true, value, ttlMs }, span);
+      const status = isText ? HOLDS_TEXT : DONE;
+      this.readCompleted(placeIn(database, name), { status, exists: true, value, ttlMs }, span);
     }
     for (const key of this.#versions.keys()) {
       const mustAppear =
-        `${key}`.startsWith(prefix) &&
+        databaseAt(key) === database &&
+        `${keyAt(key)}`.startsWith(prefix) &&
         this.#versionsIn(key, span).every(({ state }) => state !== undefined);
       check(
-        !mustAppear || counters.some(({ name }) => name === `${key}`),
+        !mustAppear || counters.some(({ name }) => placeIn(database, name) === key),
         'list',
         () => `a scan between ${span.calledAfter} and ${span.returnedAt} missed ${key}`,
       );
@@ -130,7 +151,7 @@ export class KeyspaceHistory {
    */
   stateReached(
     index: number,
-    read: (keys: readonly Key[]) => readonly Result[],
+    read: (keys: readonly Place[]) => readonly Content[],
     listed: Listed,
   ): void {
     this.#reservations.stateReached(index, listed);
@@ -143,7 +164,7 @@ export class KeyspaceHistory {
       });
       const result = results[at];
       check(
-        result !== undefined && isVersion(version, result),
+        result !== undefined && isVersion(version, result) && result.text === version.state?.text,
         'reference model',
         () => `after ${index}, ${key} is ${describe(result)}; the model has ${describe(version)}`,
       );
@@ -151,7 +172,7 @@ export class KeyspaceHistory {
   }
 
   /** Returns the versions that `key` had during `span`, newest first. */
-  #versionsIn(key: Key, { calledAfter, returnedAt }: Span): readonly Version[] {
+  #versionsIn(key: Place, { calledAfter, returnedAt }: Span): readonly Version[] {
     const versions = this.#versions.get(key) ?? [];
     const found: Version[] = [];
     for (let at = versions.length - 1; at >= -1; at--) {
@@ -170,7 +191,8 @@ function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value
 }
 
 /** The remaining TTL depends on when the key was read, so only its limits are known. */
-function isVersion({ state, timeMs }: Version, { value, exists, ttlMs }: Result): boolean {
+function isVersion({ state, timeMs }: Version, { status, value, exists, ttlMs }: Result): boolean {
+  if (status !== (state?.text === undefined ? DONE : HOLDS_TEXT)) return false;
   if (value !== valueOf(state) || exists !== (state !== undefined)) return false;
   const remainingMaxMs = expiresAtOf(state) - timeMs;
   if (ttlMs === undefined) return remainingMaxMs === Infinity;

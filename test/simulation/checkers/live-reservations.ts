@@ -5,7 +5,7 @@ import { check } from './violation.ts';
 
 type Live = ReadonlyMap<string, Reservation>;
 
-/** The reservations that a state machine lists, at its group time. */
+/** The reservations that a state machine lists, with their places as IDs, at its group time. */
 export type Listed = { readonly timeMs: number; readonly reservations: readonly ReservationInfo[] };
 
 /**

@@ -2,7 +2,8 @@ import type { CounterPage } from '../../../proto/counters/service.ts';
 import { ClientLineage } from '../checkers/client-lineage.ts';
 import { type ClientRecord, type Seen } from './client-record.ts';
 import type { ClientProfile } from './client-workload.ts';
-import type { CounterOperation, CounterRequest } from './counter-service.ts';
+import type { CounterOperation, CounterRequest, ListRequest } from './counter-service.ts';
+import { databaseAt, placeOf } from '../model/place.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
@@ -68,25 +69,25 @@ export class ClientRecorder {
         if (path === 'unlogged') counters.writeRejected(request);
         return;
       }
-      for (const [at, { type, key }] of request.operations.entries()) {
-        if (type === 'count') history.countCompleted(outcome.results[at], span);
-        else history.readCompleted(key, outcome.results[at], span);
+      for (const [at, row] of request.operations.entries()) {
+        const place = placeOf(row);
+        if (row.type === 'count')
+          history.countCompleted(databaseAt(place), outcome.results[at], span);
+        else history.readCompleted(place, outcome.results[at], span);
       }
     });
   }
 
   /** Checks a complete scan, all of whose pages came from the lineage of `observer`. */
   scanned(
-    start: OperationStart & { readonly prefix: string },
+    start: OperationStart & ListRequest,
     counters: CounterPage['counters'],
     observer: GroupObserver,
   ): void {
     this.#deps.trace.event(`client ${this.#client}`, () => `scan: ${describe(counters)}`);
     this.#deps.lineages.verifier.verify(() => {
       this.#lineage.accepted(observer);
-      observer.counters
-        .of(this.#keyspace)
-        .scanCompleted(start.prefix, counters, spanOf(start, observer));
+      observer.counters.of(this.#keyspace).scanCompleted(start, counters, spanOf(start, observer));
     });
   }
 }

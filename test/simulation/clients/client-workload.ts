@@ -18,9 +18,11 @@ import {
 } from '../../../proto/counters/rows.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import { CANARY } from '../checkers/canary.ts';
+import { inDatabase, USED_DATABASES } from '../model/place.ts';
 import { BudgetWorkload } from './budget-workload.ts';
 import type { CounterOperation, CounterResult, ListRequest } from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
+import { drawTextRows } from './text-workload.ts';
 import { uniqueValue } from './write-identity.ts';
 
 export type ClientProfile = {
@@ -41,6 +43,8 @@ export type ClientProfile = {
   readonly namedShare: number;
   /** The share of those calls that use the rows that only members may send. */
   readonly modifierShare: number;
+  /** The share of the named calls that use texts. Above 0, the client also changes its database. */
+  readonly textShare: number;
   /** The share of the other named calls that use reservations or rates. */
   readonly budgetShare: number;
   /** The share of those that use keys or IDs that other operations also change. */
@@ -69,6 +73,8 @@ const WINDOWS = [
 const COUNT = { type: 'count', key: 0n } as const;
 const PREFIXES = ['', '', 'stock/', 'w', '1'] as const;
 const TTLS_MS = [1, 40, 300, 2_000, 15_000] as const;
+/** The chance that a client selects a database before a named call. */
+const SELECT_CHANCE = 0.05;
 
 /** Generates the random operations of one client. */
 export class ClientWorkload {
@@ -77,6 +83,8 @@ export class ClientWorkload {
   readonly #budgets: BudgetWorkload;
   #sequence = 0;
   #isFirstCall = true;
+  /** That of the named calls. */
+  #database = 0;
   /** The last value that the client observed for each key, which it expects in comparisons. */
   readonly #seen = new Map<Key, bigint>();
 
@@ -96,7 +104,13 @@ export class ClientWorkload {
   drawScan(): ListRequest | undefined {
     if (!this.#random.chance(this.#profile.namedShare / 25)) return undefined;
     const pageSize = this.#pick([2, 5, 100]);
-    return { type: 'list', prefix: this.#pick(PREFIXES), position: 0, pageSize };
+    return {
+      type: 'list',
+      database: this.#database,
+      prefix: this.#pick(PREFIXES),
+      position: 0,
+      pageSize,
+    };
   }
 
   /**
@@ -134,6 +148,22 @@ export class ClientWorkload {
   }
 
   #drawNamed(): () => CounterOperation {
+    const { textShare } = this.#profile;
+    if (textShare === 0) return this.#drawOnCounters();
+    if (this.#random.chance(SELECT_CHANCE)) this.#database = this.#pick<number>(USED_DATABASES);
+    const build = this.#random.chance(textShare) ? this.#drawOnTexts() : this.#drawOnCounters();
+    return () => {
+      const call = build();
+      return { ...call, operations: call.operations.map((row) => inDatabase(this.#database, row)) };
+    };
+  }
+
+  #drawOnTexts(): () => CounterOperation {
+    const rows = drawTextRows(this.#random, () => this.#anyKey());
+    return this.#marked(rows, false);
+  }
+
+  #drawOnCounters(): () => CounterOperation {
     const { modifierShare, budgetShare } = this.#profile;
     if (modifierShare > 0 && this.#random.chance(modifierShare)) return this.#drawModified();
     if (budgetShare > 0 && this.#random.chance(budgetShare)) return this.#drawBudget();

@@ -35,6 +35,7 @@ export type CounterOperation =
 
 export type ListRequest = {
   readonly type: 'list';
+  readonly database: number;
   readonly prefix: string;
   readonly position: number;
   readonly pageSize: number;

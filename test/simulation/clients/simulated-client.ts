@@ -192,7 +192,7 @@ export class SimulatedClient {
 
   /** Reads all pages, each from a random member. Gives up at a failure or a change of lineage. */
   async #scan(first: ListRequest): Promise<void> {
-    const start = { ...this.#recorder.begin(first), prefix: first.prefix };
+    const start = { ...this.#recorder.begin(first), ...first };
     const counters: CounterPage['counters'][number][] = [];
     let source: GroupObserver | undefined;
     for (let request = first; !this.#stopped;) {

@@ -1,8 +1,9 @@
 // A counter as the sum of what was settled and what is held. The server stores only that sum, and
 // recognizes a counter's holds by a generation. Here each counter lists its holds instead.
-import { clamp, type KeyState } from '../../../client/testing/counter-model.ts';
+import { clamp } from '../../../client/testing/counter-model.ts';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import type { FullAt } from './bucket.ts';
+import type { Stored } from './row-transition.ts';
 
 /** The amount of the key at `position` of the reservation `id`. */
 type Hold = { readonly id: string; readonly position: number; readonly amount: bigint };
@@ -17,15 +18,16 @@ export type HeldCounter = {
   readonly isCreatedByReserve: boolean;
   /** Only if the last write was a throttle whose rate must not drift. */
   readonly fullAt?: FullAt | undefined;
+  readonly text?: string | undefined;
 };
 
 /** Returns the counter after a write. One that overwrites the value passes no `before`. */
 export function written(
-  { value, expiresAt }: NonNullable<KeyState>,
+  { value, expiresAt, text }: Stored,
   before: HeldCounter | undefined,
 ): HeldCounter {
   const { holds = [], isCreatedByReserve = false } = before ?? {};
-  return { value, settled: value - sumOf(holds), holds, expiresAt, isCreatedByReserve };
+  return { value, settled: value - sumOf(holds), holds, expiresAt, isCreatedByReserve, text };
 }
 
 /** @param expiresAt - applies only if the counter has no TTL. */

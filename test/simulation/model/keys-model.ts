@@ -1,12 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
 import type { PlainOperation } from '../../../client/testing/history.ts';
-import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
+import type { RowOperation } from '../../../proto/counters/operation.ts';
 import {
   CANCELLED,
   DONE,
+  HOLDS_TEXT,
   MEMORY_FULL,
   MISMATCH,
+  NOT_A_COUNTER,
   NOT_APPLIED,
   OVERFLOW,
   type Result,
@@ -15,8 +17,9 @@ import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { debtOf, isBucket, taken } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
-import { GENERATION_BYTES, keyBytes, reservationBytes } from './logical-size.ts';
-import { hasModifier, rowTransition } from './row-transition.ts';
+import { GENERATION_BYTES, keyBytes, reservationBytes, textBytes } from './logical-size.ts';
+import { databaseAt, keyAt, placeOf, type Place } from './place.ts';
+import { hasModifier, rowTransition, type Stored } from './row-transition.ts';
 
 type Executed = { readonly results: Result[]; readonly hasChanged: boolean };
 
@@ -31,36 +34,45 @@ export type Reservation = {
   readonly call: {
     readonly ttlMs: number;
     readonly keepOnExpiry: boolean;
-    readonly holds: readonly Omit<Row<'hold'>, 'type' | 'modifiers'>[];
+    readonly holds: readonly (Omit<Row<'hold'>, 'type' | 'modifiers'> & {
+      readonly place: Place;
+    })[];
   };
 };
 
 /** The status of a `reserve`, and the position of the key that caused it. */
 type Outcome = { readonly status: number; readonly position?: number };
 
+const STATUSES = {
+  notApplied: NOT_APPLIED,
+  overflow: OVERFLOW,
+  holdsText: HOLDS_TEXT,
+  notACounter: NOT_A_COUNTER,
+};
+
 /**
- * The reference model of the keys: operations, reservations, transactions, expiry and the memory budget.
+ * The reference model of the keys in all databases: operations, reservations, transactions, expiry and the memory budget.
  */
 export class KeysModel {
   budgetBytes = Infinity;
   #timeMs = 0;
   /** Includes expired keys, which use memory until they are swept. */
-  #stored = new Map<Key, HeldCounter>();
-  #reservations: ReadonlyMap<string, Reservation> = new Map();
+  #stored = new Map<Place, HeldCounter>();
+  #reservations: ReadonlyMap<Place, Reservation> = new Map();
   /** The states that `takeChanges` has reported. */
-  readonly #reported = new Map<Key, KeyState>();
+  readonly #reported = new Map<Place, Stored | undefined>();
 
   get timeMs(): number {
     return this.#timeMs;
   }
 
-  /** The number of keys that use memory. */
-  get size(): number {
-    return this.#stored.size;
+  /** Returns the number of keys that use memory in a database. */
+  sizeOf(database: number): number {
+    return [...this.#stored.keys()].filter((place) => databaseAt(place) === database).length;
   }
 
   /** The live reservations by ID. Every change replaces the map. */
-  get reservations(): ReadonlyMap<string, Reservation> {
+  get reservations(): ReadonlyMap<Place, Reservation> {
     return this.#reservations;
   }
 
@@ -96,17 +108,17 @@ export class KeysModel {
     };
   }
 
-  /** Any failure undoes a transaction. Only the memory budget undoes linked operations. */
+  /** Any failure undoes a transaction. Only the memory budget and a get of a text undo linked operations. */
   #executeUnit(operations: readonly Rows[], transaction: boolean): Executed {
     const undo = this.#save();
     const results: Result[] = [];
     let hasChanged = false;
     for (const operation of operations) {
-      const [{ key }] = operation;
-      const [found, reservations] = [this.#live(key), this.#reservations];
+      const place = placeOf(operation[0]);
+      const [found, reservations] = [this.#live(place), this.#reservations];
       const own = this.#apply(operation);
       const status = own[0]?.status;
-      if (transaction ? status !== DONE : status === MEMORY_FULL) {
+      if (transaction ? status !== DONE : status === MEMORY_FULL || status === HOLDS_TEXT) {
         undo();
         const undone = operations.flatMap((rows) =>
           rows === operation ? own : rows.map((row) => this.#report(CANCELLED, row)),
@@ -114,15 +126,16 @@ export class KeysModel {
         return { results: undone, hasChanged: false };
       }
       results.push(...own);
-      hasChanged ||= found !== this.#live(key) || reservations !== this.#reservations;
+      hasChanged ||= found !== this.#live(place) || reservations !== this.#reservations;
     }
     return { results, hasChanged };
   }
 
   usedBytes(): number {
     let bytes = this.#reservations.size === 0 ? 0 : GENERATION_BYTES;
-    for (const [key, { holds }] of this.#stored) bytes += keyBytes(key, holds.length > 0);
-    for (const [id, { call }] of this.#reservations) bytes += reservationBytes(id, call.holds);
+    for (const [place, stored] of this.#stored) bytes += bytesOf(place, stored);
+    for (const [id, { call }] of this.#reservations)
+      bytes += reservationBytes(keyAt(id), call.holds);
     return bytes;
   }
 
@@ -138,7 +151,7 @@ export class KeysModel {
   }
 
   /** Returns the keys that were written or have expired since the previous call. */
-  takeChanges(): (readonly [Key, KeyState])[] {
+  takeChanges(): (readonly [Place, Stored | undefined])[] {
     const keys = new Set([...this.#reported.keys(), ...this.#stored.keys()]);
     const changes = [...keys]
       .map((key) => [key, this.#live(key)] as const)
@@ -161,54 +174,59 @@ export class KeysModel {
       throw new Error(`a ${row.type} row is not part of an operation`);
     }
     if (row.type === 'count') {
-      return [this.#resultOf(DONE, { value: BigInt(this.size), expiresAt: Infinity })];
+      const size = this.sizeOf(databaseAt(placeOf(row)));
+      return [this.#resultOf(DONE, { value: BigInt(size), expiresAt: Infinity })];
     }
     if (row.type === 'throttle') return [this.#report(this.#throttle(row), row)];
-    if (row.type === 'extend') return [this.#report(this.#extend(`${row.key}`, row.ttlMs), row)];
+    if (row.type === 'extend') return [this.#report(this.#extend(placeOf(row), row.ttlMs), row)];
     if (row.type === 'reserve') {
       const holds = parts.filter((part) => part.type === 'hold');
       return this.#reserve(row, holds);
     }
     if (row.type === 'settle') {
       const settlements = parts.filter((part) => part.type === 'settlement');
-      return this.#settle(`${row.key}`, settlements);
+      return this.#settle(placeOf(row), settlements);
     }
     return [this.#applyPlain(row)];
   }
 
   #applyPlain(operation: Row<PlainOperation['type']>): Result {
-    const { key, type } = operation;
-    const before = this.#live(key);
+    const { type } = operation;
+    const place = placeOf(operation);
+    const before = this.#live(place);
     const next = rowTransition(before, operation, this.#timeMs);
-    if (next.type !== 'applied') {
-      return this.#resultOf(next.type === 'overflow' ? OVERFLOW : NOT_APPLIED, before);
-    }
+    if (next.type !== 'applied') return this.#resultOf(STATUSES[next.type], before);
     const { after } = next;
     const changesInPlace = type === 'add' || type === 'expire';
     if (after === undefined || after.expiresAt <= this.#timeMs) {
-      if (before !== undefined) this.#stored.delete(key);
+      if (before !== undefined) this.#stored.delete(place);
     } else if (after !== before) {
-      if (!this.#fits(key)) return this.#resultOf(MEMORY_FULL, before);
-      this.#stored.set(key, written(after, changesInPlace ? before : undefined));
+      if (!this.#fits(place, { text: after.text })) return this.#resultOf(MEMORY_FULL, before);
+      this.#stored.set(place, written(after, changesInPlace ? before : undefined));
     }
     const result = this.#resultOf(DONE, changesInPlace ? after : before);
     return isSaturating(operation) ? { ...result, value: valueOf(before) } : result;
   }
 
   #throttle(row: Row<'throttle'>): number {
-    const before = this.#live(row.key);
+    const place = placeOf(row);
+    const before = this.#live(place);
+    if (before?.text !== undefined) return NOT_A_COUNTER;
     if (before !== undefined && (before.holds.length > 0 || !isBucket(before))) return MISMATCH;
     if (row.cost === 0n) return DONE;
     const after = taken(before, row, this.#timeMs);
     if (after === undefined) return NOT_APPLIED;
-    if (!this.#fits(row.key)) return MEMORY_FULL;
-    this.#stored.set(row.key, { ...written(after, undefined), fullAt: after.fullAt });
+    if (!this.#fits(place)) return MEMORY_FULL;
+    this.#stored.set(place, { ...written(after, undefined), fullAt: after.fullAt });
     return DONE;
   }
 
   #reserve(row: Row<'reserve'>, rows: readonly Row<'hold'>[]): Result[] {
-    const id = `${row.key}`;
-    const holds = rows.map(({ key, amount, max, ttlMs }) => ({ key, amount, max, ttlMs }));
+    const id = placeOf(row);
+    const holds = rows.map((hold) => {
+      const { key, amount, max, ttlMs } = hold;
+      return { place: placeOf(hold), key, amount, max, ttlMs };
+    });
     const call = { ttlMs: row.ttlMs, keepOnExpiry: row.keepOnExpiry === true, holds };
     const live = this.#reservations.get(id);
     const undo = this.#save();
@@ -225,13 +243,15 @@ export class KeysModel {
     ];
   }
 
-  #create(id: string, call: Reservation['call']): Outcome {
+  #create(id: Place, call: Reservation['call']): Outcome {
     const pendingBytes = this.#reservations.size === 0 ? GENERATION_BYTES : 0;
-    for (const [position, { key, amount, max, ttlMs = Infinity }] of call.holds.entries()) {
-      const after = withHold(this.#live(key), { id, position, amount }, this.#timeMs + ttlMs);
+    for (const [position, { place, amount, max, ttlMs = Infinity }] of call.holds.entries()) {
+      const before = this.#live(place);
+      if (before?.text !== undefined) return { status: NOT_A_COUNTER, position };
+      const after = withHold(before, { id, position, amount }, this.#timeMs + ttlMs);
       if (after.value > max) return { status: NOT_APPLIED, position };
-      if (!this.#fits(key, pendingBytes)) return { status: MEMORY_FULL, position };
-      this.#stored.set(key, after);
+      if (!this.#fits(place, { pendingBytes })) return { status: MEMORY_FULL, position };
+      this.#stored.set(place, after);
     }
     const expiresAt = this.#timeMs + call.ttlMs;
     this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call });
@@ -239,7 +259,7 @@ export class KeysModel {
   }
 
   /** The value of the first result is the number of the reservation's keys. */
-  #settle(id: string, rows: readonly Row<'settlement'>[]): Result[] {
+  #settle(id: Place, rows: readonly Row<'settlement'>[]): Result[] {
     const holds = this.#reservations.get(id)?.call.holds;
     const amounts = (rows.length === 1 ? holds?.flatMap(() => rows) : undefined) ?? rows;
     let status = amounts.length === holds?.length ? DONE : MISMATCH;
@@ -255,7 +275,7 @@ export class KeysModel {
     ];
   }
 
-  #extend(id: string, ttlMs: number): number {
+  #extend(id: Place, ttlMs: number): number {
     const live = this.#reservations.get(id);
     if (live === undefined) return NOT_APPLIED;
     const expiresAt = this.#timeMs + ttlMs;
@@ -263,31 +283,37 @@ export class KeysModel {
     return DONE;
   }
 
-  #end(id: string, amounts: readonly bigint[]): void {
-    for (const [position, { key }] of this.#reservations.get(id)?.call.holds.entries() ?? []) {
-      const before = this.#live(key);
+  #end(id: Place, amounts: readonly bigint[]): void {
+    for (const [position, { place }] of this.#reservations.get(id)?.call.holds.entries() ?? []) {
+      const before = this.#live(place);
       if (before === undefined) continue;
       const after = withoutHold(before, { id, position }, amounts[position] ?? 0n);
-      if (after === undefined) this.#stored.delete(key);
-      else this.#stored.set(key, after);
+      if (after === undefined) this.#stored.delete(place);
+      else this.#stored.set(place, after);
     }
     this.#reservations = new Map([...this.#reservations].filter(([other]) => other !== id));
   }
 
-  #fits(key: Key, pendingBytes = 0): boolean {
-    if (this.#stored.has(key)) return true;
-    return this.usedBytes() + pendingBytes + keyBytes(key, false) <= this.budgetBytes;
+  /** A write needs room only for what it adds to its key, so it can shorten one above the budget. */
+  #fits(
+    place: Place,
+    { text, pendingBytes = 0 }: { text?: string | undefined; pendingBytes?: number } = {},
+  ): boolean {
+    const stored = this.#stored.get(place);
+    const added = bytesOf(place, { text, holds: [] }) - (stored ? bytesOf(place, stored) : 0);
+    return added <= 0 || this.usedBytes() + pendingBytes + added <= this.budgetBytes;
   }
 
-  #live(key: Key): HeldCounter | undefined {
-    const state = this.#stored.get(key);
+  #live(place: Place): HeldCounter | undefined {
+    const state = this.#stored.get(place);
     return expiresAtOf(state) <= this.#timeMs ? undefined : state;
   }
 
   /** Returns a result that describes the row's counter as it is now, if the row has one. */
-  #report(status: number, { type, key }: RowOperation): Result {
+  #report(status: number, row: RowOperation): Result {
+    const { type } = row;
     const hasCounter = !['count', 'reserve', 'settle', 'settlement', 'extend'].includes(type);
-    const state = hasCounter ? this.#live(key) : undefined;
+    const state = hasCounter ? this.#live(placeOf(row)) : undefined;
     const result = this.#resultOf(status, state);
     return type === 'throttle' ? { ...result, value: debtOf(state, this.#timeMs) } : result;
   }
@@ -298,6 +324,11 @@ export class KeysModel {
     const ttlMs = remainingMs === Infinity ? undefined : Math.max(1, remainingMs);
     return { status, value: valueOf(state), exists: state !== undefined, ttlMs };
   }
+}
+
+function bytesOf(place: Place, { text, holds }: Pick<HeldCounter, 'text' | 'holds'>): number {
+  const key = keyAt(place);
+  return text === undefined ? keyBytes(key, holds.length > 0) : textBytes(key, text);
 }
 
 function isSaturating(operation: RowOperation): boolean {

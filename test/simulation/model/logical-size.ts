@@ -1,7 +1,7 @@
 // The logical sizes that the memory budget and the request capacity limit. They are part of the
 // data format, so the model states them independently of the server.
 import { Buffer } from 'node:buffer';
-import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
+import type { Key } from '../../../proto/counters/operation.ts';
 
 const RECORD_BYTES = 50;
 const BYTES_PER_WORD = 6;
@@ -13,9 +13,14 @@ export function keyBytes(key: Key, hasHolds: boolean): number {
   return RECORD_BYTES + BYTES_PER_WORD * (keyWords(key) + (hasHolds ? 5 : 2));
 }
 
-export function reservationBytes(id: string, holds: readonly { readonly key: Key }[]): number {
+/** A text takes at least the two words of a counter. It has one character for each byte. */
+export function textBytes(key: Key, text: string): number {
+  return RECORD_BYTES + BYTES_PER_WORD * (keyWords(key) + Math.max(2, Math.ceil(text.length / 4)));
+}
+
+export function reservationBytes(id: Key, holds: readonly { readonly key: Key }[]): number {
   const holdWords = holds.reduce((sum, { key }) => sum + 5 + keyWords(key), 0);
-  return RECORD_BYTES + BYTES_PER_WORD * (keyWords(canonicalKey(id)) + 3 + holdWords);
+  return RECORD_BYTES + BYTES_PER_WORD * (keyWords(id) + 3 + holdWords);
 }
 
 export function requestBytes(requestId: string, operations: number): number {

@@ -1,12 +1,18 @@
 import { FIRST_FORMAT, SECOND_FORMAT } from '../../../proto/counters/format.ts';
+import type { RowOperation } from '../../../proto/counters/operation.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { DATABASE_FLAGS } from '../../../proto/counters/rows.ts';
 import type { Formats } from '../../../server/atomic/service/format-check.ts';
 
 /** The second format, with the invention that `expire` and `delete` are new operations in it. */
 export const NEXT_RELEASE: Formats = {
   newest: SECOND_FORMAT,
-  ofRows: (rows) =>
-    decodeRows(rows).some(({ type }) => type === 'expire' || type === 'delete')
-      ? NEXT_RELEASE.newest
-      : FIRST_FORMAT,
+  ofRows: (rows) => (decodeRows(rows).some(isNew) ? NEXT_RELEASE.newest : FIRST_FORMAT),
 };
+
+function isNew(row: RowOperation): boolean {
+  if (((row.modifiers ?? 0) & DATABASE_FLAGS) !== 0) return true;
+  if (row.type === 'exchange') return row.text !== undefined;
+  if (row.type === 'compareExchange') return (row.expectedText ?? row.newText) !== undefined;
+  return row.type === 'expire' || row.type === 'delete';
+}

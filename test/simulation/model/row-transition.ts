@@ -1,10 +1,5 @@
-// The specification of what the modifiers add to the operations on one key.
-import {
-  expiresAtOf,
-  transition,
-  type KeyState,
-  type Transition,
-} from '../../../client/testing/counter-model.ts';
+// The specification of what the modifiers and the texts add to the operations on one key.
+import { expiresAtOf, transition, type KeyState } from '../../../client/testing/counter-model.ts';
 import { callOf, type PlainOperation } from '../../../client/testing/history.ts';
 import type { RowOperation } from '../../../proto/counters/operation.ts';
 import {
@@ -16,15 +11,57 @@ import {
   REPLACE_TTL,
 } from '../../../proto/counters/rows.ts';
 
+/** A key that exists. With a text, its value is 0. */
+export type Stored = NonNullable<KeyState> & { readonly text?: string | undefined };
+
+type Transition =
+  | { readonly type: 'applied'; readonly after: Stored | undefined }
+  | { readonly type: 'notApplied' | 'overflow' | 'holdsText' | 'notACounter' };
+
+type Texts = {
+  readonly text?: string | undefined;
+  readonly newText?: string | undefined;
+  readonly expectedText?: string | undefined;
+};
+
 type KeyOperation = RowOperation &
-  PlainOperation & { readonly ttlMs?: number | undefined; readonly marginMs?: number | undefined };
+  PlainOperation &
+  Texts & { readonly ttlMs?: number | undefined; readonly marginMs?: number | undefined };
 
 export function hasModifier({ modifiers = 0 }: RowOperation, modifier: number): boolean {
   return (modifiers & modifier) !== 0;
 }
 
 /** Returns the effect of a row on a live key. A TTL of 0 yields a key that expires at `timeMs`. */
-export function rowTransition(before: KeyState, row: KeyOperation, timeMs: number): Transition {
+export function rowTransition(
+  before: Stored | undefined,
+  row: KeyOperation,
+  timeMs: number,
+): Transition {
+  if (before?.text !== undefined && !appliesToText(row))
+    return { type: row.type === 'get' ? 'holdsText' : 'notACounter' };
+  if (row.expectedText !== undefined && row.expectedText !== before?.text)
+    return { type: 'notApplied' };
+  const next = counterTransition(before, row, timeMs);
+  if (next.type !== 'applied' || next.after === undefined || next.after === before) return next;
+  return { type: 'applied', after: withText(next.after, before, row) };
+}
+
+function withText(after: Stored, before: Stored | undefined, row: KeyOperation): Stored {
+  const text = row.type === 'expire' ? before?.text : (row.text ?? row.newText);
+  return text === undefined ? after : { value: 0n, expiresAt: after.expiresAt, text };
+}
+
+/** gRPC sends no texts and no modifiers, and may only expire a text or delete it unconditionally. */
+function appliesToText(row: KeyOperation): boolean {
+  if (row.type === 'exchange')
+    return row.text !== undefined || hasModifier(row, IF_EXISTS | REPLACE_TTL);
+  if (row.type === 'delete') return row.expectedValue === undefined;
+  return row.type === 'expire' || row.expectedText !== undefined;
+}
+
+/** A row that expects a text expects the value 0, if any. */
+function counterTransition(before: KeyState, row: KeyOperation, timeMs: number): Transition {
   const expiresAt = timeMs + (row.ttlMs ?? Infinity);
   if (!conditionsHold(before, row, expiresAt)) return { type: 'notApplied' };
   // Clearing a TTL that does not exist stores nothing.

@@ -14,6 +14,7 @@ import type { Mutant } from './mutant.ts';
 import { REJECTIONS } from './rejections.ts';
 import { READS } from './reads.ts';
 import { SNAPSHOTS } from './snapshots.ts';
+import { TEXTS } from './texts.ts';
 
 /** The injected bugs that the simulation must detect. */
 export const MUTANTS: readonly Mutant[] = [
@@ -28,6 +29,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENTS,
   ...COUNTERS,
   ...BUDGETS,
+  ...TEXTS,
   ...ISOLATION,
   ...REJECTIONS,
   ...LINEAGES,

@@ -106,7 +106,7 @@ export const BUDGETS: readonly Mutant[] = [
   },
 ];
 
-function rewritingRows(
+export function rewritingRows(
   change: (row: RowOperation, at: number, rows: readonly RowOperation[]) => RowOperation,
 ) {
   return rewriting((batch) => ({ ...batch, rows: encodeRows(decodeRows(batch.rows).map(change)) }));

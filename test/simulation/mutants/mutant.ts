@@ -20,6 +20,7 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   registers: 1,
   namedShare: 0.2,
   modifierShare: 0,
+  textShare: 0,
   budgetShare: 0,
   keyspaces: [DEFAULT_KEYSPACE],
   keyspaceLimits: new Map(),

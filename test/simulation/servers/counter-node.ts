@@ -1,7 +1,7 @@
 import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
-import { resultAt, type Result } from '../../../proto/counters/results.ts';
+import { resultAt } from '../../../proto/counters/results.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
-import type { Key } from '../../../proto/counters/operation.ts';
 import type { RouterOptions } from '../../../server/atomic/forwarding/router.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
 import type { ForwardingTarget } from '../runtime/forwarding.ts';
@@ -10,6 +10,7 @@ import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import type { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import type { Keyspace } from '../../../server/atomic/state/keyspace.ts';
+import { Results } from '../../../server/atomic/state/results.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { silentLogger } from '../../../proto/model/logger.ts';
 import { positionText } from '../../../proto/model/commit-position.ts';
@@ -31,9 +32,18 @@ import { replaced, tamperedTransport, type Bug } from '../mutants/bug.ts';
 import { checkBounded } from '../checkers/bounded-resources.ts';
 import { CANARY, checkCanary } from '../checkers/canary.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
+import type { Content } from '../checkers/keyspace-history.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
 import { checkReadable } from '../checkers/readable-log.ts';
 import { NEXT_RELEASE } from '../model/next-release.ts';
+import {
+  databaseAt,
+  inDatabase,
+  keyAt,
+  placeIn,
+  USED_DATABASES,
+  type Place,
+} from '../model/place.ts';
 import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { FaultKind, Settings } from '../settings.ts';
@@ -169,15 +179,14 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const checkState = (index: number): void => {
     if (server.corruptStates.has(machine.state)) return;
     if (settings.faultKinds.has('memoryFlip'))
-      checkCanary(peer, readKeys(defaultOf(machine.state), [CANARY.key])[0]);
+      checkCanary(peer, readKeys(defaultOf(machine.state), [placeIn(0, CANARY.key)])[0]);
     const { state } = machine;
     const { machines, counters } = tracker.observer;
     const isFirst = machines.stateReached(peer, index, state.hash().toString(16));
     if (!isFirst) return;
     for (const name of settings.keyspaces) {
       const keyspace = state.keyspaces.view(name);
-      const query = { prefix: '', position: 0, pageSize: Infinity };
-      const listed = { timeMs: state.timeMs, ...keyspace.listReservations(query) };
+      const listed = { timeMs: state.timeMs, reservations: reservationsOf(keyspace) };
       counters.of(name).stateReached(index, (keys) => readKeys(keyspace, keys), listed);
     }
   };
@@ -234,10 +243,22 @@ function limitsOf({ keyspaceLimits }: Settings, turn: number): Settings['keyspac
   return new Map(Array.from(keyspaceLimits, ([name, bytes]) => [name, Math.ceil(bytes / divisor)]));
 }
 
-function readKeys(keyspace: Keyspace, keys: readonly Key[]): readonly Result[] {
-  const rows = encodeRows(keys.map((key) => ({ type: 'get', key })));
-  const { results } = keyspace.read(rows, keyspace.timeMs);
-  return keys.map((_, at) => resultAt(results, at));
+/** Reads as the leader's draft does, because no other result has the texts. */
+function readKeys({ counters }: Keyspace, places: readonly Place[]): readonly Content[] {
+  const { bytes, count } = encodeRows(
+    places.map((place) => inDatabase(databaseAt(place), { type: 'get', key: keyAt(place) })),
+  );
+  const results = new Results(count, []);
+  counters.execute(new RowReader(bytes), count, results, 0);
+  return places.map((_, at) => ({ ...resultAt(results, at), text: results.texts?.[at] }));
+}
+
+function reservationsOf(keyspace: Keyspace) {
+  return USED_DATABASES.flatMap((database) =>
+    keyspace
+      .listReservations({ database, prefix: '', position: 0, pageSize: Infinity })
+      .reservations.map((each) => ({ ...each, id: placeIn(database, each.id) })),
+  );
 }
 
 function filesOn(disk: FileSystem): CreateFile {

@@ -170,7 +170,7 @@ describe('the rows that only members may send', () => {
             log.nowMs = model.timeMs;
             expect(log.write(each.operations, { transaction: each.transaction })).toEqual(results);
             if (each.sweep) log.tick();
-            expect(countOf(log)).toBe(BigInt(model.size));
+            expect(countOf(log)).toBe(BigInt(model.sizeOf(0)));
           }
           expect(restarted.state.hash()).toBe(steady.state.hash());
         }
