@@ -40,7 +40,7 @@ start_jest() {
 start_faults() {
   if is_started faults; then return 0; fi
   install_fault_tools &&
-    start_tests faults faults npm run --silent test:faults -- --failovers 3 --minutes 2
+    start_tests faults faults npm run --silent test:faults -- --failovers 10 --minutes 2
 }
 
 start_coverage() {

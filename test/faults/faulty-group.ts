@@ -17,6 +17,7 @@ import { LoadChecker } from './load-checker.ts';
 import { peersOf } from './member-faults.ts';
 import type { FaultContext } from './fault-context.ts';
 import { failOver, type FailoverOptions } from './scripts/failover.ts';
+import { FencedLock } from './scripts/fenced-lock.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
 import { ServerProcesses } from './server-processes.ts';
@@ -67,6 +68,7 @@ export class FaultyGroup implements AsyncDisposable {
   readonly #checker: LoadChecker;
   readonly #context: FaultContext;
   readonly #journal: string[] = [];
+  readonly #lock = new FencedLock();
   /** Loads of the current window. */
   #loads: Promise<Load>[] = [];
   #windowEnded = new AbortController();
@@ -139,8 +141,8 @@ export class FaultyGroup implements AsyncDisposable {
   }
 
   /**
-   * Kills the leader `count` times under scripts and WATCH loops, and partitions it as often if the
-   * servers have their own networks.
+   * Kills the leader `count` times under scripts, WATCH loops and a lock, and partitions it as often if
+   * the servers have their own networks.
    *
    * @throws Error that names the violated guarantee.
    */
@@ -174,7 +176,8 @@ export class FaultyGroup implements AsyncDisposable {
     const members = cluster.servers.slice(0, voters);
     const prefix = `${fault}-${number}`;
     const random = new SimulationRandom(seed, prefix);
-    const history = await failOver(this.#context, { members, prefix, random, fault, number });
+    const lock = this.#lock;
+    const history = await failOver(this.#context, { members, prefix, random, fault, number, lock });
     await this.#heal();
     if (stop.aborted) return;
     const { ok, failed, ambiguous } = outcomesOf(history);
@@ -184,7 +187,7 @@ export class FaultyGroup implements AsyncDisposable {
     await this.#checkHistory(history);
     print(
       `seed ${seed}, leader ${fault} ${number}: ${ok} operations completed, ` +
-        `${failed} failed, ${ambiguous} unknown: ok`,
+        `${failed} failed, ${ambiguous} unknown, ${lock.holdings} locks so far: ok`,
     );
   }
 

@@ -39,7 +39,7 @@ function readFlags(): Flags {
     .option('--minutes <n>', 'duration of the random faults in minutes', wholeNumber(0, 10_000), 10)
     .option(
       '--failovers <n>',
-      'before those, kill and partition the leader this many times each, under scripts and WATCH loops on the Redis port',
+      'before those, kill and partition the leader this many times each, under scripts, WATCH loops and a lock on the Redis port',
       wholeNumber(0, 10_000),
       0,
     )

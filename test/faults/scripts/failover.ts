@@ -7,6 +7,8 @@ import { ScriptLoad, type ScriptLoadOptions } from './script-load.ts';
 
 /** Successes of each caller before, during and after the fault. At most one predates its phase. */
 const SUCCESSES = 2;
+/** How often the next leader must deny a lock that is held through the fault. */
+const DENIALS = 4;
 
 type EndFault = () => Promise<void>;
 
@@ -18,15 +20,18 @@ export type FailoverOptions = ScriptLoadOptions & {
 
 /**
  * Kills the leader or cuts it off from the other members, under a `ScriptLoad`, and returns the
- * history. The fault lasts until every caller at the other members succeeds again.
+ * history. The fault lasts until every caller at the other members succeeds again. In every other
+ * fault, a worker takes the lock just before it, and keeps it until the next leader serves.
  */
 export async function failOver(context: FaultContext, options: FailoverOptions): Promise<History> {
-  const { members, fault } = options;
+  const { members, fault, number, lock } = options;
   await using load = new ScriptLoad(context, options);
   await load.advances(members, SUCCESSES);
   const leader = await context.cluster.leader();
   const others = members.filter((member) => member !== leader);
+  if (number % 2 === 0) await lock.keep();
   const end = await (fault === 'kill' ? kill(context, leader) : isolate(context, leader, options));
+  lock.releaseAfter(DENIALS);
   await load.advances(others, SUCCESSES).finally(end);
   await load.advances(members, SUCCESSES);
   return await load.finish();

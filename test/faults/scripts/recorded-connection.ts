@@ -32,7 +32,7 @@ type Address = { readonly host: string; readonly port: number };
 
 /**
  * A Redis connection to one member that records its calls in a history. It reconnects when needed,
- * and never resends. Each method resolves with whether the call has succeeded, and throws on a reply
+ * and never resends. Each recorded call resolves with whether the call has succeeded, and throws on a reply
  * that no fault explains.
  */
 export class RecordedConnection implements Disposable {
@@ -90,6 +90,12 @@ export class RecordedConnection implements Disposable {
       if (reply === `*${sets.length}\r\n${'+OK\r\n'.repeat(sets.length)}`) return values;
       throw unexpected(reply);
     });
+  }
+
+  /** Sends a command without recording it. Returns undefined if a fault has prevented its result. */
+  async call(...request: readonly string[]): Promise<string | undefined> {
+    const reply = (await this.#connect()) ? await this.#send([request]) : undefined;
+    return UNKNOWN.test(reply ?? '') || NOT_APPLIED.test(reply ?? '') ? undefined : reply;
   }
 
   [Symbol.dispose](): void {

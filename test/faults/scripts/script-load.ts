@@ -6,6 +6,7 @@ import { pauseFor } from '../../../server/cli/terminal.ts';
 import type { SimulationRandom } from '../../simulation/random.ts';
 import type { ServerProcess } from '../../support/processes/cluster-process.ts';
 import type { FaultContext } from '../fault-context.ts';
+import type { FencedLock } from './fenced-lock.ts';
 import { RecordedConnection, type Change } from './recorded-connection.ts';
 
 const KEYS = 5;
@@ -27,17 +28,19 @@ export type ScriptLoadOptions = {
   /** Starts the names of the keys. It must be new, since an earlier write may still take effect. */
   readonly prefix: string;
   readonly random: SimulationRandom;
+  readonly lock: FencedLock;
 };
 
 /**
  * Callers at every member that change the same few keys with scripts, WATCH loops, INCRBY and gRPC
  * adds, and record one history. There are few, because the check takes exponential time in the number
- * of unknown outcomes.
+ * of unknown outcomes. Each member also has a worker that competes for the lock.
  */
 export class ScriptLoad implements AsyncDisposable {
   readonly #context: FaultContext;
   readonly #random: SimulationRandom;
   readonly #keys: readonly string[];
+  readonly #lock: FencedLock;
   readonly #recorder = new HistoryRecorder();
   readonly #callers: Caller[] = [];
   readonly #loops: Promise<void>[] = [];
@@ -45,9 +48,10 @@ export class ScriptLoad implements AsyncDisposable {
   readonly #errors: unknown[] = [];
   #isStopped = false;
 
-  constructor(context: FaultContext, { members, prefix, random }: ScriptLoadOptions) {
+  constructor(context: FaultContext, { members, prefix, random, lock }: ScriptLoadOptions) {
     this.#context = context;
     this.#random = random;
+    this.#lock = lock;
     this.#keys = Array.from({ length: KEYS }, (_, at) => `${prefix}:${at}`);
     for (const member of members) this.#startAt(member);
   }
@@ -74,16 +78,21 @@ export class ScriptLoad implements AsyncDisposable {
 
   /** Lets the open calls end, and returns the history. */
   async finish(): Promise<History> {
-    this.#isStopped = true;
+    this.#stop();
     await Promise.all(this.#loops);
     this.#throwFirstError();
     return this.#recorder.history();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isStopped = true;
+    this.#stop();
     await this.#connections.disposeAsync();
     await Promise.all(this.#loops);
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#lock.releaseAfter(0);
   }
 
   #startAt(member: ServerProcess): void {
@@ -95,6 +104,7 @@ export class ScriptLoad implements AsyncDisposable {
       'read-only script': (connection) => connection.readByScript(this.#keys),
       WATCH: (connection) => connection.addByWatch(this.#changes(amount)),
       INCRBY: (connection) => connection.increment({ key: this.#key(), delta: amount }),
+      lock: (connection) => this.#lock.use(connection),
     };
     for (const [kind, call] of Object.entries(overResp)) {
       const connection = new RecordedConnection(address, this.#recorder, this.#callers.length);
