@@ -115,7 +115,7 @@ function logCommands(): Decoder {
       }),
       encodeSequenceChange({
         type: 'deleteKey',
-        database: 0,
+        database: 15,
         keyspace: DEFAULT_KEYSPACE,
         key: 'k',
       }),

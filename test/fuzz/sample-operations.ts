@@ -1,5 +1,6 @@
 import type { Operation } from '../../proto/counters/operation.ts';
 import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { DATABASE_SHIFT } from '../../proto/counters/rows.ts';
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import {
@@ -23,6 +24,7 @@ export const OPERATIONS: readonly Operation[] = [
 ];
 
 const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
+const modifiers = 15 << DATABASE_SHIFT;
 const SESSIONS = [
   { sessionId: 2, isMember: false, sessionsMax: 4 },
   { sessionId: 3, isMember: true, sessionsMax: 4 },
@@ -53,6 +55,24 @@ export const BATCHES: readonly WriteBatch[] = [
       { type: 'extend', key: 'job', ttlMs: 600 },
       { type: 'settle', key: 'other', parts: 1n },
       { type: 'settlement', key: 0n, amount: 3n },
+    ]),
+  },
+  {
+    rows: encodeRows([
+      { type: 'exchange', key: 'a', value: 0n, text: '' },
+      { type: 'exchange', key: 'lock', value: 0n, ttlMs: 900, text: 'token', modifiers },
+      {
+        type: 'compareExchange',
+        key: 'lock',
+        expectedValue: 0n,
+        newValue: 0n,
+        expectedText: 'token',
+        newText: 'another \xff\0 token',
+        modifiers,
+      },
+      { type: 'delete', key: 'lock', expectedText: 'token', modifiers },
+      { type: 'reserve', key: 'job', parts: 1n, ttlMs: 500, modifiers },
+      { type: 'hold', key: 8n, amount: 2n, max: 9n, modifiers },
     ]),
   },
 ];

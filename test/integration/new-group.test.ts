@@ -37,7 +37,7 @@ describe('a new group with a voter that was never started', () => {
     await cluster.start();
     const replies = cluster.servers.map(async ({ number }) => {
       using redis = await RawClient.connect(FIRST_RESP_PORT + number);
-      return await redis.call('MSET', 'a', '1', 'b', '2');
+      return await redis.call('MSET', 'a', '1', 'b', 'text');
     });
     expect(await Promise.all(replies)).toEqual(['+OK\r\n', '+OK\r\n']);
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });

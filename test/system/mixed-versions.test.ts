@@ -39,6 +39,7 @@ import {
   runRedisCases,
 } from '../support/mixed-versions/redis-cases.ts';
 import { usersAt, usersOf, type Target } from '../support/mixed-versions/target.ts';
+import { expectTextsRejected, expectTextsServed } from '../support/mixed-versions/text-cases.ts';
 import { definedMethods } from '../support/network/defined-methods.ts';
 import { UpgradingGroup, type Version } from '../support/processes/upgrading-group.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
@@ -100,6 +101,8 @@ describe('a group that is upgraded under load', () => {
   const writers = () => [...clientWriters, ...plainWriters.flat()];
   /** The IDs of the reservations that stay open until the upgrade is complete. */
   const open: string[] = [];
+  /** Connections to new members that ignore the error of SELECT, as ioredis does. */
+  const unselected: RawClient[] = [];
   let group: UpgradingGroup;
   let clients: Record<Version, AtomicClient>;
 
@@ -183,8 +186,25 @@ describe('a group that is upgraded under load', () => {
       await reserve('released', { ttlMs });
       await reserve('kept', { ttlMs, keepOnExpiry: true });
     }
+    for (const member of [0, 1]) {
+      const client = resources.use(await logIn(group.cluster.server(member), LOAD_USER));
+      expect(await client.call('SELECT', '1')).toMatch(/^-ERR /);
+      expect(await client.call('INCR', `unselected ${member}`)).toBe(':1\r\n');
+      unselected.push(client);
+    }
     await restart(2, 'new');
     await group.untilFormat(NEWEST_FORMAT);
+  });
+
+  it('then closes the connections that have not got their database', async () => {
+    for (const [member, client] of unselected.entries()) {
+      await group.cluster.until(`member ${member} closes the connection`, async () => {
+        return (await client.call('PING').catch(() => undefined)) === undefined;
+      });
+      using next = await logIn(group.cluster.server(member), LOAD_USER);
+      expect(await next.call('SELECT', '1')).toBe('+OK\r\n');
+      expect(await next.call('INCR', `unselected ${member}`)).toBe(':1\r\n');
+    }
   });
 
   it('serves after the upgrade', async () => {
@@ -255,7 +275,11 @@ describe('a group that is upgraded under load', () => {
       const place = `member ${member} (${group.versionOf(member)})`;
       throw new Error(`a case has failed at ${place}`, { cause: result.reason });
     }
-    for (const target of targets) await runSnapshotCases(target);
+    const isUpgraded = MEMBERS.every((member) => group.versionOf(member) === 'new');
+    for (const target of targets) {
+      await (isUpgraded ? expectTextsServed(target) : expectTextsRejected(target));
+      await runSnapshotCases(target);
+    }
 
     const id = String(open.length);
     for (const key of ['settled', 'released'])

@@ -1,5 +1,6 @@
 import type { RowOperation } from '../../../proto/counters/operation.ts';
 import {
+  DATABASE_SHIFT,
   IF_EARLIER,
   IF_EXISTS,
   IF_LATER,
@@ -28,4 +29,8 @@ export const MEMBER_ONLY_ROWS = {
   'expire if later': { ...EXPIRE, modifiers: IF_LATER },
   'expire if earlier, with a margin': { ...EXPIRE, modifiers: IF_EARLIER, marginMs: 5 },
   'TTL of 0': { ...EXPIRE, ttlMs: 0 },
+  'exchange of a text': { ...EXCHANGE, text: '\xff\0' },
+  'compare-exchange of texts': { ...COMPARE, expectedText: '', newText: 'b' },
+  'delete of a text': { type: 'delete', key: 'a', expectedText: 'b' },
+  'add in database 15': { ...ADD, modifiers: 15 << DATABASE_SHIFT },
 } as const satisfies Record<string, RowOperation>;

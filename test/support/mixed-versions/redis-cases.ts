@@ -6,7 +6,7 @@ import { logIn, PASSWORD } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
 /** The commands that 0.2.0 lacks, as COMMAND LIST names them. Every other one needs a case. */
-export const NEWER_COMMANDS: readonly string[] = ['script|show'];
+export const NEWER_COMMANDS: readonly string[] = ['getrange', 'incrbyfloat', 'script|show'];
 
 /** Who sends a command. Only `atLeader`, who is also a writer, does not connect to the target. */
 type Sender = 'writer' | 'reader' | 'other' | 'atLeader';
@@ -51,7 +51,6 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
   storing: [
     ['SET s 1 NX', '+OK'],
     ['SET s 2 IFEQ 1 GET', '$1 1'],
-    ['SET s text', /^-ERR/],
     ['SETNX s 3', ':0'],
     ['GETSET s 4', '$1 2'],
     ['MSETNX s 5 t 5', ':0'],

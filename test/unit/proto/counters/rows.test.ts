@@ -139,6 +139,13 @@ describe('member-only rows', () => {
     ['expire if later', '06 1100 01 010061 0900000000000000'],
     ['expire if earlier, with a margin', '06 2100 03 010061 0900000000000000 0500000000000000'],
     ['TTL of 0', '06 0100 01 010061 0000000000000000'],
+    ['exchange of a text', '02 0100 09 010061 0200000000000000 0200ff00'],
+    [
+      'compare-exchange of texts',
+      '03 0100 1b 010061 0200000000000000 0300000000000000 0000 010062',
+    ],
+    ['delete of a text', '05 0100 02 010061 010062'],
+    ['add in database 15', '04 013c 01 010061 0200000000000000'],
   ])('have a stable encoding that clients may not send: %s', (name, hex) => {
     const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex');
     expect(encodeRows([MEMBER_ONLY_ROWS[name]]).bytes).toEqual(bytes);

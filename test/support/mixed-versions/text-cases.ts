@@ -1,0 +1,56 @@
+// Texts and databases, which no member of a group with 0.2.0 may accept.
+import { expect } from '@jest/globals';
+import { encodeRequest, type RawClient } from '../resp/raw-client.ts';
+import { logIn } from './member-caller.ts';
+import type { Target } from './target.ts';
+
+/** Pipelined commands with `_` for the spaces in an argument, and the last reply after the upgrade. */
+const CASES: readonly (readonly [commands: string, reply: string])[] = [
+  ['SET text token NX PX 1000000', '+OK'],
+  ['MSET written 1 text token', '+OK'],
+  ['MSETNX first 1 second token', ':1'],
+  ['INCRBYFLOAT fraction 0.5', '$3 0.5'],
+  ['INCRBYFLOAT written 1', '$1 2'],
+  ["EVAL redis.call('INCR',KEYS[1])_return_redis.call('SET',KEYS[2],'a') 2 written text", '+OK'],
+  ["EVAL redis.call('SELECT',1)_return_redis.call('INCR',KEYS[1]) 1 written", ':1'],
+  ['MULTI; INCR written; SET text token; EXEC', '*2 :4 +OK'],
+  ['WATCH text; MULTI; INCR written; SET text token; EXEC', '*2 :5 +OK'],
+  ['MULTI; INCR written; MSETNX first token; EXEC', '*2 :6 :0'],
+  ['MULTI; INCR written; INCRBYFLOAT fraction 0.25; EXEC', '*2 :7 $4 0.75'],
+  ['MULTI; SELECT 1; INCR written; EXEC', '*2 +OK :2'],
+  ['SELECT 1', '+OK'],
+];
+
+/** Expects that each case fails without an effect, and that another connection does not notice it. */
+export async function expectTextsRejected({ member, keyspace }: Target): Promise<void> {
+  using other = await logIn(member.server, keyspace);
+  for (const [at, [commands]] of CASES.entries()) {
+    using client = await logIn(member.server, keyspace);
+    // The member then reads both connections in one turn, so that their commands can share a batch.
+    member.server.child.kill('SIGSTOP');
+    const replies = Promise.all([lastReply(client, commands), lastReply(other, 'INCR beside')]);
+    member.server.child.kill('SIGCONT');
+    expect([commands, ...(await replies)]).toEqual([
+      commands,
+      expect.stringMatching(/^-(?:ERR|EXECABORT) (?!not applied|outcome unknown)/),
+      `:${at + 1}`,
+    ]);
+    expect(await lastReply(other, 'EXISTS text written first second fraction')).toBe(':0');
+  }
+}
+
+export async function expectTextsServed({ member, keyspace }: Target): Promise<void> {
+  for (const [commands, reply] of CASES) {
+    using client = await logIn(member.server, keyspace);
+    expect([commands, await lastReply(client, commands)]).toEqual([commands, reply]);
+  }
+}
+
+/** Returns the reply with spaces for line ends. */
+async function lastReply(client: RawClient, commands: string): Promise<string | undefined> {
+  const requests = commands
+    .split('; ')
+    .map((command) => command.split(' ').map((word) => word.replaceAll('_', ' ')));
+  client.write(requests.map(encodeRequest).join(''));
+  return (await client.replies(requests.length)).at(-1)?.replaceAll('\r\n', ' ').trimEnd();
+}
