@@ -3,14 +3,17 @@
 #
 #   scripts/install-packages.sh PACKAGE[=PROGRAM]...
 #
-# A package is missing if PROGRAM (by default the name of the package) is not found.
+# A package is missing if PROGRAM (by default the name of the package) is not found, and dpkg does
+# not list it as installed, which is how a library is found.
 set -euo pipefail
 
 readonly POLICY=/usr/sbin/policy-rc.d
 
 missing=()
 for argument in "$@"; do
-  PATH=$PATH:/usr/sbin:/sbin command -v "${argument#*=}" >/dev/null || missing+=("${argument%%=*}")
+  PATH=$PATH:/usr/sbin:/sbin command -v "${argument#*=}" >/dev/null ||
+    [ "$(dpkg-query -W -f '${db:Status-Status}' "${argument%%=*}" 2>/dev/null)" = installed ] ||
+    missing+=("${argument%%=*}")
 done
 if [ ${#missing[@]} -eq 0 ]; then exit 0; fi
 

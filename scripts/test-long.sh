@@ -13,6 +13,11 @@ readonly REPORTS=.cache/long
 readonly STAGES=(local cluster jest faults coverage fuzz simulation mutants expiry)
 readonly EXPIRY_TEST=test/long/reservation-expiry.test.ts
 readonly SIMULATION_FLAGS=(--seeds 1..25)
+readonly LIBRARY_PACKAGES=(
+  default-jdk-headless=javac maven=mvn
+  php-cli=php php-redis php-symfony-cache php-symfony-rate-limiter php-illuminate-cache php-illuminate-redis
+  ruby ruby-activesupport ruby-rack-attack ruby-redis ruby-webrick
+)
 
 start_mutants() {
   start_idle_job mutants npm run --silent mutants
@@ -33,7 +38,7 @@ install_envoy() {
 start_jest() {
   if is_started jest; then return 0; fi
   install_test_tools && install_language_tools && install_envoy &&
-    scripts/install-packages.sh default-jdk-headless=javac maven=mvn &&
+    scripts/install-packages.sh "${LIBRARY_PACKAGES[@]}" &&
     start_tests jest long npm test --silent -- test/long/ "$@" --testPathIgnorePatterns "$EXPIRY_TEST"
 }
 

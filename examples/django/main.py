@@ -23,7 +23,7 @@ settings.configure(
     ROOT_URLCONF=__name__,
     CACHES={
         "default": {"BACKEND": "django.core.cache.backends.locmem.LocMemCache"},
-        # A cache of its own, because Atomicraft stores only integers.
+        # A cache of its own, because Atomicraft stores no value above 1 KiB.
         "counters": {
             "BACKEND": "django.core.cache.backends.redis.RedisCache",
             "LOCATION": REDIS_URL,

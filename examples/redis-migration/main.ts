@@ -1,5 +1,5 @@
-// Copies integers and their TTLs from Redis or Valkey. Stop all writers first;
-// see docs/guides/redis.md.
+// Copies counters, short texts and their TTLs from Redis, Valkey or another database. Stop all
+// writers first; see docs/guides/redis.md.
 import { Redis } from 'ioredis';
 
 const { SOURCE_URL, REDIS_URL, MATCH = '*' } = process.env;
@@ -8,24 +8,21 @@ if (SOURCE_URL === undefined || REDIS_URL === undefined) {
 }
 
 const NO_TTL = -1;
+const VALUE_BYTES_MAX = 1_024;
 
 const source = new Redis(SOURCE_URL);
 const target = new Redis(REDIS_URL);
 
-function isInt64(text: string): boolean {
-  return /^-?\d{1,19}$/.test(text) && String(BigInt.asIntN(64, BigInt(text))) === text;
-}
-
-/** Returns false if the key is not an integer or has expired. */
+/** Returns false if the key has another type, is too long or has expired. */
 async function copy(key: Buffer): Promise<boolean> {
   // Unlike GET, MGET returns null for other data types.
-  const [[value], ttlMs] = await Promise.all([source.mget(key), source.pttl(key)]);
-  if (typeof value !== 'string' || !isInt64(value)) return false;
+  const [[value], ttlMs] = await Promise.all([source.mgetBuffer(key), source.pttl(key)]);
+  if (!value || value.length > VALUE_BYTES_MAX) return false;
   if (ttlMs <= 0 && ttlMs !== NO_TTL) return false;
   // With NX, a second run cannot set back a counter that is already in use.
   const expiry = ttlMs === NO_TTL ? [] : ['PX', ttlMs];
-  const existing = await target.call('SET', key, value, 'NX', 'GET', ...expiry);
-  if (existing === null || existing === value) return true;
+  const existing = await target.callBuffer('SET', key, value, 'NX', 'GET', ...expiry);
+  if (existing === null || value.equals(existing as Buffer)) return true;
   throw new Error('Atomicraft has another value; delete it if it is from a trial run');
 }
 

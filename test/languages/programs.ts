@@ -39,8 +39,16 @@ export const limitersInterpreter = cached(() =>
   installPackages('limiters-venv', ['-r', `${LIMITERS}/python/requirements.txt`]),
 );
 
-/** Builds the application of ulule/limiter and returns its path. */
-export const ululeApplication = cached(() => buildGoModule(`${LIMITERS}/go`, 'ulule-limiter'));
+/** Returns a Python interpreter with LiteLLM. */
+export const litellmInterpreter = cached(() =>
+  installPackages('litellm-venv', ['--no-compile', '-r', 'test/long/litellm/requirements.txt']),
+);
+
+/** Builds the application of the Go limiters and returns its path. */
+export const goLimiters = cached(() => buildGoModule(`${LIMITERS}/go`, 'go-limiters'));
+
+/** Builds the application of redsync and returns its path. */
+export const redsyncApplication = cached(() => buildGoModule('test/languages/locks/go', 'redsync'));
 
 /** Builds the program that runs kstatus and Argo CD's Lua engine, and returns its path. */
 export const gitopsHealth = cached(() => buildGoModule('test/long/gitops', 'gitops-health'));
@@ -58,13 +66,19 @@ export const redisExporter = cached(() =>
   installGoProgram('github.com/oliver006/redis_exporter', 'v1.99.0'),
 );
 
-/** Downloads the Java libraries and returns the command that runs their application. */
-export const javaApplication = cached(async (): Promise<Command> => {
+/** Downloads the Java libraries and returns the command that runs a source file with them. */
+export const javaWithLibraries = cached(async (): Promise<Command> => {
   const file = join(FOLDER, 'java-class-path');
   const goal = ['dependency:build-classpath', `-Dmdep.outputFile=${file}`];
   await run('mvn', ['--batch-mode', '--quiet', '--file', `${LIMITERS}/java/pom.xml`, ...goal]);
-  return ['java', '--class-path', readFileSync(file, 'utf8'), `${LIMITERS}/java/main.java`];
+  return ['java', '--class-path', readFileSync(file, 'utf8')];
 });
+
+/** Returns the command that serves `script` with PHP's web server and Debian's libraries. */
+export function phpServer(script: string): (redisPort: number, port: number) => Promise<Command> {
+  return (redisPort, port) =>
+    Promise.resolve(['env', `REDIS_PORT=${redisPort}`, 'php', '-S', `127.0.0.1:${port}`, script]);
+}
 
 /** Returns a function that calls `build` once per process. */
 function cached<T>(build: () => Promise<T>): () => Promise<T> {

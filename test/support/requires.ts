@@ -19,10 +19,12 @@ export type Facility =
   | 'loopDevice'
   | 'memoryCgroup'
   | 'nginx'
+  | 'php'
   | 'promtool'
   | 'python3'
   | 'redis'
   | 'root'
+  | 'ruby'
   | 'strace'
   | 'valkey'
   | 'weed';
@@ -35,6 +37,8 @@ const CHROMIUM_PATHS = [
   '/usr/bin/google-chrome',
   '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
 ];
+
+const LIBRARIES_REMEDY = 'apt-get install the packages of LIBRARY_PACKAGES in scripts/test-long.sh';
 
 const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   chromium: {
@@ -76,6 +80,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => isOnPath('nginx'),
     remedy: 'apt-get install nginx-light, and put /usr/sbin on the PATH',
   },
+  php: { isMet: () => isOnPath('php'), remedy: LIBRARIES_REMEDY },
   promtool: {
     isMet: () => isOnPath('promtool'),
     remedy: 'apt-get install prometheus, or put promtool of another package on the PATH',
@@ -83,6 +88,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   python3: { isMet: () => isOnPath('python3'), remedy: 'apt-get install python3-venv' },
   redis: referenceRequirement('redis'),
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
+  ruby: { isMet: () => isOnPath('ruby'), remedy: LIBRARIES_REMEDY },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
   valkey: referenceRequirement('valkey'),
   weed: { isMet: () => isOnPath('weed'), remedy: 'install seaweedfs 4.18 from conda-forge' },

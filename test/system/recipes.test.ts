@@ -44,6 +44,11 @@ describe('the recipes', () => {
     expect(await run('concurrency-limit')).toBe(FIRST_OUTPUTS['concurrency-limit']);
     expect(await client.lookup('running:exports')).toMatchObject({ exists: false });
   });
+
+  it('fence off the holder of a lock that has paused', async () => {
+    expect(await run('lock')).toBe(FIRST_OUTPUTS.lock);
+    expect(await run('lock')).toContain('bob: write 4 accepted\n');
+  });
 });
 
 describe('client.sequence', () => {

@@ -4,31 +4,41 @@
 import type { Facility } from '../../support/requires.ts';
 import {
   envoyRateLimitService,
-  javaApplication,
+  goLimiters,
+  javaWithLibraries,
   limitersInterpreter,
-  ululeApplication,
+  phpServer,
   type Command,
 } from '../programs.ts';
+import type { Program } from './deployment.ts';
 
 /** Allows `limit` requests for `key` in a window of `seconds`. */
 export type Rule = { readonly key: string; readonly limit: number; readonly seconds: number };
 
-export type Application = {
+export type Application = Program & {
   readonly name: string;
   readonly facilities: readonly Facility[];
-  /** Installs the application and returns the command that serves HTTP on `port`. */
-  readonly command: (redisPort: number, port: number) => Promise<Command>;
   readonly request: (url: string, rule: Rule) => Promise<Response>;
   /** The windows to try, in seconds, until the machine is fast enough for one. */
   readonly shortWindows: readonly number[];
-  /** Which requests the library's one key counts. A token bucket has no such key. */
-  readonly counts: 'all' | 'allowed' | 'tokens';
+  /** Which requests the library's one key counts. A token bucket or a text is no such key. */
+  readonly counts: 'all' | 'allowed' | 'none';
+  /** The database of its keys, if that is not 0. */
+  readonly database?: number;
+  /** Set to 1 for a library that loses concurrent requests on any server. */
+  readonly callers?: number;
 };
 
 /** A descriptor of Envoy's rate limit service with one entry. */
 type Descriptor = { entries: [{ key: string; value: string }]; limit?: object };
 
 const ENVOY_UNITS: Readonly<Record<number, string>> = { 1: 'SECOND', 60: 'MINUTE', 86_400: 'DAY' };
+
+const OUR_REQUESTS: Pick<Application, 'request' | 'shortWindows'> = {
+  request: (url, { key, limit, seconds }) =>
+    fetch(`${url}/?key=${key}&limit=${limit}&seconds=${seconds}`),
+  shortWindows: [1, 2, 4, 8, 16],
+};
 
 function ours(
   name: string,
@@ -41,9 +51,7 @@ function ours(
     facilities,
     counts,
     command: async (redisPort, port) => [...(await program()), String(redisPort), String(port)],
-    request: (url, { key, limit, seconds }) =>
-      fetch(`${url}/?key=${key}&limit=${limit}&seconds=${seconds}`),
-    shortWindows: [1, 2, 4, 8, 16],
+    ...OUR_REQUESTS,
   };
 }
 
@@ -60,9 +68,12 @@ const python = (library: string) => async (): Promise<Command> => [
 ];
 
 const java = (library: string) => async (): Promise<Command> => [
-  ...(await javaApplication()),
+  ...(await javaWithLibraries()),
+  'test/languages/limiters/java/main.java',
   library,
 ];
+
+const go = (library: string) => async (): Promise<Command> => [await goLimiters(), library];
 
 /** Asks Envoy's rate limit service about one request, with the JSON form of Envoy's gRPC call. */
 export function askEnvoyService(
@@ -110,17 +121,41 @@ export const SLIDING_WINDOW = ours(
 
 export const APPLICATIONS: readonly Application[] = [
   ours('rate-limiter-flexible', [], 'all', node('rate-limiter-flexible')),
+  {
+    ...ours('rate-limiter-flexible, on database 1', [], 'all', node('database-1')),
+    database: 1,
+  },
   ours('rate-limit-redis', [], 'all', node('rate-limit-redis')),
   ours('@fastify/rate-limit', [], 'all', node('fastify')),
   ours('limits, fixed window', ['python3'], 'all', python('fixed-window')),
   SLIDING_WINDOW,
   ours('django-redis', ['python3'], 'all', python('django-redis')),
-  ours('ulule/limiter', ['go'], 'all', async () => [await ululeApplication()]),
+  ours('ulule/limiter', ['go'], 'all', go('ulule')),
+  ours('redis_rate', ['go'], 'none', go('redis_rate')),
   ENVOY_SERVICE,
 ];
 
-export const JAVA_APPLICATIONS: readonly Application[] = [
-  ours("Spring Cloud Gateway's RedisRateLimiter", ['java'], 'tokens', java('gateway')),
+export const LONG_APPLICATIONS: readonly Application[] = [
+  ours("Spring Cloud Gateway's RedisRateLimiter", ['java'], 'none', java('gateway')),
   ours("Redisson's RAtomicLong", ['java'], 'allowed', java('redisson')),
   ours("Spring Data's RedisAtomicLong", ['java'], 'allowed', java('spring-data')),
+  ours('bucket4j', ['java'], 'none', java('bucket4j')),
+  {
+    name: "Symfony's RateLimiter",
+    facilities: ['php'],
+    counts: 'none',
+    // Without a lock factory, it reads and writes its state in separate steps.
+    callers: 1,
+    command: phpServer('test/languages/limiters/php/main.php'),
+    ...OUR_REQUESTS,
+  },
+  {
+    ...ours('rack-attack on the Rails cache, on database 1', ['ruby'], 'all', () => [
+      'ruby',
+      'test/languages/limiters/ruby/main.rb',
+    ]),
+    database: 1,
+    // It starts a window with GET and then SET.
+    callers: 1,
+  },
 ];

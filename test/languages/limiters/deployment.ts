@@ -1,26 +1,48 @@
 import { expect } from '@jest/globals';
+import type { ServerProcess } from '../../support/processes/cluster-process.ts';
+import type { Command } from '../programs.ts';
 import type { RespGroup } from '../redis/group.ts';
-import type { Application, Rule } from './applications.ts';
 import { WebServer } from './web-server.ts';
 
 const PORT_OFFSET = 20;
 const CALLERS = 16;
 
+export type Program = {
+  /** Installs the application and returns the command that serves HTTP on `port`. */
+  readonly command: (redisPort: number, port: number) => Promise<Command>;
+};
+
+/** The requests of a limiter, for rules of the type `Rule`. */
+type Limiter<Rule> = Program & {
+  readonly request: (url: string, rule: Rule) => Promise<Response>;
+  readonly callers?: number;
+};
+
 /** The number of responses with each HTTP status. */
 export type Statuses = Record<number, number>;
 
 /** Two instances of an application: one connected to the leader, and one to a follower. */
-export class Deployment implements AsyncDisposable {
-  readonly #application: Application;
+export class Deployment<Application extends Program> implements AsyncDisposable {
+  readonly application: Application;
+  /** The member of the first instance. */
+  readonly leader: ServerProcess;
   readonly #instances: readonly [WebServer, WebServer];
 
-  private constructor(application: Application, instances: readonly [WebServer, WebServer]) {
-    this.#application = application;
+  private constructor(
+    application: Application,
+    leader: ServerProcess,
+    instances: readonly [WebServer, WebServer],
+  ) {
+    this.application = application;
+    this.leader = leader;
     this.#instances = instances;
   }
 
   /** Each instance listens 20 ports above its member. */
-  static async start(application: Application, group: RespGroup): Promise<Deployment> {
+  static async start<Application extends Program>(
+    application: Application,
+    group: RespGroup,
+  ): Promise<Deployment<Application>> {
     const leader = await group.cluster.leader();
     const follower = group.cluster.server((leader.number + 1) % group.cluster.servers.length);
     const instanceAt = async (member: typeof leader): Promise<WebServer> => {
@@ -28,7 +50,7 @@ export class Deployment implements AsyncDisposable {
       return new WebServer(await application.command(group.respPortOf(member), port), port);
     };
     const instances = [await instanceAt(leader), await instanceAt(follower)] as const;
-    const deployment = new Deployment(application, instances);
+    const deployment = new Deployment(application, leader, instances);
     try {
       await Promise.all(instances.map((instance) => instance.listening()));
     } catch (error) {
@@ -38,8 +60,16 @@ export class Deployment implements AsyncDisposable {
     return deployment;
   }
 
+  get urls(): readonly [string, string] {
+    return [this.#instances[0].url, this.#instances[1].url];
+  }
+
   /** Sends `count` requests from concurrent callers, half of them to each instance. */
-  async send(count: number, request: (url: string) => Promise<Response>): Promise<Statuses> {
+  async send(
+    count: number,
+    request: (url: string) => Promise<Response>,
+    callers = CALLERS,
+  ): Promise<Statuses> {
     const statuses: Statuses = {};
     let sent = 0;
     const call = async (): Promise<void> => {
@@ -49,13 +79,14 @@ export class Deployment implements AsyncDisposable {
         statuses[response.status] = (statuses[response.status] ?? 0) + 1;
       }
     };
-    await Promise.all(Array.from({ length: CALLERS }, call));
+    await Promise.all(Array.from({ length: callers }, call));
     return statuses;
   }
 
   /** Sends `count` requests that `rule` limits. */
-  hit(count: number, rule: Rule): Promise<Statuses> {
-    return this.send(count, (url) => this.#application.request(url, rule));
+  hit<Rule>(this: Deployment<Limiter<Rule>>, count: number, rule: Rule): Promise<Statuses> {
+    const { request, callers } = this.application;
+    return this.send(count, (url) => request(url, rule), callers);
   }
 
   /** Compares the statuses, and shows the instances' logs if they differ. */

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
 import {
   envoyRateLimitService,
+  goLimiters,
   limitersInterpreter,
   redisExporter,
-  ululeApplication,
 } from '../programs.ts';
 import { RespGroup } from '../redis/group.ts';
 import { APPLICATIONS, ENVOY_SERVICE, SLIDING_WINDOW, askEnvoyService } from './applications.ts';
@@ -20,7 +20,7 @@ const group = new RespGroup(22_600, 3_000);
 
 beforeAll(async () => {
   // Downloads and compilers overlap. A failed build is reported by the test that needs it.
-  const builds = [envoyRateLimitService, limitersInterpreter, redisExporter, ululeApplication];
+  const builds = [envoyRateLimitService, limitersInterpreter, redisExporter, goLimiters];
   await Promise.allSettled(builds.map((build) => build()));
   await group.start();
 });

@@ -4,6 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from '@jest/globals';
+import { Redis } from 'ioredis';
 import type { RespGroup } from '../redis/group.ts';
 import type { Application } from './applications.ts';
 import { Deployment, type Statuses } from './deployment.ts';
@@ -21,10 +22,11 @@ export async function expectSharedLimit(application: Application, group: RespGro
   await avoidMidnight();
   const statuses = await deployment.hit(200, { key, limit: 50, seconds: DAY_SECONDS });
   deployment.expectStatuses(statuses, { 200: 50, 429: 150 });
-  if (application.counts !== 'tokens') {
-    const values = (await countersOf(group, key)).map(({ value }) => value);
+  if (application.counts !== 'none') {
+    const values = await valuesOf(group, key, application.database);
     expect(values).toEqual([application.counts === 'all' ? 200n : 50n]);
   }
+  if (application.database !== undefined) expect(await countersOf(group, key)).toEqual([]);
 
   for (const seconds of application.shortWindows) {
     if (await checkTwoWindows(deployment, group, seconds)) return;
@@ -50,9 +52,24 @@ export async function countersOf(
   return counters;
 }
 
+/** Reads the values for `key` in a database. gRPC sees only database 0. */
+async function valuesOf(group: RespGroup, key: string, database = 0): Promise<bigint[]> {
+  if (database === 0) return (await countersOf(group, key)).map(({ value }) => value);
+  const redis = new Redis(group.respPortOf(group.cluster.server(0)), '127.0.0.1', { db: database });
+  try {
+    const values = [];
+    for await (const names of redis.scanStream({ match: `*${key}*`, count: 1_000 })) {
+      for (const name of names as string[]) values.push(await redis.get(name));
+    }
+    return values.filter((value) => value !== null).map(BigInt);
+  } finally {
+    redis.disconnect();
+  }
+}
+
 /** Exhausts a limit, and again after its keys have expired. Returns false if it was too slow. */
 async function checkTwoWindows(
-  deployment: Deployment,
+  deployment: Deployment<Application>,
   group: RespGroup,
   seconds: number,
 ): Promise<boolean> {
@@ -64,7 +81,8 @@ async function checkTwoWindows(
   };
   if (!(await checkWindow())) return false;
   await pause(seconds * 1_000);
-  const haveExpired = async () => (await countersOf(group, rule.key)).length === 0;
+  const { database } = deployment.application;
+  const haveExpired = async () => (await valuesOf(group, rule.key, database)).length === 0;
   await group.cluster.until('the keys of the window expire', haveExpired);
   return checkWindow();
 }

@@ -16,13 +16,13 @@ const group = new RespGroup(22_150);
 beforeAll(() => group.start());
 afterAll(() => group[Symbol.asyncDispose]());
 
-function runExample(name: string, targetUrl: string): Promise<string> {
-  const environment = [`SOURCE_URL=${VALKEY_URL}`, `REDIS_URL=${targetUrl}`];
+function runExample(name: string, targetUrl: string, sourceUrl = VALKEY_URL): Promise<string> {
+  const environment = [`SOURCE_URL=${sourceUrl}`, `REDIS_URL=${targetUrl}`];
   return runRecipe(['env', ...environment, process.execPath, `examples/${name}/main.ts`], '');
 }
 
 requires('valkey')(
-  'the migration copies integers with their TTLs and overwrites none',
+  'the migration copies counters and texts with their TTLs and overwrites none',
   async () => {
     await using valkey = await ReferenceServer.start('valkey', VALKEY_PORT);
     using source = await RawClient.connect(valkey.port);
@@ -30,11 +30,16 @@ requires('valkey')(
     await source.call('MSET', 'orders', '41', 'large', String(large));
     await source.call('SET', 'window', '-3', 'PX', String(HOUR_MS));
     await source.call('MSET', 'text', 'x', 'padded', '07', 'too-large', String(large + 1n));
+    await source.call('SET', 'too-long', 'x'.repeat(1_025));
+    await source.call('EVAL', "redis.call('SET', 'binary', string.char(255, 0))", '0');
     await source.call('HSET', 'hash', 'field', '1');
     const url = `redis://127.0.0.1:${group.respPortOf(group.cluster.server(0))}`;
     const { counters } = group;
 
-    expect(await runExample('redis-migration', url)).toContain('3 copied, 4 skipped, 0 failed\n');
+    expect(await runExample('redis-migration', url)).toContain('7 copied, 2 skipped, 0 failed\n');
+    using target = await RawClient.connect(group.respPortOf(group.cluster.server(0)));
+    const texts = ['MGET', 'text', 'padded', 'too-large', 'binary'] as const;
+    expect(await target.call(...texts)).toBe(await source.call(...texts));
     expect(await counters.get('large')).toBe(large);
     expect((await counters.lookup('orders')).ttlMs).toBeUndefined();
     const { value, ttlMs } = await counters.lookup('window');
@@ -45,6 +50,12 @@ requires('valkey')(
     await counters.add('orders', 1n);
     await expect(runExample('redis-migration', url)).rejects.toThrow('failed orders');
     expect(await counters.get('orders')).toBe(42n);
+
+    // The upgrade guide copies keys to another database in this way.
+    expect(await runExample('redis-migration', `${url}/1`, url)).toContain('0 skipped, 0 failed\n');
+    await target.call('SELECT', '1');
+    expect(await target.call('INCR', 'orders')).toBe(':43\r\n');
+    expect(await counters.get('orders')).toBe(42n);
   },
 );
 
@@ -53,6 +64,7 @@ requires('valkey', 'python3')('no example writes to another server', async () =>
   using client = await RawClient.connect(valkey.port);
   const message = 'is not an Atomicraft server';
   await expect(runExample('redis', VALKEY_URL)).rejects.toThrow(message);
+  await expect(runExample('redis-lock', VALKEY_URL)).rejects.toThrow(message);
   await expect(runExample('rate-limit', VALKEY_URL)).rejects.toThrow(message);
   await expect(runExample('redis-migration', VALKEY_URL)).rejects.toThrow(message);
   const django = [await djangoInterpreter(), 'examples/django/main.py'];

@@ -1,8 +1,9 @@
-module atomicraft.dev/test/ulule-limiter
+module atomicraft.dev/test/limiters
 
 go 1.26.0
 
 require (
+	github.com/go-redis/redis_rate/v10 v10.0.1
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/ulule/limiter/v3 v3.11.2
 )

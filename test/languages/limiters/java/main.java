@@ -1,4 +1,8 @@
 import com.sun.net.httpserver.HttpServer;
+import io.github.bucket4j.BucketConfiguration;
+import io.github.bucket4j.distributed.ExpirationAfterWriteStrategy;
+import io.github.bucket4j.redis.lettuce.Bucket4jLettuce;
+import io.lettuce.core.RedisClient;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
@@ -29,6 +33,7 @@ class Main {
         switch (args[0]) {
           case "gateway" -> gateway(redisPort);
           case "redisson" -> redisson(redisPort);
+          case "bucket4j" -> bucket4j(redisPort);
           default -> springData(redisPort);
         };
     var server = HttpServer.create(new InetSocketAddress(HOST, Integer.parseInt(args[2])), 128);
@@ -63,6 +68,21 @@ class Main {
       bucket.setBurstCapacity(limit * seconds).setRequestedTokens(seconds);
       limiter.getConfig().put("route", bucket);
       return limiter.isAllowed("route", key).block().isAllowed();
+    };
+  }
+
+  /** A token bucket that regains all its tokens after a window, when its key expires. */
+  static Limiter bucket4j(int port) {
+    var expiry = ExpirationAfterWriteStrategy.basedOnTimeForRefillingBucketUpToMax(Duration.ZERO);
+    var client = RedisClient.create("redis://" + HOST + ":" + port);
+    var buckets = Bucket4jLettuce.casBasedBuilder(client).expirationAfterWrite(expiry).build();
+    return (key, limit, seconds) -> {
+      var window = Duration.ofSeconds(seconds);
+      var rule =
+          BucketConfiguration.builder()
+              .addLimit(bucket -> bucket.capacity(limit).refillIntervally(limit, window))
+              .build();
+      return buckets.getProxy(key.getBytes(), () -> rule).tryConsume(1);
     };
   }
 

@@ -17,7 +17,7 @@ const ruleSchema = z.object({
 type Rule = z.infer<typeof ruleSchema>;
 
 const [library, redisPort, port] = process.argv.slice(2);
-const redis = new Redis(Number(redisPort), HOST);
+const redis = new Redis(`redis://${HOST}:${redisPort}${library === 'database-1' ? '/1' : ''}`);
 
 function flexible({ key, limit, seconds }: Rule): RequestHandler {
   const limiter = new RateLimiterRedis({ storeClient: redis, points: limit, duration: seconds });
@@ -69,6 +69,6 @@ async function serveFastify(): Promise<void> {
   await app.listen({ host: HOST, port: Number(port) });
 }
 
-if (library === 'rate-limiter-flexible') serveExpress(flexible);
+if (library === 'rate-limiter-flexible' || library === 'database-1') serveExpress(flexible);
 else if (library === 'rate-limit-redis') serveExpress(expressRateLimit);
 else await serveFastify();
