@@ -6,26 +6,31 @@ import {
   extendOperations,
   reserveResult,
   settleOperations,
+  type ReservationInfo,
 } from '../proto/counters/reservations.ts';
 import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
 import { encodeRows } from '../proto/counters/row-writer.ts';
-import { typeName, type Draft } from '../proto/counters/validation.ts';
-import type { CounterPage as ServicePage } from '../proto/counters/service.ts';
+import { operationOf, typeName, type Draft } from '../proto/counters/validation.ts';
+import type { CounterPage as ServicePage, ListQuery } from '../proto/counters/service.ts';
 import { parsePosition } from '../proto/model/commit-position.ts';
 import { messageOf } from '../proto/model/error.ts';
 import { percentEncoded } from '../proto/model/lineage-path.ts';
 import { parsePeers } from '../proto/model/peer-id.ts';
+import { Allowance, type AllowanceOptions } from './allowances/allowance.ts';
+import { Allowances } from './allowances/allowances.ts';
 import {
-  DIALECT,
-  NO_OPTIONS,
-  OPTION_NAMES,
   checkCallOptions,
+  checkedKey,
   checkType,
   consistencyOf,
+  DIALECT,
   listQuery,
   methodOperation,
   misplacedOption,
+  NO_OPTIONS,
   objectOperation,
+  OPTION_NAMES,
+  PAGE_SIZE_MAX,
   requestIdOf,
   reservationOperations,
   transactionOperations,
@@ -53,6 +58,7 @@ import type {
   ListOptions,
   LookupResult,
   OperationResults,
+  ReservationsOptions,
   ReserveOptions,
   ThrottleRate,
   ThrottleResult,
@@ -110,6 +116,15 @@ export class AtomicClient implements AsyncDisposable {
   readonly #timeoutMs: number;
   /** Notifies the reservations that have timers. */
   readonly #onClose = new Set<() => void>();
+  readonly #allowances = new Allowances({
+    reserve: (id, ttlMs, hold) => {
+      const operations = reservationOperations({ id, ttlMs, keepOnExpiry: true, holds: [hold] });
+      const resultOfHold = (results: ResultColumns, at: number): Result =>
+        resultAt(results, at + 1);
+      return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
+    },
+    settle: this.settle.bind(this),
+  });
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
@@ -264,7 +279,8 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Takes `cost` tokens from a bucket that holds up to `burst` and gains `count` in each `periodMs`.
    * Too few tokens are not an error: nothing changes, and the result has `applied: false` and
-   * `retryAfterMs`. The key stores the state of the bucket, so use it for nothing else.
+   * `retryAfterMs`. A negative cost refunds tokens, and `allowDebt` takes a cost that does not fit.
+   * The used tokens stay used if the rate changes. The key stores the state of the bucket, so use it for nothing else.
    *
    * @throws AtomicError `invalidArgument` if the key holds another counter, which stays unchanged.
    */
@@ -321,6 +337,7 @@ export class AtomicClient implements AsyncDisposable {
    *
    * @param amounts - one for all keys, or one for each. Each is at least 0, and 0 releases the hold.
    * @returns false if the reservation is unknown, or has expired or ended. Nothing has changed then.
+   * A call that repeats a settlement of the request window with equal amounts returns true again.
    * @throws AtomicError `invalidArgument` if the reservation has another number of keys.
    */
   settle(id: string, amounts: Amounts, options: WriteOptions = NO_OPTIONS): Promise<boolean> {
@@ -398,7 +415,30 @@ export class AtomicClient implements AsyncDisposable {
   /** Returns one page of `list`. Its token is valid for any client of the group. */
   async listPage(options: ListOptions = {}): Promise<CounterPage> {
     checkNames('options', options, OPTION_NAMES.list);
-    const query = listQuery(options);
+    return counterPage(await this.#page(listQuery(options), options));
+  }
+
+  /**
+   * Iterates over the live reservations, as `list` does over the counters. With `key`, it returns those
+   * that hold an amount in that counter.
+   */
+  async *reservations(
+    options: ReservationsOptions = {},
+  ): AsyncGenerator<ReservationInfo, void, undefined> {
+    checkNames('options', options, OPTION_NAMES.reservations);
+    const key = options.key === undefined ? undefined : checkedKey(options.key);
+    const query = {
+      ...listQuery({ prefix: options.prefix, pageSize: PAGE_SIZE_MAX }),
+      reservations: { key },
+    };
+    for (let position: number | undefined = 0; position !== undefined;) {
+      const page: ServicePage = await this.#page({ ...query, position }, options);
+      yield* page.reservations ?? [];
+      position = page.nextPosition;
+    }
+  }
+
+  #page(query: ListQuery, options: CallOptions): Promise<ServicePage> {
     const { signal } = options;
     const deadline = this.#admit(this.#dispatcher, options);
     const { promise, resolve, reject } = Promise.withResolvers<ServicePage>();
@@ -411,7 +451,7 @@ export class AtomicClient implements AsyncDisposable {
       },
     });
     const unwatch = signal && this.#dispatcher.watch(call, signal);
-    return counterPage(await promise.finally(unwatch));
+    return promise.finally(unwatch);
   }
 
   /**
@@ -422,12 +462,27 @@ export class AtomicClient implements AsyncDisposable {
    */
   sequence(key: Key, options: SequenceOptions = {}): Sequence {
     checkNames('options', options, OPTION_NAMES.sequence);
-    return new Sequence(this, objectOperation({ type: 'get', key }).key, options);
+    return new Sequence(this, checkedKey(key), options);
   }
 
   /**
-   * Rejects the calls in progress with `closed`, releases the exactly-once session, and closes all
-   * connections. Waits at most a second for the servers, and never rejects. Open reservations are
+   * Returns a quota that admits most calls without asking the group. It reserves slices of the counter,
+   * which never exceeds `max`, and returns what it has not used. Allowances with equal arguments share
+   * their slices, so it is cheap to call this for each request.
+   *
+   * @throws AtomicError `invalidArgument` if the key or an option is invalid.
+   */
+  allowance(key: Key, options: AllowanceOptions): Allowance {
+    checkNames('options', options, OPTION_NAMES.allowance);
+    const { max, ttlMs } = options;
+    const terms = operationOf({ type: 'hold', key, amount: 1n, max, ttlMs }, DIALECT);
+    return new Allowance(this.#allowances, terms);
+  }
+
+  /**
+   * Returns the unused slices of allowances, rejects the calls in progress with `closed`, releases the
+   * exactly-once session, and closes all connections. Waits at most a second for the servers in each
+   * step, and never rejects. Open reservations are
    * not released, because their work may still be running: their signals abort, and they expire.
    */
   close(): Promise<void> {
@@ -440,6 +495,8 @@ export class AtomicClient implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
+    const returned = this.#allowances.close();
+    if (returned !== undefined) await returned;
     this.#finder[Symbol.dispose]();
     const closed = Promise.all([this.#dispatcher.close(), this.#members.close()]);
     // A listener of a signal may call `close` again, which must find `#closing` set.

@@ -219,7 +219,8 @@ export class Reservation implements AsyncDisposable {
   }
 }
 
-function trustedEnd(sentAt: number, ttlMs: number): number {
+/** Returns the monotonic time until which a TTL lasts for certain, given when its call was started. */
+export function trustedEnd(sentAt: number, ttlMs: number): number {
   return sentAt + ttlMs * TRUSTED_SHARE - STAMP_MS;
 }
 

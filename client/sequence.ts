@@ -1,10 +1,11 @@
 import { INT64_MAX, type Key } from '../proto/counters/operation.ts';
+import { BlockSize } from './block-size.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 
 export type SequenceOptions = {
   /**
    * How many numbers one write reserves. With 1, numbers also increase across clients.
-   * Default: 100.
+   * By default, blocks start at 100 and grow under load, and the next one is reserved in advance.
    */
   readonly blockSize?: number | undefined;
 };
@@ -23,82 +24,122 @@ type Caller = {
   readonly reject: (error: unknown) => void;
 };
 
-const DEFAULT_BLOCK_SIZE = 100;
+/** The reserved numbers above `last`, up to and including `end`. */
+type Block = { last: bigint; readonly end: bigint };
+
+const BLOCK_SIZE_MIN = 100;
+const BLOCK_SIZE_MAX = 65_536;
 
 /**
  * Returns unique positive numbers from a counter, which holds the highest reserved number. The
- * numbers of one `Sequence` increase in the order of the calls. They can have gaps: the rest of a
- * block is lost when the process exits, and so is a block whose reservation has an unknown outcome.
+ * numbers of one `Sequence` increase in the order of the calls. They can have gaps: the rest of its
+ * blocks is lost when the process exits, and so is a block whose reservation has an unknown outcome.
  */
 export class Sequence {
   readonly #client: Adder;
   readonly #key: Key;
-  readonly #blockSize: number;
-  /** The last number returned. The numbers after it, up to `#blockEnd`, are reserved. */
-  #last = 0n;
-  #blockEnd = 0n;
-  /** Calls that arrived during the current reservation. Empty while numbers are available. */
+  readonly #fixedSize: number | undefined;
+  readonly #size = new BlockSize(BLOCK_SIZE_MIN);
+  /** Falls if the rule of a sequence rejects a block as too large. */
+  #sizeMax = BLOCK_SIZE_MAX;
+  #block: Block = { last: 0n, end: 0n };
+  #nextBlock: Block | undefined;
+  /** The next block is reserved once this number is returned. */
+  #refillAt: bigint | undefined;
+  /** Empty while numbers are available. */
   readonly #waiting: Caller[] = [];
   #isReserving = false;
 
   /** @throws AtomicError `invalidArgument` if `blockSize` is not a positive integer. */
-  constructor(client: Adder, key: Key, { blockSize = DEFAULT_BLOCK_SIZE }: SequenceOptions = {}) {
-    if (!Number.isSafeInteger(blockSize) || blockSize < 1) {
+  constructor(client: Adder, key: Key, { blockSize }: SequenceOptions = {}) {
+    if (blockSize !== undefined && (!Number.isSafeInteger(blockSize) || blockSize < 1)) {
       const given = typeof blockSize === 'number' ? blockSize : typeof blockSize;
       const message = `blockSize: expected a positive integer, got ${given}`;
       throw new AtomicError('invalidArgument', message);
     }
     this.#client = client;
     this.#key = key;
-    this.#blockSize = blockSize;
+    this.#fixedSize = blockSize;
   }
 
   /**
    * Returns the next number. Rejects with an `AtomicError` if the reservation fails, and with the
-   * code `rejected` if the counter is below a number that this sequence has returned. It is safe to
+   * code `rejected` if the counter is below a number that this sequence has reserved. It is safe to
    * call again after any error.
    */
   next(): Promise<bigint> {
-    if (this.#last < this.#blockEnd) return Promise.resolve(++this.#last);
+    const number = this.#take();
+    if (number !== undefined) {
+      if (number === this.#refillAt) void this.#refill();
+      return Promise.resolve(number);
+    }
     return new Promise((resolve, reject) => {
       this.#waiting.push({ resolve, reject });
-      if (!this.#isReserving) void this.#serveWaiting();
+      void this.#refill();
     });
   }
 
-  async #serveWaiting(): Promise<void> {
-    this.#isReserving = true;
-    while (this.#waiting.length > 0) {
-      const callers = this.#waiting.splice(0);
-      try {
-        // One write serves all callers, so that none waits for more than two reservations.
-        await this.#reserve(BigInt(Math.max(this.#blockSize, callers.length)));
-      } catch (error) {
-        for (const caller of callers) caller.reject(error);
-        continue;
-      }
-      const spare = Number(this.#blockEnd - this.#last) - callers.length;
-      const served = callers.concat(this.#waiting.splice(0, spare));
-      for (const caller of served) caller.resolve(++this.#last);
+  #take(): bigint | undefined {
+    if (this.#block.last === this.#block.end) {
+      if (this.#nextBlock === undefined) return undefined;
+      this.#block = this.#nextBlock;
+      this.#nextBlock = undefined;
     }
+    return ++this.#block.last;
+  }
+
+  async #refill(): Promise<void> {
+    if (this.#isReserving) return;
+    this.#isReserving = true;
+    do {
+      // One write serves all callers, so that none waits for more than two reservations.
+      const callers = this.#waiting.length;
+      try {
+        this.#nextBlock = await this.#reserve(callers);
+        this.#serveWaiting(this.#nextBlock);
+      } catch (error) {
+        // The failure of a reservation in advance shows in the next one.
+        for (const caller of this.#waiting.splice(0, callers)) caller.reject(error);
+      }
+    } while (this.#waiting.length > 0);
     this.#isReserving = false;
   }
 
-  async #reserve(count: bigint): Promise<void> {
-    const lowestEnd = this.#last + count;
-    if (lowestEnd > INT64_MAX) {
+  #serveWaiting({ last, end }: Block): void {
+    const served = this.#waiting.splice(0, Number(end - last));
+    for (const caller of served) caller.resolve(this.#take() ?? 0n);
+    const taken = last + BigInt(served.length);
+    if (this.#fixedSize === undefined) this.#refillAt = (taken + end) / 2n + 1n;
+  }
+
+  /** Reserves a block. A default one shrinks until the rule of a sequence, and its range, allow it. */
+  async #reserve(callers: number): Promise<Block> {
+    if (this.#fixedSize !== undefined) return this.#add(Math.max(this.#fixedSize, callers));
+    const wanted = Math.max(this.#size.next(this.#sizeMax), Math.min(callers, this.#sizeMax));
+    for (let count = wanted; ; count = Math.ceil(count / 2)) {
+      try {
+        return await this.#add(count);
+      } catch (error) {
+        const { reason } = error instanceof AtomicError && count > 1 ? error : {};
+        if (reason === 'NOT_FOR_SEQUENCE') this.#sizeMax = Math.ceil(count / 2);
+        else if (reason !== 'RANGE_EXHAUSTED') throw error;
+      }
+    }
+  }
+
+  async #add(size: number): Promise<Block> {
+    const count = BigInt(size);
+    const { end } = this.#block;
+    if (end + count > INT64_MAX) {
       const message = `sequence ${this.#key} has reached the end of int64; use another key`;
       throw new AtomicError('rejected', message);
     }
-    const { value, applied } = await this.#client.add(this.#key, count, { min: lowestEnd });
-    if (!applied) {
-      throw new AtomicError(
-        'rejected',
-        `sequence ${this.#key} holds ${value}, but must hold at least ${this.#last}: it was ` +
-          'deleted, lowered or restored; raise it above every number that is in use',
-      );
-    }
-    this.#last = value - count;
-    this.#blockEnd = value;
+    const { value, applied } = await this.#client.add(this.#key, count, { min: end + count });
+    if (applied) return { last: value - count, end: value };
+    throw new AtomicError(
+      'rejected',
+      `sequence ${this.#key} holds ${value}, but must hold at least ${end}: it was ` +
+        'deleted, lowered or restored; raise it above every number that is in use',
+    );
   }
 }

@@ -34,6 +34,7 @@ import { leaderAmong } from './leader-reports.ts';
 import { leadsToMember } from './member-check.ts';
 import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
 import { messageOf } from '../../proto/model/error.ts';
+import { reservationOf } from '../../proto/session/pages.ts';
 
 export type MembershipClientOptions = AccessOptions & {
   readonly group: string;
@@ -306,18 +307,11 @@ export class MembershipClient implements AsyncDisposable {
   }: { readonly prefix?: string | undefined } = {}): AsyncGenerator<ReservationInfo, void> {
     let pageToken = '';
     do {
-      const request = { prefix, pageToken, pageSize: RESERVATIONS_PER_PAGE };
+      const request = { prefix, name: '', pageToken, pageSize: RESERVATIONS_PER_PAGE };
       const page = await this.#withRetries(() =>
         this.#callAny(AtomicServiceService.listReservations, request),
       );
-      for (const { reservationId: id, ttl, keepOnExpiry, holds } of page.reservations) {
-        yield {
-          id,
-          ttlMs: ttl === undefined ? 0 : Number(ttl.seconds) * 1e3 + ttl.nanos / 1e6,
-          keepOnExpiry,
-          holds: holds.map(({ name, amount = 0n }) => ({ name, amount })),
-        };
-      }
+      yield* page.reservations.map(reservationOf);
       pageToken = page.nextPageToken;
     } while (pageToken !== '');
   }

@@ -26,6 +26,7 @@ import { checkNames, invalidArgument } from './option-names.ts';
 import type {
   CallOptions,
   GetOptions,
+  Key,
   ListOptions,
   ReadConsistency,
   TransactionOperation,
@@ -44,6 +45,8 @@ export const OPTION_NAMES = {
   rate: new Set(layoutOf('throttle').clientFields.map(({ name }) => name)),
   reserve: new Set(['ttlMs', 'id', 'keepOnExpiry', 'renew', ...CALL]),
   sequence: new Set(['blockSize']),
+  allowance: new Set(['max', 'ttlMs']),
+  reservations: new Set(['key', 'prefix', ...CALL]),
   list: new Set(['prefix', 'pageToken', 'pageSize', ...CALL]),
 } as const;
 
@@ -77,7 +80,7 @@ const CONSISTENCIES: ReadonlySet<string> = new Set(['linearizable', 'lease', 'me
 
 /** Largest delay that `setTimeout` supports. */
 const TIMEOUT_MAX_MS = 2 ** 31 - 1;
-const PAGE_SIZE_MAX = 1_000;
+export const PAGE_SIZE_MAX = 1_000;
 
 /** The default of every method's `options`. */
 export const NO_OPTIONS = Object.freeze({});
@@ -99,6 +102,10 @@ export function objectOperation(given: TransactionOperation): Operation {
   const draft = { type: given.type, key: given.key };
   copy(names.fields, given, draft);
   return operationOf(draft, DIALECT);
+}
+
+export function checkedKey(key: Key): Key {
+  return operationOf({ type: 'get', key }, DIALECT).key;
 }
 
 /** Converts the arguments of `reserve`. */

@@ -83,6 +83,13 @@ export type ListOptions = CallOptions & {
   readonly pageSize?: number | undefined;
 };
 
+export type ReservationsOptions = CallOptions & {
+  /** Selects the reservations that hold an amount in this counter. */
+  readonly key?: Key | undefined;
+  /** Selects the reservations whose IDs start with this text. */
+  readonly prefix?: string | undefined;
+};
+
 export type CreateResult = {
   /** False if the key already existed. Nothing has changed then. */
   readonly created: boolean;

@@ -12,11 +12,15 @@ export type RateArguments = {
   readonly burst?: bigint | undefined;
 };
 
+const DEBT_NS_MAX = FILL_MS_MAX * NANOS_PER_MS;
+
 /**
  * Computes in ticks, of which both a millisecond and a token take a whole number. While a tick is at
  * least a nanosecond, rounding the debt down to ticks recovers it exactly, so the rate never drifts.
  */
 export class Rate {
+  /** Tells rates apart. It is rounded, so the arithmetic does not use it. */
+  readonly msPerToken: number;
   readonly #ticksPerMs: bigint;
   readonly #ticksPerToken: bigint;
   /** The debt of an empty bucket. */
@@ -24,6 +28,7 @@ export class Rate {
 
   constructor({ count, periodMs, burst = count }: RateArguments) {
     [this.#ticksPerMs, this.#ticksPerToken] = ticksOf(count, BigInt(periodMs));
+    this.msPerToken = periodMs / Number(count);
     this.#capacityTicks = burst * this.#ticksPerToken;
   }
 
@@ -37,12 +42,23 @@ export class Rate {
     return this.#capacityTicks <= FILL_MS_MAX * this.#ticksPerMs;
   }
 
-  /** Returns the debt after taking `cost` tokens, or undefined if the bucket holds fewer. */
-  take(debtNs: bigint, cost: bigint): bigint | undefined {
+  /** Returns the debt at this rate for the tokens that `debtNs` stands for at another. */
+  converted(debtNs: bigint, msPerToken: number): bigint {
+    if (msPerToken === this.msPerToken) return debtNs;
+    const exact = (Number(debtNs) / msPerToken) * this.msPerToken;
+    return exact < DEBT_NS_MAX ? BigInt(Math.floor(exact)) : DEBT_NS_MAX;
+  }
+
+  /** Whether a bucket holds `cost` tokens. A negative cost always fits. */
+  covers(debtNs: bigint, cost: bigint): boolean {
+    return cost < 0n || this.#ticksOf(debtNs) + cost * this.#ticksPerToken <= this.#capacityTicks;
+  }
+
+  /** Returns the debt after taking `cost` tokens, from 0 to 100 years. */
+  take(debtNs: bigint, cost: bigint): bigint {
     const ticks = this.#ticksOf(debtNs) + cost * this.#ticksPerToken;
-    return ticks > this.#capacityTicks
-      ? undefined
-      : divideUp(ticks * NANOS_PER_MS, this.#ticksPerMs);
+    const nextNs = ticks > 0n ? divideUp(ticks * NANOS_PER_MS, this.#ticksPerMs) : 0n;
+    return nextNs < DEBT_NS_MAX ? nextNs : DEBT_NS_MAX;
   }
 
   remaining(debtNs: bigint): bigint {

@@ -27,7 +27,7 @@ export type ReserveResult = {
   readonly values: readonly bigint[];
 };
 
-/** A live reservation, as an administrator sees it. */
+/** A live reservation in a list. */
 export type ReservationInfo = {
   readonly id: string;
   /** The remaining time in milliseconds. It may be up to about a second too long. */

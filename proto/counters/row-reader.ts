@@ -232,8 +232,11 @@ export function formatOfRows({ bytes }: Rows): number {
   for (const row = new RowReader(bytes); row.next();) {
     format = Math.max(format, OPERATIONS[row.layout.type].since);
     if (row.database > 0) format = Math.max(format, SECOND_FORMAT);
-    for (const field of row.layout.fields)
-      if (row.hasField(field)) format = Math.max(format, field.since);
+    for (const field of row.layout.fields) {
+      if (!row.hasField(field)) continue;
+      const isNegative = field.negativeSince > field.since && (row.int64(field) ?? 0n) < 0n;
+      format = Math.max(format, isNegative ? field.negativeSince : field.since);
+    }
   }
   return format;
 }

@@ -4,6 +4,7 @@ import type { ResultColumns } from './results.ts';
 import type { Rows } from './rows.ts';
 import type { CommitPosition } from '../model/commit-position.ts';
 import type { Failure } from './failure.ts';
+import type { Key } from './operation.ts';
 import type { WriteBatch } from './write-batch.ts';
 import type { WriteId } from './write-id.ts';
 
@@ -70,6 +71,8 @@ export type ListCall = Call<CounterPage> & ListQuery;
 export type ListQuery = {
   /** Default: 0. Only the Redis protocol port selects another. */
   readonly database?: number | undefined;
+  /** Lists reservations instead of counters: all, or those that hold an amount in one key. */
+  readonly reservations?: { readonly key?: Key | undefined } | undefined;
   readonly prefix: string;
   /** The hash position at which the page starts, from 0 to 2^32 - 1. */
   readonly position: number;
@@ -94,12 +97,10 @@ export type CounterPage = {
     /** Set if the key holds a text. Its value is then 0. */
     readonly isText?: true;
   }[];
+  /** The page of a query for reservations has no counters. */
+  readonly reservations?: readonly ReservationInfo[];
   /** The position of the next page, or undefined after the last one. */
   readonly nextPosition: number | undefined;
-};
-
-export type ReservationPage = Pick<CounterPage, 'nextPosition'> & {
-  readonly reservations: readonly ReservationInfo[];
 };
 
 /**
@@ -118,9 +119,3 @@ export type CounterService = {
 
 /** What a sender's link serves. Only members send procedures. */
 export type LinkService = CounterService & { evaluate(call: EvaluateCall): void };
-
-/** A member's own service for one keyspace. No call reaches the data of another keyspace. */
-export type KeyspaceService = LinkService & {
-  /** As `list`. It is never forwarded. */
-  listReservations(call: Call<ReservationPage> & ListQuery): void;
-};

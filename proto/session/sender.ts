@@ -185,8 +185,8 @@ export class Sender implements CounterService {
   }
 
   list(call: ListCall): PendingCall | undefined {
-    const { database, prefix, position, pageSize, signal } = call;
-    const query = { database, prefix, position, pageSize, signal };
+    const { database, reservations, prefix, position, pageSize, signal } = call;
+    const query = { database, reservations, prefix, position, pageSize, signal };
     return this.#submit(call, { type: 'list', query });
   }
 

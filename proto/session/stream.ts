@@ -22,6 +22,7 @@ import {
 } from '../gen/atomic/v1/atomic.ts';
 import { failureOfCall, failureOfDetail, type CallEnd } from '../grpc/failure.ts';
 import { parsePosition, type CommitPosition } from '../model/commit-position.ts';
+import { pageOf } from './pages.ts';
 import type { SenderClock } from './route.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */
@@ -195,19 +196,14 @@ export class SenderStream implements LinkService {
   }
 
   list(call: ListCall): void {
-    const { prefix, position, pageSize } = call;
-    const batch = batchOf(Kind.KIND_LIST);
-    batch.list = { prefix, pageToken: String(position), pageSize };
-    batch.database = call.database ?? 0;
-    this.#enqueue(call, batch, 1, ({ page }, at) => {
-      const counters = (page?.counters ?? []).map(({ name, value, ttl }) => ({
-        name,
-        value: value ?? 0n,
-        ...(value === undefined && { isText: true as const }),
-        ttlMs: ttl && Number(ttl.seconds) * 1_000 + Math.ceil(ttl.nanos / 1_000_000),
-      }));
-      const token = page?.nextPageToken ?? '';
-      call.succeeded({ counters, nextPosition: token === '' ? undefined : Number(token) }, at);
+    const { database = 0, reservations, prefix, position, pageSize } = call;
+    const batch = batchOf(reservations ? Kind.KIND_LIST_RESERVATIONS : Kind.KIND_LIST);
+    const list = { prefix, pageToken: String(position), pageSize };
+    if (reservations === undefined) batch.list = list;
+    else batch.reservations = { ...list, name: String(reservations.key ?? '') };
+    batch.database = database;
+    this.#enqueue(call, batch, 1, (result, at) => {
+      call.succeeded(pageOf(result), at);
     });
   }
 
@@ -343,13 +339,15 @@ function batchOf(kind: Kind, operations: Uint8Array = NO_BYTES): OperationBatch 
     timeoutMs: 0,
     sessionId: 0,
     list: undefined,
+    reservations: undefined,
     onlyCopy: false,
     database: 0,
   };
 }
 
-function bytesOf({ operations, requestId, list }: OperationBatch): number {
-  const codeUnits = requestId.length + (list?.prefix.length ?? 0);
+function bytesOf({ operations, requestId, list, reservations }: OperationBatch): number {
+  const prefix = (list ?? reservations)?.prefix ?? '';
+  const codeUnits = requestId.length + prefix.length + (reservations?.name.length ?? 0);
   return BATCH_OVERHEAD_BYTES + operations.length + codeUnits * BYTES_PER_CODE_UNIT_MAX;
 }
 

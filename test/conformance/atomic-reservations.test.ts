@@ -119,7 +119,6 @@ it('a bad argument is named, and nothing is proposed', async () => {
     ['count', () => throttle({ count: undefined })],
     ['count', () => throttle({ count: 0n })],
     ['period', () => throttle({ period: undefined })],
-    ['cost', () => throttle({ cost: -1n })],
     ['burst', () => throttle({ burst: 0n })],
     ['burst', () => throttle({ burst: 2n ** 62n })],
     ['page_token', () => reservations({ pageToken: 'junk' })],

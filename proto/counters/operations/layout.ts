@@ -10,6 +10,8 @@ export type FieldSpec = {
   readonly kind: 'int64' | 'duration' | 'boolean' | 'text';
   /** The first format version that has the field, if the operation is older. */
   readonly since?: number;
+  /** The first format version in which an int64 may be negative. */
+  readonly negativeSince?: number;
   readonly required?: true;
   /** The value if the caller omits the field. */
   readonly default?: bigint;
@@ -56,6 +58,7 @@ export type Field = {
   readonly name: string;
   readonly kind: FieldSpec['kind'];
   readonly since: number;
+  readonly negativeSince: number;
   /** Whether every row has the field. */
   readonly isAlwaysSet: boolean;
   readonly defaultValue: bigint | undefined;
@@ -142,11 +145,12 @@ export function findField(fields: readonly Field[], name: string): Field | undef
 function fieldOf([name, spec]: [string, FieldSpec], index: number): Field {
   const isAlwaysSet = spec.required === true || spec.default !== undefined;
   const isPositional = isAlwaysSet || spec.positional === true;
-  const { kind, since = FIRST_FORMAT, default: defaultValue, min } = spec;
+  const { kind, since = FIRST_FORMAT, negativeSince = since, default: defaultValue, min } = spec;
   return {
     name,
     kind,
     since,
+    negativeSince,
     isAlwaysSet,
     defaultValue,
     min,

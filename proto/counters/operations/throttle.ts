@@ -1,4 +1,4 @@
-import { FIRST_FORMAT } from '../format.ts';
+import { FIRST_FORMAT, SECOND_FORMAT } from '../format.ts';
 import { Rate } from '../rate.ts';
 import { DONE, NOT_APPLIED } from '../results.ts';
 import { defineOperation } from './define.ts';
@@ -25,6 +25,9 @@ export const NOT_A_BUCKET_TEXT =
 /**
  * The result's value is the time until the bucket is full, in nanoseconds. The status is MISMATCH if
  * the key exists and does not expire at the time that it holds, so that no counter is overwritten.
+ *
+ * If the rate differs from that of the bucket's last change, the used tokens stay used. The bucket
+ * refills at the earlier rate until a call changes it, so the key's TTL can differ from that value.
  */
 export const throttle = defineOperation({
   type: 'throttle',
@@ -36,22 +39,27 @@ export const throttle = defineOperation({
     count: { kind: 'int64', required: true, min: 1n },
     /** In whole milliseconds, from 1 ms to 100 years. */
     periodMs: { kind: 'duration', required: true },
-    /** The tokens to take. 0 only reads. Default: 1. */
-    cost: { kind: 'int64', default: 1n, min: 0n },
+    /** The tokens to take. 0 only reads, and a negative cost refunds tokens, up to `burst`. Default: 1. */
+    cost: { kind: 'int64', default: 1n, negativeSince: SECOND_FORMAT },
     /** The capacity of the bucket, which starts full. At least 1. Default: `count`. */
     burst: { kind: 'int64', min: 1n },
+    /** Takes the cost even if the bucket holds less. Later calls wait until the debt is paid off. */
+    allowDebt: { kind: 'boolean', since: SECOND_FORMAT },
   },
   check: (fields) =>
     new Rate(fields).fillsInTime
       ? undefined
       : ['burst', 'takes more than 100 years to refill at this rate; lower it, or raise the rate'],
-  result: ({ status, value }, fields): ThrottleResult => {
+  result: ({ status, value, ttlMs }, fields): ThrottleResult => {
     const rate = new Rate(fields);
+    const debtMs = Rate.millisecondsOf(value);
+    const resetAfterMs = value > 0n && ttlMs !== undefined ? ttlMs : debtMs;
+    const waitMs = status === NOT_APPLIED ? rate.retryAfterMs(value, fields.cost) : 0;
     return {
       applied: status === DONE,
       remaining: rate.remaining(value),
-      retryAfterMs: status === NOT_APPLIED ? rate.retryAfterMs(value, fields.cost) : 0,
-      resetAfterMs: Rate.millisecondsOf(value),
+      retryAfterMs: waitMs && Math.ceil(waitMs * (resetAfterMs / debtMs)),
+      resetAfterMs,
     };
   },
   change: (_, value) => [undefined, value],
@@ -61,8 +69,9 @@ export const throttle = defineOperation({
     help: {
       count: 'the tokens for each period',
       periodMs: 'such as 1s, 1h or 7d',
-      cost: 'the tokens to take, or 0 to read; change nothing if fewer remain (exit code 7)',
+      cost: 'the tokens to take, 0 to read, or less to refund; change nothing if fewer remain (exit code 7)',
       burst: 'the capacity of the bucket (default: <count>)',
+      allowDebt: 'take the cost even if fewer remain, and make later calls wait',
     },
     explain: ({ cost }, remaining) => `has ${remaining} tokens, but the cost is ${cost}`,
     failsAtBound: true,

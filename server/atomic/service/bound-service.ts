@@ -1,26 +1,23 @@
 import type {
-  Call,
   CloseCall,
   EvaluateCall,
-  KeyspaceService,
+  LinkService,
   ListCall,
-  ListQuery,
   ReadCall,
   RegisterCall,
-  ReservationPage,
   WriteCall,
 } from '../../../proto/counters/service.ts';
 
-/** The calls of `KeyspaceService`, each after the name of its keyspace. */
+/** The calls of `LinkService`, each after the name of its keyspace. */
 export type GroupService = {
-  [Method in keyof KeyspaceService]: (
+  [Method in keyof LinkService]: (
     keyspace: string,
-    call: Parameters<KeyspaceService[Method]>[0],
+    call: Parameters<LinkService[Method]>[0],
   ) => void;
 };
 
 /** Passes every call to a group's service with one keyspace, which its callers cannot change. */
-export class BoundService implements KeyspaceService {
+export class BoundService implements LinkService {
   readonly #group: GroupService;
   readonly #keyspace: string;
 
@@ -43,10 +40,6 @@ export class BoundService implements KeyspaceService {
 
   list(call: ListCall): void {
     this.#group.list(this.#keyspace, call);
-  }
-
-  listReservations(call: Call<ReservationPage> & ListQuery): void {
-    this.#group.listReservations(this.#keyspace, call);
   }
 
   registerSession(call: RegisterCall): void {

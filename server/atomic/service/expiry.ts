@@ -130,8 +130,8 @@ export class Expiry {
     this.#paces = new Map();
     const names = stateMachine.state.keyspaces.all.map(({ name }) => name);
     for (const scope of this.#sweepsSeparately ? names : [undefined]) {
-      const { expiringKeys, reservations, requestIds } = this.#usageOf(scope);
-      if (expiringKeys + reservations + requestIds === 0) continue;
+      const { expiringKeys, reservations, settlements, requestIds } = this.#usageOf(scope);
+      if (expiringKeys + reservations + settlements + requestIds === 0) continue;
       this.#paces.set(scope, known?.get(scope) ?? new SweepPace(term));
     }
   }

@@ -1,7 +1,6 @@
-import type { CommitPosition, ReadConsistency, Term } from '../../raft/index.ts';
-import type { Keyspace } from '../state/keyspace.ts';
+import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { Call, ListQuery, ReadCall } from '../../../proto/counters/service.ts';
+import type { Call, ListCall, ReadCall } from '../../../proto/counters/service.ts';
 import { FairQueue } from '../../../proto/model/fair-queue.ts';
 import type { Link } from '../../../proto/model/linked-list.ts';
 import { TurnQueue } from '../../../proto/model/turn-queue.ts';
@@ -15,13 +14,7 @@ const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOS
 /** A call that reads nothing. It succeeds if the confirmed state contains `seen`. */
 type PositionQuery = Call<void>;
 
-/** A call for one page of a list. `respond` reads the page and completes the call. */
-export type PageRequest = Omit<Call<never>, 'succeeded'> &
-  Pick<ListQuery, 'signal'> & {
-    readonly respond: (keyspace: Keyspace, position: CommitPosition | undefined) => void;
-  };
-
-type ReadRequest = ReadCall | PageRequest | PositionQuery;
+type ReadRequest = ReadCall | ListCall | PositionQuery;
 
 /** Returns the number of operations that a request counts as. */
 function operationsOf(request: ReadRequest): number {
@@ -37,7 +30,7 @@ export class ReadBatcher {
     member: [],
   };
   /** Confirmed list calls that wait for their turn. */
-  readonly #lists = new FairQueue<readonly [PendingRead, PageRequest]>();
+  readonly #lists = new FairQueue<readonly [PendingRead, ListCall]>();
   /** One confirmation can release all admitted reads, which take longer than a turn. */
   readonly #turns: TurnQueue;
 
@@ -111,7 +104,7 @@ export class ReadBatcher {
       read.fail(lost);
     } else if ('rows' in request) {
       return this.#serveRows(read, request, nowMs);
-    } else if ('respond' in request) {
+    } else if ('pageSize' in request) {
       if (this.#lists.isEmpty) this.#deps.clock.afterPendingInput(this.#serveList);
       this.#lists.add(read.keyspace, [read, request]);
     } else {
@@ -155,7 +148,8 @@ export class ReadBatcher {
       if (read.isFinished) continue;
       read.finish();
       const { node, stateMachine } = this.#deps;
-      request.respond(stateMachine.state.keyspaces.view(read.keyspace), node.commitPosition());
+      const page = stateMachine.state.keyspaces.view(read.keyspace).list(request);
+      request.succeeded(page, node.commitPosition());
       break;
     }
     if (!this.#lists.isEmpty) this.#deps.clock.afterPendingInput(this.#serveList);

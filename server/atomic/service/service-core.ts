@@ -34,12 +34,10 @@ import type {
   Call,
   CloseCall,
   EvaluateCall,
-  KeyspaceService,
+  LinkService,
   ListCall,
-  ListQuery,
   ReadCall,
   RegisterCall,
-  ReservationPage,
   WriteCall,
 } from '../../../proto/counters/service.ts';
 import { DeadlineSweep } from './deadlines.ts';
@@ -65,7 +63,7 @@ import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
 import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
-import { ReadBatcher, type PageRequest } from './reads.ts';
+import { ReadBatcher } from './reads.ts';
 import { SettingsSync } from './settings-sync.ts';
 import { WriteBatcher } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
@@ -198,7 +196,7 @@ export class AtomicServiceCore implements GroupService {
   }
 
   /** Returns the service of a keyspace, which need not exist yet. The name must be valid. */
-  serviceOf(keyspace: string): KeyspaceService {
+  serviceOf(keyspace: string): LinkService {
     const problem = checkKeyspaceName(keyspace);
     if (problem !== undefined) fail(`cannot serve a keyspace that ${problem}`);
     return new BoundService(this, keyspace);
@@ -316,25 +314,6 @@ export class AtomicServiceCore implements GroupService {
 
   /** Lists at any member. Expiry and remaining TTLs follow the last applied stamp. */
   list(keyspace: string, call: ListCall): void {
-    this.#readPage(keyspace, {
-      ...call,
-      respond: (view, position) => {
-        call.succeeded(view.list(call), position);
-      },
-    });
-  }
-
-  /** As `list`. */
-  listReservations(keyspace: string, call: Call<ReservationPage> & ListQuery): void {
-    this.#readPage(keyspace, {
-      ...call,
-      respond: (view, position) => {
-        call.succeeded(view.listReservations(call), position);
-      },
-    });
-  }
-
-  #readPage(keyspace: string, call: PageRequest): void {
     const rejection = this.#checkAvailable(call.deadline) ?? this.#admission.admit(keyspace, 1);
     if (rejection !== undefined) this.#reject(keyspace, call, rejection);
     else this.#reads.add(keyspace, call, 'member');

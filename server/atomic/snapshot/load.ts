@@ -61,6 +61,7 @@ function addKeyspace(state: AtomicState, header: KeyspaceHeader): KeyspaceSink {
   return {
     counters: table,
     reservations: counters.reservationTable,
+    settlements: counters.settlementTable,
     requests: requests.table,
     sessions,
   };

@@ -4,19 +4,20 @@ import { KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import { WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { SessionImage } from '../state/session.ts';
 import {
-  END_BLOCK,
-  HEADER_BLOCK,
-  KEYSPACE_BLOCK,
-  KEYS_BLOCK,
-  RECORDS_BLOCK_BYTES,
-  REQUESTS_BLOCK,
-  RESERVATIONS_BLOCK,
-  SESSION_BLOCK,
-  SnapshotFormatError,
   decodeBlock,
   decodeHeader,
   decodeKeyspace,
   decodeSession,
+  END_BLOCK,
+  HEADER_BLOCK,
+  KEYS_BLOCK,
+  KEYSPACE_BLOCK,
+  RECORDS_BLOCK_BYTES,
+  REQUESTS_BLOCK,
+  RESERVATIONS_BLOCK,
+  SESSION_BLOCK,
+  SETTLEMENTS_BLOCK,
+  SnapshotFormatError,
   type KeyspaceHeader,
   type SnapshotHeader,
 } from './format.ts';
@@ -33,6 +34,7 @@ export type SessionSink = { restore(session: SessionImage): void };
 export type KeyspaceSink = {
   readonly counters: RecordSink;
   readonly reservations: RecordSink;
+  readonly settlements: RecordSink;
   readonly requests: RecordSink;
   readonly sessions: SessionSink;
 };
@@ -162,6 +164,7 @@ function restoreBlock(sink: KeyspaceSink, type: number, payload: Uint8Array): vo
   if (type === SESSION_BLOCK) sink.sessions.restore(decodeSession(payload));
   else if (type === KEYS_BLOCK) storeRecords(sink.counters, payload);
   else if (type === RESERVATIONS_BLOCK) storeRecords(sink.reservations, payload);
+  else if (type === SETTLEMENTS_BLOCK) storeRecords(sink.settlements, payload);
   else if (type === REQUESTS_BLOCK) storeRecords(sink.requests, payload);
   else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
 }

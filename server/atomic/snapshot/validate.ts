@@ -29,16 +29,18 @@ export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): 
       const hashing = new KeyedHashing(header.seed);
       const counters = new RecordValidator(hashing);
       const reservations = new RecordValidator(hashing);
+      const settlements = new RecordValidator(hashing);
       const requests = new RecordValidator(hashing);
       const sessions = new SessionValidator();
       keyspaces.push({
         name,
         counters: counters.digest,
         reservations: reservations.digest,
+        settlements: settlements.digest,
         requests: requests.digest,
         sessions: sessions.digest,
       });
-      return { counters, reservations, requests, sessions };
+      return { counters, reservations, settlements, requests, sessions };
     },
     hash: () => combinedHash(keyspaces, header),
   }));

@@ -68,6 +68,7 @@ export class AtomicState {
       reservations: sum('reservations'),
       reservationBytes: sum('reservationBytes'),
       keyBytes: sum('keyBytes'),
+      settlements: sum('settlements'),
       requestIds: sum('requestIds'),
       requestBytes: sum('requestBytes'),
       allocatedBytes: sum('allocatedBytes'),

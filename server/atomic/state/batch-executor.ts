@@ -70,6 +70,7 @@ export function executeEvaluated(
   const isDone = counters.executeAtomically(rows, written, 0, 'atRejection');
   results.set(at, isDone ? DONE : CANCELLED, 0, 0);
   if (!isDone) return undefined;
+  keyspaces.limitSettlements(keyspace);
   sessions.record(session, numbered);
   keyspaces.limitSessions(keyspace, session.isMember);
   return written;
@@ -87,6 +88,7 @@ function* executeRequest(keyspaces: Keyspaces, keyspace: Keyspace, execution: Ex
   const { changes } = counters;
   if (batch.transaction === true) counters.executeAtomically(rows, results, at, 'atAnyFailure');
   else yield* counters.executeInSteps(rows, results, at);
+  keyspaces.limitSettlements(keyspace);
   if (requestId === undefined) return;
   // A request that only met a limit is not recorded, so that its retry can succeed.
   const mayRetry =

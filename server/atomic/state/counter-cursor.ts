@@ -1,14 +1,16 @@
 // The value of a counter's record is its int64 (2 words). While reservations hold amounts in it,
 // its generation (2) and twice their number (1) follow. The lowest bit of that word says that
-// `reserve` has created the counter. A key can hold a text instead; see record.ts.
+// `reserve` has created the counter. Since `SECOND_FORMAT`, the rate of a bucket (2) follows instead. A key can hold a text instead; see record.ts.
 import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../proto/counters/operation.ts';
 import { HOLDS_TEXT, KEY_ABSENT, NO_TTL } from '../../../proto/counters/results.ts';
 import type { RowReader } from '../../../proto/counters/row-reader.ts';
+import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { RecordTable } from './key-table.ts';
 import { KeyVersions } from './key-versions.ts';
 import {
   expiryOf,
+  hasEqualValue,
   INT64_WORDS,
   isExpired,
   isText,
@@ -34,19 +36,25 @@ import type { Sequence } from './sequence.ts';
 /** The parts of the replicated state that operations depend on, besides the tables. */
 export type Environment = {
   readonly timeMs: number;
+  readonly hasSecondFormat: boolean;
+  readonly requestWindowMs: number;
   readonly quota: Readonly<Pick<Quota, 'keyBytesMax'>>;
   readonly sequences: readonly Sequence[];
 };
 
-/** The tables that `keyBytesMax` limits together. */
+/** The tables that operations change. `keyBytesMax` limits the first two together. */
 export type Tables<Table extends RecordTable = RecordTable> = {
   readonly counters: Table;
   readonly reservations: Table;
+  readonly settlements: Table;
 };
 
 /** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
 export const PAST = -1;
 
+const BUCKET_VALUE_WORDS = 2 * INT64_WORDS;
+/** Converts between a rate and its two words. */
+const RATE = Buffer.alloc(FIELD_BYTES);
 const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
 /**
  * All cursors share it, because each draft has one, and an array of this size is slow to allocate.
@@ -102,6 +110,17 @@ export class CounterCursor {
     return textOf(this.#table.found, this.#storedAt);
   }
 
+  /** `Rate.msPerToken` of the last `storeBucket`, if nothing else has stored the key. Only valid until the next change. */
+  get msPerToken(): number | undefined {
+    const words = this.#table.found;
+    if (!this.exists || this.isText) return undefined;
+    const value = valueAt(words, this.#storedAt);
+    if (recordEnd(words, this.#storedAt) - value !== BUCKET_VALUE_WORDS) return undefined;
+    RATE.writeInt32LE(words[value + INT64_WORDS] ?? 0);
+    RATE.writeInt32LE(words[value + INT64_WORDS + 1] ?? 0, WORD_BYTES);
+    return RATE.readDoubleLE();
+  }
+
   /** The part of the quota that is not used. It is negative after the quota was lowered. */
   get freeBytes(): number {
     const { counters, reservations } = this.#tables;
@@ -131,7 +150,7 @@ export class CounterCursor {
     const value = valueAt(words, at);
     this.low = words[value] ?? 0;
     this.high = words[value + 1] ?? 0;
-    if (recordEnd(words, at) - value === INT64_WORDS) return;
+    if (recordEnd(words, at) - value !== HELD_VALUE_WORDS) return;
     const holdsWord = words[value + 2 * INT64_WORDS] ?? 0;
     this.generation = numberAt(words, value + INT64_WORDS);
     this.holds = holdsWord >>> 1;
@@ -158,11 +177,24 @@ export class CounterCursor {
 
   /** As `store`. It also returns false if the text is longer than the value and exceeds the quota. */
   storeText(text: Uint8Array, expiresAt: number): boolean {
-    const at = this.#storedAt;
-    const storedWords = at === NO_RECORD ? 0 : recordEnd(this.#table.found, at) - at;
     setText(this.record, text);
-    const addedWords = recordEnd(this.record, 0) - storedWords;
-    return this.#put(expiresAt, logicalBytes(Number(at === NO_RECORD), addedWords));
+    return this.#put(expiresAt, this.#addedBytes());
+  }
+
+  /** As `store` for the current value, with its rate. A bucket of 0.2.0 gets that only if it fits. */
+  storeBucket(msPerToken: number, expiresAt: number): boolean {
+    const { record, low, high } = this;
+    if (!this.#environment.hasSecondFormat) return this.store(low, high, expiresAt);
+    RATE.writeDoubleLE(msPerToken);
+    const value = valueAt(record, 0);
+    record[value] = low;
+    record[value + 1] = high;
+    record[value + INT64_WORDS] = RATE.readInt32LE();
+    record[value + INT64_WORDS + 1] = RATE.readInt32LE(WORD_BYTES);
+    setHeader(record, keyBitsOf(record, 0), BUCKET_VALUE_WORDS);
+    if (this.#put(expiresAt, this.#addedBytes())) return true;
+    setHeader(record, keyBitsOf(record, 0), INT64_WORDS);
+    return this.#storedAt !== NO_RECORD && this.store(low, high, expiresAt);
   }
 
   /** Whether the current key holds this text. It overwrites the value in `record`. */
@@ -170,12 +202,8 @@ export class CounterCursor {
     if (!this.isText) return false;
     const { record } = this;
     const header = record[0] ?? 0;
-    const words = this.#table.found;
-    const at = this.#storedAt;
     setText(record, text);
-    let isEqual = record[0] === words[at];
-    for (let n = recordEnd(record, 0) - 1; n >= KEY_AT; n--)
-      isEqual &&= record[n] === words[at + n];
+    const isEqual = hasEqualValue(record, this.#table.found, this.#storedAt);
     record[0] = header;
     return isEqual;
   }
@@ -207,6 +235,13 @@ export class CounterCursor {
     results.set(at, status, this.low, this.high);
     results.setTtl(at, this.exists ? ttl : KEY_ABSENT);
     if (status === HOLDS_TEXT && results.texts !== undefined) results.texts[at] = this.text;
+  }
+
+  /** Returns how much more memory `record` takes than the stored one. */
+  #addedBytes(): number {
+    const at = this.#storedAt;
+    const storedWords = at === NO_RECORD ? 0 : recordEnd(this.#table.found, at) - at;
+    return logicalBytes(Number(at === NO_RECORD), recordEnd(this.record, 0) - storedWords);
   }
 
   #put(expiresAt: number, addedBytes: number): boolean {

@@ -32,13 +32,14 @@ import {
 } from '../../../proto/counters/rows.ts';
 import { readInt64, readWord } from '../../../proto/counters/words.ts';
 import { fail } from '../../raft/index.ts';
-import { CounterCursor, type Environment, type Tables } from './counter-cursor.ts';
+import { CounterCursor, PAST, type Environment, type Tables } from './counter-cursor.ts';
 import type { KeyTable, RecordTable } from './key-table.ts';
 import type { KeyVersions } from './key-versions.ts';
 import { NEVER, isExpired, setRowKey } from './record.ts';
 import { Reservations, reportPlain } from './reservations.ts';
 import { Results } from './results.ts';
 import { sequenceOf, type Sequence } from './sequence.ts';
+import { Settlements } from './settlements.ts';
 import type { Steps } from './steps.ts';
 import { UndoLog } from './undo-log.ts';
 
@@ -78,6 +79,7 @@ type Atomicity = 'atAnyFailure' | 'atRejection' | 'atRejectionOrText';
 export class Counters<Table extends RecordTable = KeyTable> {
   readonly table: Table;
   readonly reservationTable: Table;
+  readonly settlementTable: Table;
   readonly #environment: Environment;
   readonly #undo = new UndoLog();
   /** The counter of the current operation. */
@@ -87,6 +89,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   constructor(tables: Tables<Table>, environment: Environment) {
     this.table = tables.counters;
     this.reservationTable = tables.reservations;
+    this.settlementTable = tables.settlements;
     this.#environment = environment;
     this.#current = new CounterCursor(tables, environment, this.#undo);
   }
@@ -95,6 +98,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
   get #reservations(): Reservations {
     return (this.#createdReservations ??= new Reservations({
       table: this.reservationTable,
+      settlements: new Settlements(this.settlementTable, this.#environment, this.#undo),
       counter: this.#current,
       environment: this.#environment,
       undo: this.#undo,
@@ -225,11 +229,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
 
   /** Deletes a key if it is a sequence, for an administrator. Returns whether it has. */
   deleteSequence(key: Key, database: number): boolean {
-    const current = this.#current;
-    const modifiers = database << DATABASE_SHIFT;
-    const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
-    row.next();
-    current.find(row);
+    const current = this.#find(key, database);
     if (sequenceOf(this.#environment.sequences, current.record) === undefined) return false;
     current.remove();
     return current.exists;
@@ -246,6 +246,20 @@ export class Counters<Table extends RecordTable = KeyTable> {
       openings += sequenceOf(sequences, record)?.openings ?? 0;
     }
     return openings;
+  }
+
+  /** Returns the generation of a key while reservations hold amounts in it. */
+  generationOf(key: Key, database: number): number | undefined {
+    const { holds, generation } = this.#find(key, database);
+    return holds > 0 ? generation : undefined;
+  }
+
+  #find(key: Key, database: number): CounterCursor {
+    const modifiers = database << DATABASE_SHIFT;
+    const row = new RowReader(encodeRows([{ type: 'get', key, modifiers }]).bytes);
+    row.next();
+    this.#current.find(row);
+    return this.#current;
   }
 
   /** Executes the next operation and those linked to it, and returns how many of `left` rows they have. */
@@ -410,24 +424,20 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const current = this.#current;
     const { timeMs } = this.#environment;
     const cost = readInt64(row.bytes, row.offsetOf(THROTTLE.cost));
-    const rate = new Rate({
-      count: readInt64(row.bytes, row.offsetOf(THROTTLE.count)),
-      periodMs: row.duration(THROTTLE.periodMs) ?? 1,
-      burst: row.int64(THROTTLE.burst),
-    });
+    const rate = rateOf(row);
     const isBucket = this.#isBucket();
-    const debtNs = this.#reportDebt();
+    const debtNs = this.#reportDebt(rate);
     if (current.exists && !isBucket) return MISMATCH;
     if (!rate.fillsInTime) return OVERFLOW;
     if (cost === 0n) return DONE;
+    if (!row.hasField(THROTTLE.allowDebt) && !rate.covers(debtNs, cost)) return NOT_APPLIED;
     const nextDebtNs = rate.take(debtNs, cost);
-    if (nextDebtNs === undefined) return NOT_APPLIED;
-    const expiresAt = timeMs + Rate.millisecondsOf(nextDebtNs);
+    const expiresAt = nextDebtNs === 0n ? PAST : timeMs + Rate.millisecondsOf(nextDebtNs);
     current.value = BigInt(timeMs) * NANOS_PER_MS + nextDebtNs;
-    const isStored = current.store(current.low, current.high, expiresAt);
+    const isStored = current.storeBucket(rate.msPerToken, expiresAt);
     current.value = isStored ? nextDebtNs : debtNs;
     if (!isStored) return MEMORY_FULL;
-    current.exists = true;
+    current.exists = nextDebtNs > 0n;
     current.expiresAt = expiresAt;
     return DONE;
   }
@@ -438,10 +448,11 @@ export class Counters<Table extends RecordTable = KeyTable> {
     return holds === 0 && expiresAt !== NEVER && expiresAt === Rate.millisecondsOf(value);
   }
 
-  /** Reports the time until the bucket is full in place of the current key's value, and returns it. */
-  #reportDebt(): bigint {
-    const debtNs = this.#current.value - BigInt(this.#environment.timeMs) * NANOS_PER_MS;
-    return (this.#current.value = debtNs > 0n ? debtNs : 0n);
+  /** Reports the bucket's debt at a rate in place of the current key's value, and returns it. */
+  #reportDebt(rate: Rate): bigint {
+    const { value, msPerToken = rate.msPerToken } = this.#current;
+    const debtNs = value - BigInt(this.#environment.timeMs) * NANOS_PER_MS;
+    return (this.#current.value = debtNs > 0n ? rate.converted(debtNs, msPerToken) : 0n);
   }
 
   /** Reports the number of keys in place of the current key's value. */
@@ -471,10 +482,18 @@ export class Counters<Table extends RecordTable = KeyTable> {
         continue;
       }
       this.#current.find(row);
-      if (type === 'throttle') this.#reportDebt();
+      if (type === 'throttle') this.#reportDebt(rateOf(row));
       this.#current.report(results, at + index, CANCELLED);
     }
   }
+}
+
+function rateOf(row: RowReader): Rate {
+  return new Rate({
+    count: readInt64(row.bytes, row.offsetOf(THROTTLE.count)),
+    periodMs: row.duration(THROTTLE.periodMs) ?? 1,
+    burst: row.int64(THROTTLE.burst),
+  });
 }
 
 function undoes(status: number, atomicity: Atomicity): boolean {

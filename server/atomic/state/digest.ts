@@ -52,6 +52,7 @@ export type KeyspaceDigests = {
   readonly name: string;
   readonly counters: TableDigest;
   readonly reservations: TableDigest;
+  readonly settlements: TableDigest;
   readonly requests: TableDigest;
   readonly sessions: SessionDigest;
 };
@@ -93,7 +94,8 @@ export function combinedHash(keyspaces: readonly KeyspaceDigests[], scalars: Sta
   return combined.value();
 }
 
-function keyspaceHash({ counters, reservations, requests, sessions }: KeyspaceDigests): StateHash {
+function keyspaceHash(digests: KeyspaceDigests): StateHash {
+  const { counters, reservations, settlements, requests, sessions } = digests;
   const { sessionHash, resultHash, clients, members } = sessions;
   const hash = new StateHash(KEYSPACE_HASH_SEED);
   // The last word of each item identifies the part of the keyspace.
@@ -103,6 +105,9 @@ function keyspaceHash({ counters, reservations, requests, sessions }: KeyspaceDi
   hash.add(members.sessions, members.results, 0, 3);
   hash.add(requests.hash.low, requests.hash.high, requests.size, 4);
   hash.add(reservations.hash.low, reservations.hash.high, reservations.size, 5);
+  // Without settlements, the hash is that of the first format.
+  if (settlements.size > 0)
+    hash.add(settlements.hash.low, settlements.hash.high, settlements.size, 6);
   return hash;
 }
 

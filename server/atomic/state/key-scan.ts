@@ -15,6 +15,7 @@ import {
   nameLength,
   NEVER,
   recordEnd,
+  setInt64,
   valueAt,
 } from './record.ts';
 import type { Steps } from './steps.ts';
@@ -80,9 +81,7 @@ export function* updateCounters(
 
 /** Changes the value of a counter's record, and returns the record. */
 export function withValue(record: Int32Array, value: bigint): Int32Array {
-  const at = valueAt(record, 0);
-  record[at] = Number(BigInt.asIntN(32, value));
-  record[at + 1] = Number(value >> 32n);
+  setInt64(record, valueAt(record, 0), value);
   return record;
 }
 

@@ -1,6 +1,6 @@
 import { RowReader } from '../../../proto/counters/row-reader.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
-import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
+import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
 import { fail } from '../../raft/index.ts';
 import { Counters, type ReadResult } from './counters.ts';
 import type { KeyspaceDigests, GroupScalars } from './digest.ts';
@@ -18,7 +18,7 @@ const WORDS_PER_OPERATION = 16;
 /** The rows whose work grows with the stored reservation, which their own size does not show. */
 const ON_STORED_RESERVATION: ReadonlySet<string> = new Set(['extend', 'settle', 'settlement']);
 
-/** The size of a state. Keys and request IDs include expired ones that have not been swept. */
+/** The size of a state. Keys, settlements and request IDs include expired ones that have not been swept. */
 export type Usage = {
   readonly keys: number;
   /** Keys that have a TTL. */
@@ -29,6 +29,7 @@ export type Usage = {
   readonly reservationBytes: number;
   /** Logical size of the keys and reservations. */
   readonly keyBytes: number;
+  readonly settlements: number;
   readonly requestIds: number;
   /** Logical size of the request IDs and their results. */
   readonly requestBytes: number;
@@ -42,7 +43,10 @@ export type Usage = {
   readonly usedBytes: number;
 };
 
-/** The replicated state of one keyspace: its counters, reservations, request IDs and sessions. */
+/** What a keyspace needs of the state that contains it. */
+export type KeyspaceGroup = GroupScalars & { readonly hasSecondFormat: boolean };
+
+/** The replicated state of one keyspace: its counters, reservations, settlements, request IDs and sessions. */
 export class Keyspace {
   readonly name: string;
   readonly quota = new Quota();
@@ -52,13 +56,13 @@ export class Keyspace {
   sequences: readonly Sequence[] = [];
   /** Whether more reservations had expired at the last stamp than that entry could end. */
   hasReleasesPending = false;
-  readonly #group: GroupScalars;
+  readonly #group: KeyspaceGroup;
 
   /**
    * @param group - the state that contains the keyspace, whose fields change.
    * @param table - holds the counters, and is keyed with the group's seed.
    */
-  constructor(name: string, group: GroupScalars, table?: KeyTable) {
+  constructor(name: string, group: KeyspaceGroup, table?: KeyTable) {
     this.name = name;
     this.#group = group;
     this.counters = this.#countersOf(table);
@@ -67,6 +71,10 @@ export class Keyspace {
 
   get timeMs(): number {
     return this.#group.timeMs;
+  }
+
+  get hasSecondFormat(): boolean {
+    return this.#group.hasSecondFormat;
   }
 
   get requestWindowMs(): number {
@@ -82,7 +90,8 @@ export class Keyspace {
   }
 
   get isEmpty(): boolean {
-    const { sessions } = this;
+    const { sessions, counters } = this;
+    if (counters.settlementTable.size > 0) return false;
     return (
       this.keyBytes + this.requestBytes + sessions.bytesOf(false) + sessions.bytesOf(true) === 0
     );
@@ -92,6 +101,7 @@ export class Keyspace {
     const { keyBytes, requestBytes, sessions } = this;
     const keys = this.counters.table;
     const reservations = this.counters.reservationTable;
+    const settlements = this.counters.settlementTable;
     const requests = this.requests.table;
     return {
       keys: keys.size,
@@ -99,9 +109,14 @@ export class Keyspace {
       reservations: reservations.expiring,
       reservationBytes: reservations.logicalBytes,
       keyBytes,
+      settlements: settlements.size,
       requestIds: requests.size,
       requestBytes,
-      allocatedBytes: keys.allocatedBytes + reservations.allocatedBytes + requests.allocatedBytes,
+      allocatedBytes:
+        keys.allocatedBytes +
+        reservations.allocatedBytes +
+        settlements.allocatedBytes +
+        requests.allocatedBytes,
       sessions: sessions.digest.clients.sessions,
       sessionBytes: sessions.bytesOf(false) + sessions.bytesOf(true),
       usedBytes: keyBytes + requestBytes + sessions.bytesOf(false),
@@ -113,6 +128,7 @@ export class Keyspace {
       name: this.name,
       counters: this.counters.table.digest,
       reservations: this.counters.reservationTable.digest,
+      settlements: this.counters.settlementTable.digest,
       requests: this.requests.table.digest,
       sessions: this.sessions.digest,
     };
@@ -141,14 +157,16 @@ export class Keyspace {
     return { ...result, hasTtl: true, isDue };
   }
 
-  /** Returns one page of the counters, as of the applied time. */
+  /** Returns one page of the counters or of the reservations, as of the applied time. */
   list(query: ListQuery): CounterPage {
-    return listCounters(this.counters.table, query, this.#group);
-  }
-
-  /** Returns one page of the reservations, as of the applied time. */
-  listReservations(query: ListQuery): ReservationPage {
-    return listReservations(this.counters.reservationTable, query, this.#group);
+    const { counters } = this;
+    const { reservations, database = 0 } = query;
+    if (reservations === undefined) return listCounters(counters.table, query, this.#group);
+    const { key } = reservations;
+    const generation = key === undefined ? undefined : counters.generationOf(key, database);
+    if (key !== undefined && generation === undefined)
+      return { counters: [], nextPosition: undefined };
+    return listReservations(counters.reservationTable, query, this.#group, generation);
   }
 
   /** Ends expired reservations up to about `holdsMax` holds, and returns their number. */
@@ -162,14 +180,15 @@ export class Keyspace {
     return records.length;
   }
 
-  /** Removes the expired keys and request IDs in a range, and returns their number. */
+  /** Removes the expired keys, settlements and request IDs in a range, and returns their number. */
   sweep(range: PositionRange): number {
     const { counters, requests, timeMs } = this;
-    return counters.table.sweep(range, timeMs) + requests.table.sweep(range, timeMs);
+    const tables = [counters.table, counters.settlementTable, requests.table];
+    return tables.reduce((removed, table) => removed + table.sweep(range, timeMs), 0);
   }
 
   /**
-   * Removes the counters, reservations and sessions. The request IDs stay until they expire, because
+   * Removes the counters, reservations, settlements and sessions. The request IDs stay until they expire, because
    * a retry would otherwise be executed again. A retry in a session is rejected with the session.
    */
   clear(): void {
@@ -189,6 +208,9 @@ export class Keyspace {
   #countersOf(table: KeyTable | undefined): Counters {
     const hashing = new KeyedHashing(this.#group.seed);
     const counters = table ?? new KeyTable(hashing);
-    return new Counters({ counters, reservations: new KeyTable(hashing) }, this);
+    return new Counters(
+      { counters, reservations: new KeyTable(hashing), settlements: new KeyTable(hashing) },
+      this,
+    );
   }
 }

@@ -1,12 +1,12 @@
 import { DEFAULT_KEYSPACE, KEYSPACES_MAX } from '../../../proto/model/keyspace.ts';
 import { fail } from '../../raft/index.ts';
-import type { GroupScalars } from './digest.ts';
 import { KeyedHashing } from './hashing.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
-import { Keyspace } from './keyspace.ts';
+import { Keyspace, type KeyspaceGroup } from './keyspace.ts';
 import { MemoryPlan, Quota, evictMemberSessions } from './quota.ts';
 import { ENTRY_HOLDS_MAX } from './reservations.ts';
 import type { Sequence } from './sequence.ts';
+import { forgetOldest } from './settlements.ts';
 
 /** A keyspace as an administrator sees it. */
 export type KeyspaceSummary = {
@@ -23,7 +23,9 @@ export type Sweep = PositionRange & { readonly keyspace?: string | undefined };
 
 /** The keyspaces of one group, and their parts of its memory and of the work of an entry. */
 export class Keyspaces {
-  readonly #group: GroupScalars;
+  /** Settlements that were forgotten early since this member created or loaded the state. Not replicated. */
+  forgottenSettlements = 0;
+  readonly #group: KeyspaceGroup;
   readonly #capacity: number;
   readonly #byName = new Map<string, Keyspace>();
   #all: readonly Keyspace[] = [];
@@ -33,7 +35,7 @@ export class Keyspaces {
   readonly #absent: Keyspace;
 
   /** @param capacity - number of counters to preallocate memory for in the default keyspace. */
-  constructor(group: GroupScalars, capacity: number) {
+  constructor(group: KeyspaceGroup, capacity: number) {
     this.#group = group;
     this.#capacity = capacity;
     this.#absent = new Keyspace('', group);
@@ -119,6 +121,16 @@ export class Keyspaces {
     const quota = Object.assign(new Quota(), keyspace.quota);
     this.#plan.refresh(keyspace, this.#all, quota);
     return quota;
+  }
+
+  /** Call it after each batch of writes. */
+  limitSettlements(keyspace: Keyspace): void {
+    const { counters, quota } = keyspace;
+    this.forgottenSettlements += forgetOldest(
+      counters.settlementTable,
+      quota.settlementBytesMax,
+      keyspace,
+    );
   }
 
   /** Evicts sessions after those of one kind have grown in `keyspace`. */

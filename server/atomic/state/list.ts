@@ -1,4 +1,5 @@
-import type { CounterPage, ListQuery, ReservationPage } from '../../../proto/counters/service.ts';
+import type { ReservationInfo } from '../../../proto/counters/reservations.ts';
+import type { CounterPage, ListQuery } from '../../../proto/counters/service.ts';
 import type { KeyTable } from './key-table.ts';
 import {
   databaseOf,
@@ -8,11 +9,12 @@ import {
   isText,
   keyText,
   NEVER,
+  numberAt,
   recordEnd,
   valueAt,
   WORD_BYTES,
 } from './record.ts';
-import { describeReservation } from './reservation-record.ts';
+import { describeReservation, GENERATION_AT, holdsOf } from './reservation-record.ts';
 import type { Settings } from './settings.ts';
 
 /** A page ends after this many keys were examined, even if few of them had the prefix. */
@@ -35,21 +37,33 @@ export function listCounters(table: KeyTable, query: ListQuery, view: View): Cou
   return { counters, nextPosition };
 }
 
-/** Returns the live reservations whose IDs have the prefix. */
-export function listReservations(table: KeyTable, query: ListQuery, view: View): ReservationPage {
-  const reservations: ReservationPage['reservations'][number][] = [];
+/**
+ * Returns the live reservations whose IDs have the prefix.
+ *
+ * @param generation - selects those that hold an amount in the one counter that has it.
+ */
+export function listReservations(
+  table: KeyTable,
+  query: ListQuery,
+  view: View,
+  generation: number | undefined,
+): CounterPage {
+  const reservations: ReservationInfo[] = [];
   const nextPosition = visitPage(table, query, view, (_id, words, at) => {
     // The record of the last generation does not expire.
-    if (expiryOf(words, at) !== NEVER)
-      reservations.push(describeReservation(words, at, view.timeMs));
+    if (expiryOf(words, at) === NEVER) return 0;
+    const isSelected = (hold: number): boolean =>
+      numberAt(words, hold + GENERATION_AT) === generation;
+    if (generation !== undefined && !holdsOf(words, at).some(isSelected)) return 0;
+    reservations.push(describeReservation(words, at, view.timeMs));
     return (recordEnd(words, at) - at) * WORD_BYTES;
   });
-  return { reservations, nextPosition };
+  return { counters: [], reservations, nextPosition };
 }
 
 /**
  * Visits the live records with the prefix in hash order, and returns the position of the next page.
- * `visit` returns the length of the names that it has kept.
+ * `visit` returns the length of the names that it has kept, or 0 if it has skipped the record.
  *
  * The first `configure` entry changes that order for imported counters. Pages therefore end between
  * pairs of positions, and the lowest bit of `nextPosition` is set before that entry. A scan that
@@ -79,8 +93,9 @@ function visitPage(
     if (isExpired(expiryOf(words, at), view.timeMs)) continue;
     const name = keyText(words, at);
     if (!name.startsWith(query.prefix)) continue;
-    visited++;
-    namesLength += visit(name, words, at);
+    const length = visit(name, words, at);
+    if (length > 0) visited++;
+    namesLength += length;
   }
   return undefined;
 }

@@ -14,12 +14,16 @@ export const MEMBER_BYTES_MAX = 19 << 20;
 /** A reserve is an eighth of a capacity, and at least this. */
 const RESERVE_BYTES_MIN = 32 << 10;
 const CAPACITY_PER_RESERVE_BYTE = 8;
+/** Bounds the time for forgetting settlements. It holds 140,000 that have a UUID and one amount. */
+const SETTLEMENT_BYTES_MAX = 16 << 20;
 
 /** The logical sizes, in bytes, up to which one keyspace may grow. They can be below its usage. */
 export class Quota {
   /** Undefined if the keyspace shares the remainder of the budget. */
   limitBytes: number | undefined = undefined;
   clientSessionBytesMax = CLIENT_BYTES_MAX;
+  /** A reserve beside the limit, so that settlements never take the memory of other data. */
+  settlementBytesMax = SETTLEMENT_BYTES_MAX;
   // The other fields depend on what all keyspaces hold, so only `refresh` makes them valid.
   /** For the keys and reservations. */
   keyBytesMax = Infinity;
@@ -66,6 +70,8 @@ export class MemoryPlan {
     for (const { name, quota, sessions } of tenants) {
       const limit = this.limits.get(name);
       quota.limitBytes = limit;
+      const reserveBytes = reserveOf(limit ?? this.remainderBytes / sharing);
+      quota.settlementBytesMax = Math.min(SETTLEMENT_BYTES_MAX, reserveBytes);
       quota.clientSessionBytesMax =
         limit === undefined
           ? Math.floor(CLIENT_BYTES_MAX / sharing)

@@ -156,6 +156,19 @@ function unpack(words: Int32Array, at: number, length: number): Buffer {
   return bytes;
 }
 
+/** Whether the record at the start of `words` has the value of one with the same key. */
+export function hasEqualValue(words: Int32Array, other: Int32Array, at: number): boolean {
+  let isEqual = words[0] === other[at];
+  for (let n = valueAt(words, 0); n < recordEnd(words, 0); n++)
+    isEqual &&= words[n] === other[at + n];
+  return isEqual;
+}
+
+export function setInt64(words: Int32Array, at: number, value: bigint): void {
+  words[at] = Number(BigInt.asIntN(32, value));
+  words[at + 1] = Number(value >> 32n);
+}
+
 export function int64At(words: Int32Array, at: number): bigint {
   return (BigInt(words[at + 1] ?? 0) << 32n) | BigInt((words[at] ?? 0) >>> 0);
 }

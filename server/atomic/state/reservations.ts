@@ -53,6 +53,7 @@ import {
 import type { Results } from './results.ts';
 import type { UndoLog } from './undo-log.ts';
 import { sequenceOf } from './sequence.ts';
+import { Settlements } from './settlements.ts';
 
 /** One log entry ends expired reservations up to about this many holds. It is part of the format. */
 export const ENTRY_HOLDS_MAX = 4_096;
@@ -97,6 +98,7 @@ type Rejection = { readonly status: number; readonly index?: number };
 
 type Dependencies = {
   readonly table: RecordTable;
+  readonly settlements: Settlements;
   readonly counter: CounterCursor;
   readonly environment: Environment;
   readonly undo: UndoLog;
@@ -108,6 +110,7 @@ type Dependencies = {
  */
 export class Reservations {
   readonly #table: RecordTable;
+  readonly #settlements: Settlements;
   readonly #counter: CounterCursor;
   readonly #environment: Environment;
   readonly #undo: UndoLog;
@@ -117,7 +120,8 @@ export class Reservations {
   /** See `lastExtendsOf`, for each reader of rows that has had an `extend`. */
   readonly #lastExtends = new WeakMap<RowReader, ReadonlyMap<string, number>>();
 
-  constructor({ table, counter, environment, undo }: Dependencies) {
+  constructor({ table, settlements, counter, environment, undo }: Dependencies) {
+    this.#settlements = settlements;
     this.#table = table;
     this.#counter = counter;
     this.#environment = environment;
@@ -152,6 +156,9 @@ export class Reservations {
     let status = record === undefined ? NOT_APPLIED : MISMATCH;
     if (record !== undefined && (amounts.length === 1 || amounts.length === holds)) {
       this.#end(record, amounts);
+      this.#settlements.add(record, amounts);
+      status = DONE;
+    } else if (record === undefined && this.#settlements.has(this.#record, amounts)) {
       status = DONE;
     }
     reportPlain(results, at, status, holds);
@@ -210,6 +217,7 @@ export class Reservations {
     }
     setHeader(record, keyBitsOf(record, 0), end - value);
     this.#put(record);
+    this.#settlements.remove(record);
     return this.#counter.freeBytes < 0 ? { status: MEMORY_FULL } : undefined;
   }
 

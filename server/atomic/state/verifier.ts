@@ -27,6 +27,7 @@ export type ExpectedKeyspace = {
   readonly name: string;
   readonly counters: ExpectedTable;
   readonly reservations: ExpectedTable;
+  readonly settlements: ExpectedTable;
   readonly requests: ExpectedTable;
 };
 
@@ -43,6 +44,7 @@ export function expectedKeyspace(digests: KeyspaceDigests): ExpectedKeyspace {
     name: digests.name,
     counters: copyOf(digests.counters),
     reservations: copyOf(digests.reservations),
+    settlements: copyOf(digests.settlements),
     requests: copyOf(digests.requests),
   };
 }
@@ -64,12 +66,19 @@ export class StateVerifier {
     this.#expected = expected;
   }
 
-  addKeyspace({ name, counters, reservations, requests }: ExpectedKeyspace): KeyspaceVerifier {
+  addKeyspace({
+    name,
+    counters,
+    reservations,
+    settlements,
+    requests,
+  }: ExpectedKeyspace): KeyspaceVerifier {
     const verifier = {
       name,
       sessions: new SessionDigest(),
       counters: new TableVerifier(`counters of the keyspace ${name}`, counters),
       reservations: new TableVerifier(`reservations of the keyspace ${name}`, reservations),
+      settlements: new TableVerifier(`settlements of the keyspace ${name}`, settlements),
       requests: new TableVerifier(`request IDs of the keyspace ${name}`, requests),
     };
     this.#keyspaces.push(verifier);
@@ -81,13 +90,16 @@ export class StateVerifier {
     if (!hasIntactScalars) {
       throw new CorruptStateError('the group time or a setting differs from its copy');
     }
-    const digests = this.#keyspaces.map(({ name, sessions, counters, reservations, requests }) => ({
-      name,
-      sessions,
-      counters: counters.finish(),
-      reservations: reservations.finish(),
-      requests: requests.finish(),
-    }));
+    const digests = this.#keyspaces.map(
+      ({ name, sessions, counters, reservations, settlements, requests }) => ({
+        name,
+        sessions,
+        counters: counters.finish(),
+        reservations: reservations.finish(),
+        settlements: settlements.finish(),
+        requests: requests.finish(),
+      }),
+    );
     const actual = combinedHash(digests, scalars);
     if (actual === hash) return;
     throw new CorruptStateError(`its hash is ${actual.toString(16)}, not ${hash.toString(16)}`);
@@ -99,6 +111,7 @@ type KeyspaceVerifier = {
   readonly sessions: SessionDigest;
   readonly counters: TableVerifier;
   readonly reservations: TableVerifier;
+  readonly settlements: TableVerifier;
   readonly requests: TableVerifier;
 };
 

@@ -3,11 +3,13 @@ import { Command, InvalidArgumentError } from 'commander';
 import type { Key } from '../../../proto/counters/operation.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/api/connect-options.ts';
+import { connect, type ReservationInfo } from '../../../client/index.ts';
 import { ExitError, EXIT, withCommandError } from '../exit-code.ts';
 import { jsonOf, printableName, type Terminal } from '../terminal.ts';
 import { accessOptionsOf, withKeyspaceFlag } from './access-flags.ts';
 import { int64, withGroupFlags, type GroupFlags } from './arguments.ts';
 import { withAction, withRequestIdFlag, type Run } from './client-action.ts';
+import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
 import { keyText, ttlText, type Report } from './operation-report.ts';
 import { duration, parseKey, parseName } from './operation-syntax.ts';
 
@@ -21,11 +23,18 @@ type ReserveFlags = {
 type ListFlags = GroupFlags & { readonly prefix?: string };
 
 const HOLD_WORDS = 3;
+const LIST_SUMMARY =
+  'Print the ID, TTL, action at expiry and held amounts of each reservation, in no order.';
 const repeatAdvice = (): string => 'repeating the command is safe';
 
-/** Creates `atomic reserve`, `settle` and `extend`. */
+/** Creates `atomic reserve`, `settle`, `extend` and `reservations`. */
 export function reservationCommands(terminal: Terminal): Command[] {
-  return [reserveCommand(terminal), settleCommand(terminal), extendCommand(terminal)];
+  return [
+    reserveCommand(terminal),
+    settleCommand(terminal),
+    extendCommand(terminal),
+    listCommand(terminal),
+  ];
 }
 
 function reserveCommand(terminal: Terminal): Command {
@@ -81,26 +90,38 @@ function extendCommand(terminal: Terminal): Command {
   return withAction(withRequestIdFlag(command), terminal, run, repeatAdvice);
 }
 
+function listCommand(terminal: Terminal): Command {
+  const command = new Command('reservations')
+    .description(LIST_SUMMARY)
+    .argument('[key]', 'only those that hold an amount in this counter', parseKey);
+  return withCounterFlags(command, DEFAULT_TIMEOUT_MS).action(async (key: Key | undefined) => {
+    const flags = command.opts<CounterFlags>();
+    await using client = connect(connectOptionsOf(flags));
+    for await (const each of client.reservations({ key })) terminal.print(lineOf(each, flags.json));
+  });
+}
+
 /** Creates `atomic admin list_reservations`. */
 export function listReservationsCommand(terminal: Terminal): Command {
   const command = new Command('list_reservations')
     .alias('list-reservations')
-    .description(
-      'Print the ID, TTL, action at expiry and held amounts of each reservation, in no order.',
-    )
+    .description(LIST_SUMMARY)
     .option('--prefix <text>', 'only IDs that start with this text');
   return withKeyspaceFlag(withGroupFlags(command, DEFAULT_TIMEOUT_MS)).action(async () => {
     const flags = command.opts<ListFlags>();
     await using client = new MembershipClient({ ...flags, ...accessOptionsOf(flags) });
     await withCommandError('list_reservations', async () => {
-      for await (const { id, ...rest } of client.listReservations(flags)) {
-        const holds = rest.holds.map(({ name, amount }) => `${printableName(name)}=${amount}`);
-        const atExpiry = rest.keepOnExpiry ? 'keep' : 'release';
-        const line = [printableName(id), ttlText(rest.ttlMs), atExpiry, ...holds].join('\t');
-        terminal.print(flags.json === true ? jsonOf({ reservationId: id, ...rest }) : line);
-      }
+      for await (const each of client.listReservations(flags))
+        terminal.print(lineOf(each, flags.json));
     });
   });
+}
+
+function lineOf({ id, ...rest }: ReservationInfo, isJson = false): string {
+  if (isJson) return jsonOf({ reservationId: id, ...rest });
+  const holds = rest.holds.map(({ name, amount }) => `${printableName(name)}=${amount}`);
+  const atExpiry = rest.keepOnExpiry ? 'keep' : 'release';
+  return [printableName(id), ttlText(rest.ttlMs), atExpiry, ...holds].join('\t');
 }
 
 function idCommand(name: string): Command {

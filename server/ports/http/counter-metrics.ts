@@ -55,6 +55,11 @@ export const STATE_METRICS: readonly ScrapedMetric<CounterMeasurements['state']>
     'Reservations that have expired instead of being settled.',
     (state) => state.expiredReservations,
   ],
+  [
+    'atomic_forgotten_settlements_total',
+    'Settlements that were forgotten within the request window, because their memory was full.',
+    ({ keyspaces }) => keyspaces.forgottenSettlements,
+  ],
   ['atomic_request_ids', 'Remembered request IDs.', (state) => state.usage().requestIds],
   [
     'atomic_request_used_bytes',

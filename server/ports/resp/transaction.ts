@@ -212,7 +212,7 @@ function decodeQueued(command: Command, request: Request, client: Client): Part 
   try {
     const part = decodeCommand(command, request, client);
     if (typeof part === 'string' || part.type === 'rows' || part.type === 'step') return part;
-    const name = part.type === 'scan' ? 'SCAN' : 'AUTH';
+    const name = part.type === 'scan' ? request.word(0).toUpperCase() : 'AUTH';
     throw new LimitError(`ERR ${name} is not supported inside MULTI; send it on its own`);
   } catch (thrown) {
     if (!(thrown instanceof CommandError)) throw thrown;

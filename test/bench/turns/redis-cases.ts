@@ -165,6 +165,10 @@ const MANY_KEY_CASES = [
 ];
 
 const RESERVATION_CASES = [
+  redis('atomic.holders', () => [['ATOMIC.HOLDERS', HELD_KEYS.at(-1) ?? '']], {
+    ...MANY_RESERVATIONS,
+    ...NOT_IN_MULTI,
+  }),
   redis('atomic.reserve', (n) => [reserveRequest(idOf(n + 1))], ROOMY),
   redis('atomic.reserve again', () => [reserveRequest(idOf(0))]),
   redis('atomic.reserve and settle', () => [

@@ -1,4 +1,5 @@
 // Every row type and batch kind of the Session stream. session-shapes.ts multiplies each row.
+import { ListReservationsRequest } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
 import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
@@ -105,11 +106,18 @@ const list = (prefix: string): Partial<OperationBatch> => ({
   list: ListRequest.create({ prefix, pageSize: 1_000 }),
 });
 
+const holders = (name: string): Partial<OperationBatch> => ({
+  kind: Kind.KIND_LIST_RESERVATIONS,
+  reservations: ListReservationsRequest.create({ name, pageSize: 1_000 }),
+});
+
 const KIND_CASES = [
   kind('register', { kind: Kind.KIND_REGISTER_SESSION }),
   kind('close', { kind: Kind.KIND_CLOSE_SESSION, sessionId: 1 }),
   kind('list', list(''), LONG_KEYS),
   kind('list an absent prefix', list(longKey(9_999)), LONG_KEYS),
+  kind('list reservations', holders(''), MANY_RESERVATIONS),
+  kind('list the holders of a key', holders(HELD_KEYS.at(-1) ?? ''), MANY_RESERVATIONS),
   kind('ping', { kind: Kind.KIND_PING }),
   kind('register a member', { kind: Kind.KIND_REGISTER_MEMBER }, MEMBERS_ONLY),
   kind('evaluate', { kind: Kind.KIND_EVALUATE }, MEMBERS_ONLY),

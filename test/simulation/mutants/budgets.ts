@@ -84,7 +84,11 @@ export const BUDGETS: readonly Mutant[] = [
             const { counters } = keyspace;
             const reservations = new KeyTable(new KeyedHashing(state.seed));
             // The state is frozen before the first await.
-            keyspace.counters = new Counters({ counters: counters.table, reservations }, keyspace);
+            const { table, settlementTable: settlements } = counters;
+            keyspace.counters = new Counters(
+              { counters: table, reservations, settlements },
+              keyspace,
+            );
             const saved = machine.onSnapshotSave(writer);
             keyspace.counters = counters;
             return saved;

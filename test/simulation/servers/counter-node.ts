@@ -255,9 +255,10 @@ function readKeys({ counters }: Keyspace, places: readonly Place[]): readonly Co
 
 function reservationsOf(keyspace: Keyspace) {
   return USED_DATABASES.flatMap((database) =>
-    keyspace
-      .listReservations({ database, prefix: '', position: 0, pageSize: Infinity })
-      .reservations.map((each) => ({ ...each, id: placeIn(database, each.id) })),
+    (
+      keyspace.list({ database, reservations: {}, prefix: '', position: 0, pageSize: Infinity })
+        .reservations ?? []
+    ).map((each) => ({ ...each, id: placeIn(database, each.id) })),
   );
 }
 

@@ -4,7 +4,6 @@ import { joinRows } from '../../../proto/counters/row-writer.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
 import { withRelativeTimes } from '../../../server/atomic/service/absolute-times.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
-import { scanReply } from '../../../server/ports/resp/commands/scan.ts';
 import { ScriptCaches } from '../../../server/ports/resp/commands/script-cache.ts';
 import { Draft } from '../../../server/atomic/service/draft.ts';
 import { silentLogger, systemClock } from '../../../server/raft/index.ts';
@@ -67,7 +66,7 @@ export class MemorySession {
   }
 
   /**
-   * Returns the replies to the commands that `bytes` completes. SCAN finds nothing.
+   * Returns the replies to the commands that `bytes` completes.
    *
    * @throws RowError if a command writes a row that the members would reject in the log.
    */
@@ -84,7 +83,7 @@ export class MemorySession {
   #execute(next: Pending): string {
     if (typeof next === 'string') return next;
     if (next.type === 'login') return next.reply();
-    if (next.type === 'scan') return scanReply(next, { counters: [], nextPosition: undefined });
+    if (next.type === 'scan') return next.reply(this.#keyspace.list(next));
     const procedure = new Procedure(0, this.#server.scripts, LOGIN.identity);
     if (next.type === 'step') {
       procedure.add(next);

@@ -261,13 +261,15 @@ export interface ThrottleRequest {
   period?:
     | Duration
     | undefined;
-  /** The tokens to take; 1 if absent. 0 only reads. */
+  /** The tokens to take; 1 if absent. 0 only reads, and a negative cost refunds tokens, up to `burst`. */
   cost?:
     | bigint
     | undefined;
   /** The capacity of the bucket, which starts full; `count` if absent. */
   burst?: bigint | undefined;
   requestId: string;
+  /** Takes the cost even if the bucket holds less. Later calls wait until the debt is paid off. */
+  allowDebt: boolean;
 }
 
 export interface ThrottleResponse {
@@ -347,7 +349,10 @@ export interface SettleRequest {
 }
 
 export interface SettleResponse {
-  /** False if the reservation is unknown, or has expired or ended; nothing has changed then. */
+  /**
+   * False if the reservation is unknown, or has expired or ended; nothing has changed then. True again
+   * if it was settled with the same amounts within the request window.
+   */
   applied?: boolean | undefined;
 }
 
@@ -370,6 +375,11 @@ export interface ListReservationsRequest {
   pageToken: string;
   /** As in `ListRequest`. */
   pageSize: number;
+  /**
+   * Unless it is empty, selects the reservations that hold an amount in the key with this name, or
+   * with this id in decimal form.
+   */
+  name: string;
 }
 
 export interface ListReservationsResponse {
@@ -527,8 +537,10 @@ export interface OperationBatch {
    * A proxy can replay a stream until the response headers have arrived, so do not set it earlier.
    */
   onlyCopy: boolean;
-  /** For KIND_LIST: the database of the Redis protocol port. Only members may set it. */
+  /** For both kinds of lists: the database of the Redis protocol port. Only members may set it. */
   database: number;
+  /** For KIND_LIST_RESERVATIONS. */
+  reservations?: ListReservationsRequest | undefined;
 }
 
 /** In place of operations, a batch can hold one of the other calls of the service. */
@@ -547,6 +559,7 @@ export const OperationBatch_Kind = {
    * members may send them.
    */
   KIND_EVALUATE: 6,
+  KIND_LIST_RESERVATIONS: 7,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -560,6 +573,7 @@ export namespace OperationBatch_Kind {
   export type KIND_PING = typeof OperationBatch_Kind.KIND_PING;
   export type KIND_REGISTER_MEMBER = typeof OperationBatch_Kind.KIND_REGISTER_MEMBER;
   export type KIND_EVALUATE = typeof OperationBatch_Kind.KIND_EVALUATE;
+  export type KIND_LIST_RESERVATIONS = typeof OperationBatch_Kind.KIND_LIST_RESERVATIONS;
   export type UNRECOGNIZED = typeof OperationBatch_Kind.UNRECOGNIZED;
 }
 
@@ -603,7 +617,11 @@ export interface BatchResult {
     | ListResponse
     | undefined;
   /** The packed outputs of procedures. */
-  outputs?: Uint8Array | undefined;
+  outputs?:
+    | Uint8Array
+    | undefined;
+  /** The result of KIND_LIST_RESERVATIONS. */
+  reservations?: ListReservationsResponse | undefined;
 }
 
 /**
@@ -2147,6 +2165,7 @@ function createBaseThrottleRequest(): ThrottleRequest {
     cost: undefined,
     burst: undefined,
     requestId: "",
+    allowDebt: false,
   };
 }
 
@@ -2184,6 +2203,9 @@ export const ThrottleRequest: MessageFns<ThrottleRequest> = {
     }
     if (message.requestId !== "") {
       writer.uint32(58).string(message.requestId);
+    }
+    if (message.allowDebt !== false) {
+      writer.uint32(64).bool(message.allowDebt);
     }
     return writer;
   },
@@ -2257,6 +2279,14 @@ export const ThrottleRequest: MessageFns<ThrottleRequest> = {
             message.requestId = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.allowDebt = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2283,6 +2313,7 @@ export const ThrottleRequest: MessageFns<ThrottleRequest> = {
     message.cost = (object.cost !== undefined && object.cost !== null) ? BigInt(object.cost) : undefined;
     message.burst = (object.burst !== undefined && object.burst !== null) ? BigInt(object.burst) : undefined;
     message.requestId = object.requestId ?? "";
+    message.allowDebt = object.allowDebt ?? false;
     return message;
   },
 };
@@ -2984,7 +3015,7 @@ export const ExtendResponse: MessageFns<ExtendResponse> = {
 };
 
 function createBaseListReservationsRequest(): ListReservationsRequest {
-  return { prefix: "", pageToken: "", pageSize: 0 };
+  return { prefix: "", pageToken: "", pageSize: 0, name: "" };
 }
 
 export const ListReservationsRequest: MessageFns<ListReservationsRequest> = {
@@ -2997,6 +3028,9 @@ export const ListReservationsRequest: MessageFns<ListReservationsRequest> = {
     }
     if (message.pageSize !== 0) {
       writer.uint32(24).uint32(message.pageSize);
+    }
+    if (message.name !== "") {
+      writer.uint32(34).string(message.name);
     }
     return writer;
   },
@@ -3038,6 +3072,14 @@ export const ListReservationsRequest: MessageFns<ListReservationsRequest> = {
             message.pageSize = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3058,6 +3100,7 @@ export const ListReservationsRequest: MessageFns<ListReservationsRequest> = {
     message.prefix = object.prefix ?? "";
     message.pageToken = object.pageToken ?? "";
     message.pageSize = object.pageSize ?? 0;
+    message.name = object.name ?? "";
     return message;
   },
 };
@@ -4291,6 +4334,7 @@ function createBaseOperationBatch(): OperationBatch {
     list: undefined,
     onlyCopy: false,
     database: 0,
+    reservations: undefined,
   };
 }
 
@@ -4334,6 +4378,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.database !== 0) {
       writer.uint32(128).uint32(message.database);
+    }
+    if (message.reservations !== undefined) {
+      ListReservationsRequest.encode(message.reservations, writer.uint32(138).fork()).join();
     }
     return writer;
   },
@@ -4447,6 +4494,14 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.database = reader.uint32();
             continue;
           }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.reservations = ListReservationsRequest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4480,6 +4535,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
       : undefined;
     message.onlyCopy = object.onlyCopy ?? false;
     message.database = object.database ?? 0;
+    message.reservations = (object.reservations !== undefined && object.reservations !== null)
+      ? ListReservationsRequest.fromPartial(object.reservations)
+      : undefined;
     return message;
   },
 };
@@ -4562,6 +4620,7 @@ function createBaseBatchResult(): BatchResult {
     sessionId: 0,
     page: undefined,
     outputs: undefined,
+    reservations: undefined,
   };
 }
 
@@ -4596,6 +4655,9 @@ export const BatchResult: MessageFns<BatchResult> = {
     }
     if (message.outputs !== undefined) {
       writer.uint32(66).bytes(message.outputs);
+    }
+    if (message.reservations !== undefined) {
+      ListReservationsResponse.encode(message.reservations, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -4685,6 +4747,14 @@ export const BatchResult: MessageFns<BatchResult> = {
             message.outputs = reader.bytes();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.reservations = ListReservationsResponse.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4715,6 +4785,9 @@ export const BatchResult: MessageFns<BatchResult> = {
       ? ListResponse.fromPartial(object.page)
       : undefined;
     message.outputs = object.outputs ?? undefined;
+    message.reservations = (object.reservations !== undefined && object.reservations !== null)
+      ? ListReservationsResponse.fromPartial(object.reservations)
+      : undefined;
     return message;
   },
 };
@@ -6888,7 +6961,7 @@ export const AtomicServiceService = {
     responseSerialize: (value: ExtendResponse): Buffer => Buffer.from(ExtendResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ExtendResponse => ExtendResponse.decode(value),
   },
-  /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
+  /** Returns one page of the live reservations, whose IDs start with the prefix. */
   listReservations: {
     path: "/atomic.v1.AtomicService/ListReservations" as const,
     requestStream: false as const,
@@ -6994,7 +7067,7 @@ export interface AtomicServiceServer extends UntypedServiceImplementation {
   settle: handleUnaryCall<SettleRequest, SettleResponse>;
   /** Sets a new TTL for a reservation. */
   extend: handleUnaryCall<ExtendRequest, ExtendResponse>;
-  /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
+  /** Returns one page of the live reservations, whose IDs start with the prefix. */
   listReservations: handleUnaryCall<ListReservationsRequest, ListReservationsResponse>;
   /** Runs up to 128 operations in order, all or nothing. */
   transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
@@ -7181,7 +7254,7 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ExtendResponse) => void,
   ): ClientUnaryCall;
-  /** Returns one page of the live reservations, whose IDs start with the prefix. For administrators. */
+  /** Returns one page of the live reservations, whose IDs start with the prefix. */
   listReservations(
     request: ListReservationsRequest,
     callback: (error: ServiceError | null, response: ListReservationsResponse) => void,

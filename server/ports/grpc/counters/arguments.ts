@@ -5,7 +5,11 @@ import {
   TRANSACTION_OPERATIONS_MAX,
 } from '../../../../proto/counters/operation.ts';
 import { checkText } from '../../../../proto/counters/validation.ts';
-import { Consistency, type ListRequest } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import {
+  Consistency,
+  type ListRequest,
+  type ListReservationsRequest,
+} from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { ReadConsistency } from '../../../raft/index.ts';
 import { positionOfPageToken, type ListQuery } from '../../../../proto/counters/service.ts';
 import type { WriteId } from '../../../../proto/counters/write-id.ts';
@@ -68,6 +72,13 @@ export function listQueryOf(request: ListRequest): ListQuery {
     position,
     pageSize: pageSize === 0 ? PAGE_SIZE_DEFAULT : Math.min(pageSize, PAGE_SIZE_MAX),
   };
+}
+
+/** Converts a request for reservations. @throws ArgumentError */
+export function reservationsQueryOf(request: ListReservationsRequest): ListQuery {
+  const { name } = request;
+  checkString('name', name, NAME_BYTES_MAX);
+  return { ...listQueryOf(request), reservations: { key: name === '' ? undefined : name } };
 }
 
 /** Converts a request's consistency level. The default is linearizable. */

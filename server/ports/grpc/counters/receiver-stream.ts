@@ -1,8 +1,9 @@
 import process from 'node:process';
 import type { StatusObject } from '@grpc/grpc-js';
 import {
-  OperationBatch_Kind as Kind,
   ListRequest,
+  ListReservationsRequest,
+  OperationBatch_Kind as Kind,
   type BatchResult,
   type OperationBatch,
   type SessionRequest,
@@ -21,10 +22,10 @@ import {
   positionText,
   type CommitPosition,
 } from '../../../../proto/model/commit-position.ts';
-import type { RowSource } from '../../../../proto/counters/rows.ts';
+import { DATABASES, type RowSource } from '../../../../proto/counters/rows.ts';
 import type { Call, CounterPage, CounterService } from '../../../../proto/counters/service.ts';
 import type { AtomicServiceCore } from '../../../atomic/service/service-core.ts';
-import { ArgumentError, consistencyOf, listQueryOf } from './arguments.ts';
+import { ArgumentError, consistencyOf, listQueryOf, reservationsQueryOf } from './arguments.ts';
 import { parseBatch, parseProcedures } from './batch.ts';
 import { listResponseOf } from './messages.ts';
 import type { ServedGroup } from './groups.ts';
@@ -34,6 +35,7 @@ import { detailOf, grpcErrorOf } from '../../../../proto/grpc/failure.ts';
 import { MESSAGE_BATCHES_MAX, RESPONSE_RESULTS_MAX } from './definition.ts';
 import type { Identity } from '../../access/identity.ts';
 import { IDENTITY_REVOKED, PermittedService } from './permitted-service.ts';
+import { reservationsResponseOf } from './reservations.ts';
 
 /** The part of a grpc-js duplex call that a stream uses. */
 export type SessionCall = {
@@ -49,6 +51,11 @@ export type SessionCall = {
 };
 
 const inFirstFormat = (status: number): number => (isInFirstFormat(status) ? status : MEMORY_FULL);
+
+const countersResultOf = (page: CounterPage) => ({ page: listResponseOf(page) });
+const reservationsResultOf = (page: CounterPage) => ({
+  reservations: reservationsResponseOf(page),
+});
 
 const NO_BYTES = new Uint8Array(0);
 const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
@@ -230,7 +237,8 @@ export class ReceiverStream {
   #runOther(batch: OperationBatch, seen: CommitPosition | undefined): void {
     const { number, kind, sessionId, database, list = ListRequest.create() } = batch;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const query = { ...listQueryOf(list), database };
+    const { reservations = ListReservationsRequest.create() } = batch;
+    const query = kind === Kind.KIND_LIST ? listQueryOf(list) : reservationsQueryOf(reservations);
     // These callbacks must not refer to `batch`, whose unused fields no limit counts.
     const callOf = <Value>(fieldsOf: (value: Value) => Partial<BatchResult>): Call<Value> => {
       this.#others++;
@@ -251,7 +259,7 @@ export class ReceiverStream {
       throw new ArgumentError('operations: must be empty for this kind');
     const isMember = kind === Kind.KIND_REGISTER_MEMBER;
     if (isMember && this.#source !== 'member') throw new ArgumentError('kind: is only for members');
-    if (database > 0 && this.#source !== 'member')
+    if (database >= (this.#source === 'member' ? DATABASES : 1))
       throw new ArgumentError('database: is only for members');
     switch (kind) {
       case Kind.KIND_REGISTER_SESSION:
@@ -261,9 +269,10 @@ export class ReceiverStream {
       case Kind.KIND_CLOSE_SESSION:
         this.#service.closeSession({ ...callOf(() => ({})), sessionId });
         return;
-      case Kind.KIND_LIST: {
-        const call = callOf((page: CounterPage) => ({ page: listResponseOf(page) }));
-        this.#service.list({ ...call, ...query, signal: this.#cancelled.signal });
+      case Kind.KIND_LIST:
+      case Kind.KIND_LIST_RESERVATIONS: {
+        const call = callOf(kind === Kind.KIND_LIST ? countersResultOf : reservationsResultOf);
+        this.#service.list({ ...call, ...query, database, signal: this.#cancelled.signal });
         return;
       }
       case Kind.KIND_PING:
@@ -305,7 +314,7 @@ export class ReceiverStream {
     this.#results.push(result);
     this.#position = laterPosition(this.#position, position);
     // Several pages or outputs in one message could exceed the caller's size limit.
-    if (result.page !== undefined || result.outputs !== undefined) this.#send();
+    if ((result.page ?? result.reservations ?? result.outputs) !== undefined) this.#send();
     // Use nextTick: in the next event loop turn, new input would be processed before these results.
     else if (this.#results.length === 1) process.nextTick(this.#send);
   }

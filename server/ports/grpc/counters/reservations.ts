@@ -5,7 +5,7 @@ import {
   reserveOperations,
   settleOperations,
 } from '../../../../proto/counters/reservations.ts';
-import type { ReservationPage } from '../../../../proto/counters/service.ts';
+import type { CounterPage } from '../../../../proto/counters/service.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.ts';
 import { ArgumentError } from './arguments.ts';
@@ -41,9 +41,9 @@ export function extendOperationsOf(request: api.ExtendRequest): RowOperation[] {
   return extendOperations(request.reservationId, ttlOf(request), DIALECT);
 }
 
-export function reservationsResponseOf(page: ReservationPage): api.ListReservationsResponse {
+export function reservationsResponseOf(page: CounterPage): api.ListReservationsResponse {
   return {
-    reservations: page.reservations.map(({ id, ttlMs, keepOnExpiry, holds }) => ({
+    reservations: (page.reservations ?? []).map(({ id, ttlMs, keepOnExpiry, holds }) => ({
       reservationId: id,
       ttl: durationOf(ttlMs),
       keepOnExpiry,

@@ -13,10 +13,19 @@ import {
 import { mismatchOf, reserveResult } from '../../../../proto/counters/reservations.ts';
 import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type * as api from '../../../../proto/gen/atomic/v1/atomic.ts';
-import type { CounterService, KeyspaceService } from '../../../../proto/counters/service.ts';
-import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
+import type { CounterService } from '../../../../proto/counters/service.ts';
+import {
+  ArgumentError,
+  consistencyOf,
+  listQueryOf,
+  requestIdOf,
+  reservationsQueryOf,
+  writeIdOf,
+} from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { REJECTIONS, invalid, type Failure } from '../../../../proto/counters/failure.ts';
+import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
+import { formatOfRows } from '../../../../proto/counters/row-reader.ts';
 import type { Reply, ServedGroups, ServedStream } from './groups.ts';
 import {
   DIALECT,
@@ -39,8 +48,6 @@ import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
 type Call<Response> = Reply<Response> & {
   readonly deadline: number;
   readonly ended: () => AbortSignal;
-  /** Returns this member's service, for an administrator's call that is never forwarded. */
-  readonly local: () => Pick<KeyspaceService, 'listReservations'>;
 };
 
 /** Serves one unary call. It may throw ArgumentError before it has called `service`. */
@@ -88,7 +95,6 @@ function handlerOf<Request extends object, Response extends object>(
         method(call.request, new PermittedService(senderOf(keyspace), identity), {
           deadline: deadlineOf(call, core),
           ended: () => call.ended(),
-          local: () => core.serviceOf(keyspace),
           seen,
           succeededWith,
           failed,
@@ -119,7 +125,9 @@ function single(type: OperationType): Method<OperationRequest, object> {
     const requestId = requestIdOf(request.requestId);
     const writeId = writeIdOf(request.writeId, rows.count);
     const batch = { rows, requestId, writeId };
-    service.write({ batch, mayMerge: true, deadline, seen, succeeded, failed });
+    // A group that lacks the format would reject the other callers' rows too.
+    const mayMerge = formatOfRows(rows) === FIRST_FORMAT;
+    service.write({ batch, mayMerge, deadline, seen, succeeded, failed });
   };
 }
 
@@ -149,12 +157,12 @@ function appliedOf([first]: readonly Result[]): api.SettleResponse & api.ExtendR
 
 function listReservations(
   request: api.ListReservationsRequest,
-  _service: CounterService,
+  service: CounterService,
   call: Call<api.ListReservationsResponse>,
 ): void {
-  call.local().listReservations({
+  service.list({
     ...call,
-    ...listQueryOf(request),
+    ...reservationsQueryOf(request),
     signal: call.ended(),
     succeeded: call.succeededWith(reservationsResponseOf),
   });

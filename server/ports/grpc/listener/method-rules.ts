@@ -46,7 +46,6 @@ export const METHOD_RULES = {
   counters: (messageBytesMax: number) =>
     rules(USER, {
       transaction: { ...USER, requestBytesMax: TRANSACTION_BYTES },
-      listReservations: { ...ADMIN_QUERY, usesKeyspace: true },
       session: {
         ...USER,
         requestBytesMax: messageBytesMax + SESSION_HEADROOM_BYTES,

@@ -2,7 +2,7 @@ import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { REJECTIONS } from '../../../../proto/counters/failure.ts';
 import { FIRST_FORMAT } from '../../../../proto/counters/format.ts';
 import { joinRows, type RowWriter } from '../../../../proto/counters/row-writer.ts';
-import type { ListQuery } from '../../../../proto/counters/service.ts';
+import type { CounterPage, ListQuery } from '../../../../proto/counters/service.ts';
 import type { Credentials } from '../../access/credentials.ts';
 import type { Identity } from '../../access/identity.ts';
 import { bulk, error, nil, type Int64, type Protocol, type Reply } from '../protocol/reply.ts';
@@ -77,7 +77,11 @@ export type Client = {
 /** Makes the reply of a command from the results of its rows. An integer stands for its reply. */
 export type RowsReply = (results: ResultReader, protocol: Protocol) => Reply | Int64;
 
-export type Scan = Omit<ListQuery, 'signal'> & { readonly type: 'scan'; readonly pattern: string };
+/** Reads one page of a list. */
+export type Scan = Omit<ListQuery, 'signal'> & {
+  readonly type: 'scan';
+  readonly reply: (page: CounterPage) => Reply;
+};
 
 /** Changes the identity of a connection, after its earlier commands have completed. */
 export type LoginChange = {
@@ -168,7 +172,7 @@ export type DataCommands = Readonly<Record<string, DataCommand>>;
 export const READS_KEY = { access: 'read', keys: { last: 1, step: 1 } } as const;
 export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
 
-/** Whether the forming batch has a text or a database, and the group is not known to have those. */
+/** Whether the forming batch needs `SECOND_FORMAT`, and the group is not known to have that. */
 export function needsUpgrade({ rows, server }: CommandContext): boolean {
   return !server.hasSecondFormat() && formatOfRows(joinRows([rows])) > FIRST_FORMAT;
 }

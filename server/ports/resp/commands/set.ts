@@ -87,6 +87,21 @@ function writeExchange(rows: RowWriter, request: Request, fields: Exchange): Row
     .set(FIELD.text, textAt(request, valueAt));
 }
 
+function writeComparison(
+  rows: RowWriter,
+  request: Request,
+  expectedAt: number,
+  ttlMs: number | undefined,
+): void {
+  const { field } = compareExchange.layout;
+  beginRow(rows, compareExchange.layout, request)
+    .set(field.expectedValue, request.integer(expectedAt) ?? 0)
+    .set(field.newValue, request.integer(2) ?? 0)
+    .set(field.ttlMs, ttlMs)
+    .set(field.expectedText, textAt(request, expectedAt))
+    .set(field.newText, textAt(request, 2));
+}
+
 function setWithTtl(unit: TimeUnit): DataCommand {
   return {
     ...WRITES_KEY,
@@ -105,17 +120,8 @@ function decodeSet(request: Request, context: CommandContext): RowsReply {
   const { ttlMs, modifiers } = optionExpiryOf(request, expiry, context);
   const keepsTtl = expiry === 'keepttl';
   if (returnsOldValue) beginRow(rows, get.layout, request);
-  if (typeof condition === 'number') {
-    const { field } = compareExchange.layout;
-    beginRow(rows, compareExchange.layout, request)
-      .set(field.expectedValue, request.integer(condition) ?? 0)
-      .set(field.newValue, request.integer(2) ?? 0)
-      .set(field.ttlMs, ttlMs)
-      .set(field.expectedText, textAt(request, condition))
-      .set(field.newText, textAt(request, 2));
-  } else {
-    writeExchange(rows, request, { keyAt: 1, ttlMs, ifAbsent: condition === 'nx' });
-  }
+  if (typeof condition === 'number') writeComparison(rows, request, condition, ttlMs);
+  else writeExchange(rows, request, { keyAt: 1, ttlMs, ifAbsent: condition === 'nx' });
   rows.modify(keepsTtl ? 0 : modifiers | REPLACE_TTL);
   if (condition !== 'nx' && (condition !== undefined || keepsTtl)) rows.modify(IF_EXISTS);
   // A counter replaces a text only in a row with a modifier, so an absent key needs a row of its own.

@@ -1,4 +1,5 @@
-// CL.THROTTLE key max_burst count period [quantity], as in redis-cell and Dragonfly.
+// CL.THROTTLE key max_burst count period [quantity], as in redis-cell and Dragonfly. A negative quantity
+// and the option DEBT after it are our own.
 import type { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { INT64_MAX, TTL_MS_MAX } from '../../../../proto/counters/operation.ts';
 import { NOT_A_BUCKET_TEXT, throttle } from '../../../../proto/counters/operations/throttle.ts';
@@ -12,7 +13,8 @@ import { WRITES_KEY, type CommandContext, type DataCommands, type RowsReply } fr
 
 const FIELD = throttle.layout.field;
 const MS_PER_SECOND = 1_000;
-const ARGUMENTS_MAX = 6;
+const QUANTITY_AT = 5;
+const OPTION_AT = 6;
 /** In place of the seconds until a retry: the call was allowed, or can never succeed. */
 const NO_RETRY = -1;
 
@@ -23,12 +25,16 @@ export const THROTTLE_COMMANDS: DataCommands = {
 };
 
 function decodeThrottle(request: Request, { rows }: CommandContext): RowsReply {
-  if (request.length > ARGUMENTS_MAX) throw arityError('cl.throttle');
+  const allowDebt = request.length > OPTION_AT;
+  if (request.length > OPTION_AT + 1) throw arityError('cl.throttle');
+  if (allowDebt && request.word(OPTION_AT) !== 'debt') {
+    throw DIALECT.error('syntax error; only DEBT may follow the quantity');
+  }
   const burst = BigInt(integerAt(request, 2, 'max_burst')) + 1n;
   const count = integerAt(request, 3, 'count');
   const period = integerAt(request, 4, 'period');
   const periodMs = Number(period) * MS_PER_SECOND;
-  const cost = request.length === ARGUMENTS_MAX ? integerAt(request, 5, 'quantity') : 1;
+  const cost = request.length > QUANTITY_AT ? integerAt(request, QUANTITY_AT, 'quantity') : 1;
   if (burst < 1n || burst > INT64_MAX) {
     throw DIALECT.error(`max_burst: ${burst - 1n} is not valid; use 0 to ${INT64_MAX - 1n}`);
   }
@@ -39,6 +45,7 @@ function decodeThrottle(request: Request, { rows }: CommandContext): RowsReply {
   operationOf({ type: 'throttle', key: 0n, count, periodMs, cost, burst }, DIALECT);
   const row = beginRow(rows, throttle.layout, request).set(FIELD.count, count);
   row.set(FIELD.periodMs, periodMs).set(FIELD.cost, cost).set(FIELD.burst, burst);
+  row.set(FIELD.allowDebt, allowDebt);
   return throttleReply;
 }
 

@@ -190,7 +190,8 @@ export class StepRun implements Leader {
       if (typeof decoded === 'function') return decoded(this.execute(), protocol);
       if (typeof decoded === 'string') return decoded;
       if (decoded.type === 'leader') return decoded.run(request, this);
-      throw new LimitError('ERR SCAN is not supported in scripts; send it on its own');
+      const name = request.word(0).toUpperCase();
+      throw new LimitError(`ERR ${name} is not supported in scripts; send it on its own`);
     } catch (thrown) {
       if (!(thrown instanceof CommandError) || thrown instanceof AbortError) throw thrown;
       // Valkey never loses a script, so the other commands of a transaction may rely on this one.

@@ -22,8 +22,20 @@ it.each<[string, (counters: Counters) => void]>([
   ['row 0 of a read is the write add', (counters) => counters.read(ADD, 0)],
 ])('the counters report a violated invariant: %s', (message, call) => {
   const hashing = new KeyedHashing({ low: 1, high: 2 });
-  const tables = { counters: new KeyTable(hashing), reservations: new KeyTable(hashing) };
+  const tables = {
+    counters: new KeyTable(hashing),
+    reservations: new KeyTable(hashing),
+    settlements: new KeyTable(hashing),
+  };
   expect(() =>
-    call(new Counters(tables, { timeMs: 0, quota: { keyBytesMax: Infinity }, sequences: [] })),
+    call(
+      new Counters(tables, {
+        timeMs: 0,
+        hasSecondFormat: true,
+        requestWindowMs: 0,
+        quota: { keyBytesMax: Infinity },
+        sequences: [],
+      }),
+    ),
   ).toThrow(message);
 });

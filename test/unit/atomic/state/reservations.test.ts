@@ -176,7 +176,7 @@ describe('a reservation', () => {
       { name: '7', amount: 2n },
     ];
     const list = (prefix: string) =>
-      defaultOf(group.state).listReservations({ prefix, position: 0, pageSize: 9 });
+      defaultOf(group.state).list({ reservations: {}, prefix, position: 0, pageSize: 9 });
     expect(list('a').reservations).toEqual([{ id: 'a', ttlMs: 100, keepOnExpiry: true, holds }]);
     expect(list('').reservations).toHaveLength(2);
     expect(group.valueAt(100)).toBe(300n);

@@ -89,7 +89,8 @@ it.each([
   ['CL.THROTTLE k -1 1 1', 'max_burst'],
   ['CL.THROTTLE k 1 0 1', 'count'],
   ['CL.THROTTLE k 1 1 0', 'period'],
-  ['CL.THROTTLE k 1 1 1 -1', 'quantity'],
+  ['CL.THROTTLE k 1 1 1 x', 'quantity'],
+  ['CL.THROTTLE k 1 1 1 1 LOAN', 'only DEBT'],
   ['CL.THROTTLE k 999999 1 86400', 'max_burst: takes more than 100 years'],
 ])('%s names the argument and changes nothing', (command, text) => {
   run('ATOMIC.RESERVE a 9 KEEP k 1 9');

@@ -1,0 +1,62 @@
+import type { Int64 } from '../api/call-types.ts';
+import { invalidArgument } from '../api/option-names.ts';
+import { AtomicError } from '../errors/atomic-error.ts';
+import { Allowances } from './allowances.ts';
+import { Stock, type Terms } from './stock.ts';
+
+export type AllowanceOptions = {
+  /** Inclusive upper bound of the counter, which also counts the slices that processes hold. */
+  readonly max: Int64;
+  /** Set as the key's TTL if it has none, which makes the quota a fixed window. In milliseconds. */
+  readonly ttlMs?: number | undefined;
+};
+
+/** The result of `AtomicClient.allowance`. Its timer does not keep the process alive. */
+export class Allowance implements AsyncDisposable {
+  readonly #allowances: Allowances;
+  readonly #terms: Terms;
+  #stock: Stock | undefined;
+  #isClosed = false;
+
+  /** Use `AtomicClient.allowance`. */
+  constructor(allowances: Allowances, terms: Terms) {
+    this.#allowances = allowances;
+    this.#terms = terms;
+  }
+
+  /**
+   * Takes an amount from the quota. Resolves to false, and takes nothing, if the group has too little
+   * left. Other processes may then still hold slices, whose rest becomes available again.
+   *
+   * @param amount - a positive integer.
+   * @throws AtomicError if the held slices are used up and the group gives no other; nothing is taken then.
+   */
+  take(amount: Int64 = 1): Promise<boolean> {
+    const count = typeof amount === 'bigint' ? Number(amount) : amount;
+    if (!Number.isSafeInteger(count) || count < 1) {
+      return Promise.reject(
+        invalidArgument('amount', `expected a positive safe integer, got ${String(amount)}`),
+      );
+    }
+    if (this.#stock?.isOpen !== true)
+      this.#stock = this.#isClosed ? undefined : this.#allowances.stockOf(this.#terms);
+    return (
+      this.#stock?.take(count) ??
+      Promise.reject(new AtomicError('closed', 'the allowance or its client was closed'))
+    );
+  }
+
+  /**
+   * Returns the unused rest to the counter, after the calls of `take` that wait. It never rejects: if the
+   * group is unreachable, the rest stays counted.
+   */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#stock = undefined;
+    await this.#allowances.giveBack(this.#terms);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,223 @@
+import { randomUUID } from 'node:crypto';
+import type { Hold } from '../../proto/counters/reservations.ts';
+import { DONE, type Result } from '../../proto/counters/results.ts';
+import type { CallOptions, Key } from '../api/call-types.ts';
+import { BlockSize } from '../block-size.ts';
+import { AtomicError } from '../errors/atomic-error.ts';
+import { trustedEnd } from '../reservation.ts';
+
+/** The arguments of an allowance, after validation. */
+export type Terms = {
+  readonly key: Key;
+  readonly max: bigint;
+  readonly ttlMs?: number | undefined;
+};
+
+/** The calls that a stock makes. They reject with an `AtomicError`. */
+export type Group = {
+  /** Makes a reservation that keeps its amount at expiry, and returns the result for its key. */
+  reserve(id: string, ttlMs: number, hold: Hold): Promise<Result>;
+  settle(id: string, amount: number, options: CallOptions): Promise<unknown>;
+};
+
+/** A reservation whose amount this process hands out. */
+type Slice = {
+  readonly id: string;
+  readonly amount: number;
+  left: number;
+  /** The monotonic time at which its window may have ended. */
+  readonly endsAt: number;
+  /** The number of checks that have found it. */
+  age: number;
+};
+
+type Caller = {
+  readonly amount: number;
+  readonly resolve: (isAdmitted: boolean) => void;
+  readonly reject: (error: unknown) => void;
+};
+
+/** The time in which the rest of a slice can be returned. It outlasts a failover and a short outage. */
+const RESERVATION_MS = 60_000;
+/** A slice takes at most this part of what is left, so that the last units are not stranded. */
+const FREE_PER_SLICE = 8;
+/** Keeps the sum of all slices a safe integer. */
+const FREE_MAX = 2 ** 48;
+/** A window that is shorter than a round trip ends before any slice arrives. */
+const LATE_SLICES_MAX = 16;
+const ADMITTED = Promise.resolve(true);
+
+/**
+ * The slices of one quota that a process holds. The counter includes each slice before any of it is
+ * handed out, and only a slice that is no longer used is settled, so no fault can exceed the bound.
+ */
+export class Stock {
+  isOpen = true;
+  readonly #group: Group;
+  readonly #terms: Terms;
+  readonly #size = new BlockSize(1);
+  /** Oldest first. */
+  #slices: Slice[] = [];
+  /** What all slices have left. */
+  #left = 0;
+  /** The first end of a slice's window. */
+  #endsAt = Infinity;
+  /** The next slice is requested once less than this is left. */
+  #refillBelow = 0;
+  /** What the counter had left at the last response. */
+  #free = 0;
+  #waiting: Caller[] = [];
+  #refilling: Promise<void> | undefined;
+  #lateSlices = 0;
+  readonly #settling = new Set<Promise<unknown>>();
+  #wasUsed = true;
+
+  constructor(group: Group, terms: Terms) {
+    this.#group = group;
+    this.#terms = terms;
+  }
+
+  take(amount: number): Promise<boolean> {
+    this.#wasUsed = true;
+    if (this.#waiting.length === 0 && this.#handOut(amount)) {
+      if (this.#left < this.#refillBelow) this.#refill();
+      return ADMITTED;
+    }
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ amount, resolve, reject });
+      this.#refill();
+    });
+  }
+
+  /** Call it periodically. Returns false if the stock has had no call since the last time. */
+  check(): boolean {
+    const isUsed = this.#wasUsed || this.#waiting.length > 0;
+    this.#wasUsed = false;
+    for (const slice of this.#slices) slice.age++;
+    // The rate has fallen. The slice is returned only after a response, so it outlasts an outage.
+    if (isUsed && this.#slices.some(isOld)) this.#refill();
+    return isUsed;
+  }
+
+  /** Serves the callers that wait, and returns the rest. It never rejects. */
+  async close(): Promise<void> {
+    this.isOpen = false;
+    await this.#refilling;
+    this.#giveBack(() => true);
+    await Promise.all(this.#settling);
+  }
+
+  #handOut(amount: number): boolean {
+    if (this.#endsAt !== Infinity && performance.now() >= this.#endsAt) {
+      this.#giveBack(({ endsAt }) => endsAt <= performance.now());
+    }
+    if (this.#left < amount) return false;
+    this.#left -= amount;
+    let owed = amount;
+    for (const slice of this.#slices) {
+      const part = Math.min(owed, slice.left);
+      slice.left -= part;
+      owed -= part;
+    }
+    if (this.#slices[0]?.left === 0) this.#giveBack(({ left }) => left === 0);
+    return true;
+  }
+
+  #refill(): void {
+    this.#refillBelow = 0;
+    this.#refilling ??= this.#reserveWhileNeeded();
+  }
+
+  async #reserveWhileNeeded(): Promise<void> {
+    // One slice serves all calls of this microtask.
+    await Promise.resolve();
+    do {
+      try {
+        await this.#reserve();
+      } catch (error) {
+        for (const { reject } of this.#waiting.splice(0)) reject(error);
+      }
+    } while (this.#waiting.length > 0);
+    this.#refilling = undefined;
+  }
+
+  async #reserve(): Promise<void> {
+    const { key, max, ttlMs } = this.#terms;
+    const asked = this.#waiting.length;
+    const amount = this.#nextAmount();
+    const id = randomUUID();
+    const sentAt = performance.now();
+    const result = await this.#group
+      .reserve(id, RESERVATION_MS, { key, amount, max, ttlMs })
+      .catch((error: unknown) => {
+        if (error instanceof AtomicError && error.outcome === 'unknown') this.#settle(id, 0);
+        throw error;
+      });
+    const isReserved = result.status === DONE;
+    this.#free = Math.min(FREE_MAX, Number(max - result.value));
+    if (isReserved) {
+      const endsAt = result.ttlMs === undefined ? Infinity : trustedEnd(sentAt, result.ttlMs);
+      this.#add({ id, amount, left: amount, endsAt, age: 0 });
+    }
+    // A caller that came later may know that another process has returned something since.
+    this.#serveWaiting(isReserved ? 0 : asked);
+    this.#giveBack(isOld);
+    this.#refillBelow =
+      isReserved && this.#free > 0 && amount > 1 ? Math.min(amount / 2, this.#left) : 0;
+  }
+
+  /** At least what the first caller lacks, and what all lack as far as the counter is known to have it. */
+  #nextAmount(): number {
+    const free = this.#free;
+    const demand = this.#waiting.reduce((sum, { amount }) => sum + amount, 0);
+    const first = this.#waiting[0]?.amount ?? 0;
+    const needed = Math.max(first - this.#left, Math.min(demand - this.#left, free));
+    return Math.max(needed, this.#size.next(Math.max(1, Math.floor(free / FREE_PER_SLICE))));
+  }
+
+  #add(slice: Slice): void {
+    this.#slices.push(slice);
+    this.#left += slice.left;
+    this.#endsAt = Math.min(this.#endsAt, slice.endsAt);
+    this.#lateSlices = slice.endsAt <= performance.now() ? this.#lateSlices + 1 : 0;
+    if (this.#lateSlices <= LATE_SLICES_MAX) return;
+    const cause = `each window of ${String(this.#terms.key)} has ended before its slice arrived`;
+    throw new AtomicError('timeout', `${cause}; use a longer ttlMs, or add`);
+  }
+
+  /** Serves the callers in order. Of the first `judged`, it refuses those for which the counter is too full. */
+  #serveWaiting(judged: number): void {
+    const waiting: Caller[] = [];
+    for (const [at, caller] of this.#waiting.entries()) {
+      if (waiting.length === 0 && this.#handOut(caller.amount)) caller.resolve(true);
+      else if (at < judged && caller.amount - this.#left > this.#free) caller.resolve(false);
+      else waiting.push(caller);
+    }
+    this.#waiting = waiting;
+  }
+
+  /** Stops using some slices, and replaces their amounts in the counter with what was handed out. */
+  #giveBack(isSelected: (slice: Slice) => boolean): void {
+    const kept: Slice[] = [];
+    for (const slice of this.#slices) {
+      if (isSelected(slice)) this.#settle(slice.id, slice.amount - slice.left);
+      else kept.push(slice);
+    }
+    this.#slices = kept;
+    this.#left = kept.reduce((sum, { left }) => sum + left, 0);
+    this.#endsAt = Math.min(...kept.map(({ endsAt }) => endsAt));
+  }
+
+  /** If the call fails, the reservation expires and its whole amount stays counted. */
+  #settle(id: string, used: number): void {
+    const settled: Promise<unknown> = this.#group
+      .settle(id, used, { timeoutMs: RESERVATION_MS })
+      .catch(() => undefined)
+      .then(() => this.#settling.delete(settled));
+    this.#settling.add(settled);
+  }
+}
+
+function isOld({ age }: Slice): boolean {
+  return age > 1;
+}
