@@ -1,10 +1,10 @@
 // Every row type and batch kind of the Session stream. session-shapes.ts multiplies each row.
-import { ListReservationsRequest } from '../../../../../proto/gen/atomic/v1/atomic.ts';
 import type { Key, RowOperation } from '../../../proto/counters/operation.ts';
 import { HOLDS_MAX } from '../../../proto/counters/operations/reservation-rows.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import {
   ListRequest,
+  ListReservationsRequest,
   OperationBatch_Kind as Kind,
   type OperationBatch,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
