@@ -99,7 +99,7 @@ export class RowWriter {
     for (const field of layout.fields) this.set(field, values[field.name]);
   }
 
-  /** Links all rows but the first `count`, so that none applies if one is rejected; see `isRejection`. */
+  /** Links all rows but the first `count`, so that none applies after `isRejection` or HOLDS_TEXT. */
   linkAfter(count: number): void {
     for (let row = count; row < this.count - 1; row++)
       this.#addFlags(this.#starts[row] ?? 0, LINKED);

@@ -85,7 +85,7 @@ export function isExpired(expiresAt: number, timeMs: number): boolean {
 /** Sets the header of the record at the start of `words`. In database 0, `keyBits` is the name's length. */
 export function setHeader(words: Int32Array, keyBits: number, valueWords: number): void {
   if ((keyBits & ~KEY_BITS_MASK) !== 0 || valueWords > VALUE_WORDS_MAX) {
-    fail(`a header cannot hold a name of ${keyBits} bytes and a value of ${valueWords} words`);
+    fail(`a header cannot hold the key bits ${keyBits} and a value of ${valueWords} words`);
   }
   words[0] = keyBits | (valueWords << NAME_LENGTH_BITS);
 }

@@ -355,7 +355,7 @@ function lastExtendsOf(bytes: Uint8Array): ReadonlyMap<string, number> {
   return offsets;
 }
 
-/** The key of a map must be a text, which V8 hashes with a secret seed. Callers choose the IDs. */
+/** The key of a map must be a string, which V8 hashes with a secret seed. Callers choose the IDs. */
 function idOf(row: RowReader): string {
   return `${row.database} ${row.hasName ? 'name' : 'number'} ${row.key()}`;
 }

@@ -21,8 +21,8 @@ const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
 const QUEUED = simple('QUEUED');
 /**
- * A leader of 0.2.0 would reject only the command with a text, and apply the others. It does not know
- * this read, so it discards a transaction that ends with it.
+ * A leader of 0.2.0 would reject only the command with a text or a database, and apply the others. It
+ * does not know this read, so it discards a transaction that ends with it.
  */
 const VERSION_PROBE = requestOf(['getrange', '0', '0', '0']);
 
@@ -114,7 +114,7 @@ export class Transaction {
       settings = { protocol: client.protocol, name: client.name, database: rows.database };
       apply(client, { protocol, name, database });
     }
-    const needsProbe = this.#needsProbe(client, count);
+    const needsProbe = this.#needsProbe(client, parts, count);
     if (watched.length === 0 && !joinsProcedure && parts.every(needsNoLeader)) {
       rows.linkAfter(count);
       return rowsOf({ client, parts, settings, needsProbe }, rows.count - count, this.#bytes);
@@ -124,12 +124,15 @@ export class Transaction {
   }
 
   /** @param from - the number of rows before those of the transaction. */
-  #needsProbe({ rows, server }: Client, from: number): boolean {
+  #needsProbe({ rows, server }: Client, parts: readonly Part[], from: number): boolean {
     if (server.hasSecondFormat()) return false;
     const row = new RowReader(rows.buffer.subarray(0, rows.end));
     for (let at = 0; row.next(); at++)
       if (at >= from && (row.fieldBits & row.layout.textBits) !== 0) return true;
-    return this.#queued.some(({ command, request }) => command.hasText?.(request));
+    return this.#queued.some(
+      ({ command, request }, at) =>
+        parts[at] instanceof CommandStep && command.needsSecondFormat?.(request),
+    );
   }
 }
 

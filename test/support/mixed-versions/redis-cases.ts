@@ -51,6 +51,9 @@ const CASES: Readonly<Record<string, readonly Exchange[]>> = {
   storing: [
     ['SET s 1 NX', '+OK'],
     ['SET s 2 IFEQ 1 GET', '$1 1'],
+    ['SET s 9 IFEQ text', '$-1'],
+    ['SET s 9 IFEQ text GET', '$1 2'],
+    ['DELIFEQ s text', ':0'],
     ['SETNX s 3', ':0'],
     ['GETSET s 4', '$1 2'],
     ['MSETNX s 5 t 5', ':0'],

@@ -18,6 +18,7 @@ const CASES: readonly (readonly [commands: string, reply: string])[] = [
   ['MULTI; INCR written; MSETNX first token; EXEC', '*2 :6 :0'],
   ['MULTI; INCR written; INCRBYFLOAT fraction 0.25; EXEC', '*2 :7 $4 0.75'],
   ['MULTI; SELECT 1; INCR written; EXEC', '*2 +OK :2'],
+  ['MULTI; INCR written; SELECT 1; EXEC', '*2 :8 +OK'],
   ['SELECT 1', '+OK'],
 ];
 

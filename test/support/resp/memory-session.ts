@@ -39,13 +39,15 @@ export class MemorySession {
   wallTimeMs = Date.UTC(2026, 0);
   /** The number of commands that had rows. Each is part of a single log entry. */
   executions = 0;
+  /** Whether the connection's member, unlike the leader, has yet to apply the start of `SECOND_FORMAT`. */
+  isBehind = false;
   #procedures = 0;
   /** The labels of the unsupported commands, in order. */
   readonly unsupported: string[] = [];
   readonly #scripts = new ScriptCaches();
   readonly #server = serverFacts({
     wallTimeMs: () => this.wallTimeMs,
-    hasSecondFormat: () => this.state.hasSecondFormat,
+    hasSecondFormat: () => !this.isBehind && this.state.hasSecondFormat,
     scripts: this.#scripts.of(DEFAULT_KEYSPACE),
   });
   readonly #evaluator = new StepEvaluator({

@@ -49,8 +49,8 @@ export function textTooLong(bytes: number): LimitError {
 
 /** The cause and the remedy if a command needs `SECOND_FORMAT`, and the group does not have it. */
 export const UPGRADE_PENDING =
-  'ERR texts, databases other than 0, refunds and debt are enabled once all members run version ' +
-  '0.3.0 or later; finish the upgrade';
+  'ERR texts, INCRBYFLOAT, databases other than 0, refunds and debt are enabled once all members ' +
+  'run version 0.3.0 or later; finish the upgrade';
 
 /** Begins a row for the key that is an argument of a request. */
 export function beginRow(rows: RowWriter, layout: Layout, request: Request, index = 1): RowWriter {

@@ -151,8 +151,8 @@ export type Command<Context = Client, Result = Decoded | LoginChange> = {
   readonly keys?: KeyRange;
   /** Counts a request towards the limit of a transaction, if its keys do not. */
   readonly countOperations?: (request: Pick<Request, 'length'>) => number;
-  /** For a command whose rows only the leader writes: whether a valid request has a text. */
-  readonly hasText?: (request: Request) => boolean;
+  /** For a request that `decode` leaves to the leader: whether it stores a text or selects a database. */
+  readonly needsSecondFormat?: (request: Request) => boolean;
   readonly isDeniedInScripts?: true;
   /**
    * Validates a request, and writes its rows to the context if it returns a `RowsReply`.
@@ -175,6 +175,18 @@ export const WRITES_KEY = { ...READS_KEY, access: 'write' } as const;
 /** Whether the forming batch needs `SECOND_FORMAT`, and the group is not known to have that. */
 export function needsUpgrade({ rows, server }: CommandContext): boolean {
   return !server.hasSecondFormat() && formatOfRows(joinRows([rows])) > FIRST_FORMAT;
+}
+
+/**
+ * Whether an argument to compare with is a text, and the group is not known to have texts. If the
+ * leader finds that too, no key can match, and the command replies as in 0.2.0.
+ */
+export function comparesTextEarly(
+  request: Request,
+  at: number,
+  { server }: CommandContext,
+): boolean {
+  return !server.hasSecondFormat() && request.integer(at) === undefined;
 }
 
 export function hasArity({ arity }: Pick<Command, 'arity'>, { length }: Request): boolean {

@@ -13,7 +13,8 @@ import { WRITES_KEY, type DataCommands, type Leader, type LeaderPart } from './c
 /** The number `digits` times 10 to the power of `exponent`. */
 type Decimal = { readonly digits: bigint; readonly exponent: number };
 
-const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)\.?(\d*)(?:e([+-]?\d+))?$/i;
+/** With an optional point between two runs of digits, a mismatch would take quadratic time. */
+const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const FIELD = exchange.layout.field;
 
 const INCREMENT: LeaderPart = { type: 'leader', run: increment };

@@ -12,11 +12,13 @@ import { beginRow, integerAt, textAt } from './arguments.ts';
 import {
   READS_KEY,
   WRITES_KEY,
+  comparesTextEarly,
   changedReply,
   valueReply,
   type CommandContext,
   type DataCommand,
   type DataCommands,
+  type LeaderPart,
   type RowsReply,
 } from './command.ts';
 
@@ -89,7 +91,11 @@ function decodeGetAndDelete(request: Request, { rows }: CommandContext): RowsRep
   return valueReply;
 }
 
-function decodeDeleteIfEqual(request: Request, { rows }: CommandContext): RowsReply {
+const NOT_EQUAL: LeaderPart = { type: 'leader', run: () => 0 };
+
+function decodeDeleteIfEqual(request: Request, context: CommandContext): RowsReply | LeaderPart {
+  if (comparesTextEarly(request, 2, context)) return NOT_EQUAL;
+  const { rows } = context;
   const { field } = deletion.layout;
   beginRow(rows, deletion.layout, request).set(field.expectedValue, request.integer(2));
   rows.set(field.expectedText, textAt(request, 2));

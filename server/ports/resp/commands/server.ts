@@ -14,7 +14,14 @@ import {
 } from '../protocol/reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { integerAt, integerBetween, UPGRADE_PENDING } from './arguments.ts';
-import type { Client, CommandContext, Commands, DataCommands, Leader } from './command.ts';
+import type {
+  Client,
+  CommandContext,
+  Commands,
+  DataCommands,
+  Leader,
+  LeaderPart,
+} from './command.ts';
 
 /** Clients select their features by this version. Valkey reports the same one. */
 export const REDIS_VERSION = '7.2.4';
@@ -22,7 +29,7 @@ export const REDIS_VERSION = '7.2.4';
 export const STATELESS_COMMANDS: DataCommands = {
   ping: { arity: -1, decode: ping },
   echo: { arity: 2, decode: (request) => bulk(request.text(1)) },
-  select: { arity: 2, decode: select },
+  select: { arity: 2, decode: select, needsSecondFormat: (request) => selectedBy(request) > 0 },
   time: { arity: 1, decode: () => ({ type: 'leader', run: time }) },
 };
 
@@ -32,6 +39,14 @@ export const SERVER_COMMANDS: Commands = {
   waitaof: { arity: 4, decode: waitForSync },
 };
 
+const REJECT_DATABASE: LeaderPart = {
+  type: 'leader',
+  run: (_request, { rows }) => {
+    rows.database = 0;
+    throw new LimitError(UPGRADE_PENDING);
+  },
+};
+
 const ALL_SECTIONS: ReadonlySet<string> = new Set(['default', 'all', 'everything']);
 
 function ping(request: Request): Reply {
@@ -39,11 +54,10 @@ function ping(request: Request): Reply {
   return request.length === 1 ? simple('PONG') : bulk(request.text(1));
 }
 
-function select(request: Request, { rows, server }: CommandContext): Reply {
-  const database = selectedBy(request);
-  if (database > 0 && !server.hasSecondFormat()) throw new LimitError(UPGRADE_PENDING);
-  rows.database = database;
-  return OK;
+/** A member may be behind, so only the leader rejects a database. */
+function select(request: Request, { rows, server }: CommandContext): Reply | LeaderPart {
+  rows.database = selectedBy(request);
+  return rows.database === 0 || server.hasSecondFormat() ? OK : REJECT_DATABASE;
 }
 
 /** Returns the database of SELECT. */

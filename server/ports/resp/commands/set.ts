@@ -9,6 +9,7 @@ import type { Request } from '../protocol/request.ts';
 import { beginRow, textAt } from './arguments.ts';
 import {
   WRITES_KEY,
+  comparesTextEarly,
   valueReply,
   type CommandContext,
   type DataCommand,
@@ -63,7 +64,7 @@ export const SET_COMMANDS: DataCommands = {
       checkPairs(request);
       return SET_ALL_IF_ABSENT;
     },
-    hasText: (request) =>
+    needsSecondFormat: (request) =>
       request.texts().some((_, at) => at > 0 && at % 2 === 0 && request.integer(at) === undefined),
   },
 };
@@ -114,10 +115,20 @@ function setWithTtl(unit: TimeUnit): DataCommand {
   };
 }
 
-function decodeSet(request: Request, context: CommandContext): RowsReply {
+const NOT_EQUAL: LeaderPart = {
+  type: 'leader',
+  run: (request, leader) => {
+    if (!parseOptions(request).returnsOldValue) return nil(leader.protocol);
+    beginRow(leader.rows, get.layout, request);
+    return valueReply(leader.execute(), leader.protocol);
+  },
+};
+
+function decodeSet(request: Request, context: CommandContext): RowsReply | LeaderPart {
   const { rows } = context;
   const { condition, expiry, returnsOldValue } = parseOptions(request);
   const { ttlMs, modifiers } = optionExpiryOf(request, expiry, context);
+  if (onlyComparesText(request, condition, context)) return NOT_EQUAL;
   const keepsTtl = expiry === 'keepttl';
   if (returnsOldValue) beginRow(rows, get.layout, request);
   if (typeof condition === 'number') writeComparison(rows, request, condition, ttlMs);
@@ -129,6 +140,16 @@ function decodeSet(request: Request, context: CommandContext): RowsReply {
     writeExchange(rows, request, { keyAt: 1, ifAbsent: true });
   if (returnsOldValue) return valueReply;
   return condition === undefined ? okReply : setReply;
+}
+
+/** See `comparesTextEarly`. A SET that would also store a text fails until the upgrade, as in 0.2.0. */
+function onlyComparesText(
+  request: Request,
+  condition: Options['condition'],
+  context: CommandContext,
+): boolean {
+  if (typeof condition !== 'number' || request.integer(2) === undefined) return false;
+  return comparesTextEarly(request, condition, context);
 }
 
 function parseOptions(request: Request): Options {

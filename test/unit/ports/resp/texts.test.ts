@@ -202,6 +202,26 @@ describe('a database', () => {
   });
 });
 
+describe('a member that does not know yet that the group is upgraded', () => {
+  beforeEach(() => {
+    session.isBehind = true;
+  });
+
+  it('selects a database in a transaction', () => {
+    expect(run('MULTI', 'INCR k', 'SELECT 1', 'INCRBY k 5', 'EXEC')).toBe(
+      '*3\r\n:1\r\n+OK\r\n:5\r\n',
+    );
+    expect(run('GET k')).toBe(bulk('5'));
+    expect(run('MULTI', 'SELECT 2', 'EXEC', 'EXISTS k')).toBe(':0\r\n');
+    expect(session.unsupported).toEqual([]);
+  });
+
+  it('compares texts', () => {
+    expect(run('SET k a', 'SET k 1 IFEQ a GET')).toBe(bulk('a'));
+    expect(run('SET k a IFEQ 1', 'DELIFEQ k a')).toBe(':1\r\n');
+  });
+});
+
 describe('before the last member is upgraded', () => {
   beforeEach(() => {
     session.state.sequences.lineage = undefined;
@@ -221,6 +241,31 @@ describe('before the last member is upgraded', () => {
   it('a transaction with a text is discarded', () => {
     expect(run('MULTI', 'INCR j', 'SET k a', 'EXEC')).toMatch(/^-EXECABORT .*finish the upgrade/);
     expect(session.counters.size).toBe(0);
+  });
+
+  it.each([['SELECT 1'], ['INCR k', 'SELECT 1'], ['SELECT 1', 'SELECT 0', 'INCR k']])(
+    'a transaction that selects a database is discarded: case %#',
+    (...commands) => {
+      expect(run('MULTI', ...commands, 'EXEC')).toMatch(/^-EXECABORT .*finish the upgrade/);
+      expect(session.unsupported).toEqual(['select']);
+      expect(run('INCR k')).toBe(':1\r\n');
+    },
+  );
+
+  it('a script that ignores the error of SELECT counts in database 0', () => {
+    run("EVAL \"redis.pcall('SELECT', 1) redis.call('INCR', 'k')\" 0");
+    expect(session.counters.get('k')).toBe(1n);
+  });
+
+  it.each([
+    ['DELIFEQ k a', ':0\r\n'],
+    ['SET k 2 IFEQ a', '$-1\r\n'],
+    ['SET k 2 IFEQ 01 GET', bulk('1')],
+    ["EVAL \"return redis.call('DELIFEQ', 'k', 'a')\" 0", ':0\r\n'],
+  ])('%s finds no match, as in 0.2.0', (command, reply) => {
+    expect(run('SET k 1', command)).toBe(reply);
+    expect(run('MULTI', command, 'INCR k', 'EXEC')).toBe(`*2\r\n${reply}:2\r\n`);
+    expect(session.unsupported).toEqual([]);
   });
 
   it('a client that ignores the error of SELECT counts in database 0, and must then connect again', () => {
