@@ -116,15 +116,7 @@ export class AtomicClient implements AsyncDisposable {
   readonly #timeoutMs: number;
   /** Notifies the reservations that have timers. */
   readonly #onClose = new Set<() => void>();
-  readonly #allowances = new Allowances({
-    reserve: (id, ttlMs, hold) => {
-      const operations = reservationOperations({ id, ttlMs, keepOnExpiry: true, holds: [hold] });
-      const resultOfHold = (results: ResultColumns, at: number): Result =>
-        resultAt(results, at + 1);
-      return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
-    },
-    settle: this.settle.bind(this),
-  });
+  readonly #allowances: Allowances;
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
@@ -154,6 +146,16 @@ export class AtomicClient implements AsyncDisposable {
     this.#finder = finder;
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
     this.#members = new Dispatcher({ ...rest, ...shared, finder, preference: 'member' });
+    this.#allowances = new Allowances({
+ waitingMax: rest.operationsWaitingMax,
+    reserve: (id, ttlMs, hold) => {
+      const operations = reservationOperations({ id, ttlMs, keepOnExpiry: true, holds: [hold] });
+      const resultOfHold = (results: ResultColumns, at: number): Result =>
+        resultAt(results, at + 1);
+      return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
+    },
+    settle: this.settle.bind(this),
+});
   }
 
   /** The `host:port` that currently receives calls, or undefined if there is none. */
@@ -482,8 +484,8 @@ export class AtomicClient implements AsyncDisposable {
   /**
    * Returns the unused slices of allowances, rejects the calls in progress with `closed`, releases the
    * exactly-once session, and closes all connections. Waits at most a second for the servers in each
-   * step, and never rejects. Open reservations are
-   * not released, because their work may still be running: their signals abort, and they expire.
+   * step, and never rejects. Open reservations are not released, because their work may still be
+   * running: their signals abort, and they expire.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

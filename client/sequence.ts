@@ -85,6 +85,7 @@ export class Sequence {
       this.#block = this.#nextBlock;
       this.#nextBlock = undefined;
     }
+    this.#size.used++;
     return ++this.#block.last;
   }
 

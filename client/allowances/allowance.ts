@@ -1,8 +1,8 @@
 import type { Int64 } from '../api/call-types.ts';
 import { invalidArgument } from '../api/option-names.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import { Allowances } from './allowances.ts';
-import { Stock, type Terms } from './stock.ts';
+import type { Allowances } from './allowances.ts';
+import type { Stock, Terms } from './stock.ts';
 
 export type AllowanceOptions = {
   /** Inclusive upper bound of the counter, which also counts the slices that processes hold. */
@@ -47,8 +47,8 @@ export class Allowance implements AsyncDisposable {
   }
 
   /**
-   * Returns the unused rest to the counter, after the calls of `take` that wait. It never rejects: if the
-   * group is unreachable, the rest stays counted.
+   * Returns the unused rest to the counter, after the calls of `take` that wait. It waits at most a
+   * second for that, and never rejects: if the group stays unreachable, the rest stays counted.
    */
   async close(): Promise<void> {
     this.#isClosed = true;

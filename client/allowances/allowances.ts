@@ -13,8 +13,8 @@ export class Allowances {
   readonly #group: Group;
   /** Oldest first. */
   readonly #stocks = new Map<string, Stock>();
-  /** One promise for each closed stock that has not returned everything yet. */
-  readonly #returning = new Set<Promise<void>>();
+  /** The closed stocks that have not returned everything yet, by name. */
+  readonly #returning = new Map<string, Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -36,30 +36,26 @@ export class Allowances {
 
   /** Closes the stock with these terms, and waits briefly until its rest is returned. */
   async giveBack(terms: Terms): Promise<void> {
-    this.#close(nameOf(terms));
-    await this.#returned();
+    const name = nameOf(terms);
+    this.#close(name);
+    await briefly(this.#returning.get(name));
   }
 
   /** As `giveBack` for all stocks. Returns undefined if there is nothing to wait for. */
   close(): Promise<void> | undefined {
     this.#isClosed = true;
     for (const name of this.#stocks.keys()) this.#close(name);
-    return this.#returning.size === 0 ? undefined : this.#returned();
-  }
-
-  async #returned(): Promise<void> {
-    const done = new AbortController();
-    const timeout = sleep(CLOSE_TIMEOUT_MS, undefined, { signal: done.signal });
-    await Promise.race([Promise.all(this.#returning), timeout]);
-    done.abort();
+    return this.#returning.size === 0 ? undefined : briefly(Promise.all(this.#returning.values()));
   }
 
   #close(name: string): void {
-    const returned = this.#stocks.get(name)?.close();
-    if (returned === undefined) return;
+    const stock = this.#stocks.get(name);
+    if (stock === undefined) return;
     this.#stocks.delete(name);
-    this.#returning.add(returned);
-    void returned.then(() => this.#returning.delete(returned));
+    const returned = Promise.all([this.#returning.get(name), stock.close()]).then(() => {
+      if (this.#returning.get(name) === returned) this.#returning.delete(name);
+    });
+    this.#returning.set(name, returned);
     if (this.#stocks.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -68,6 +64,12 @@ export class Allowances {
   readonly #check = (): void => {
     for (const [name, stock] of this.#stocks) if (!stock.check()) this.#close(name);
   };
+}
+
+async function briefly(returned: Promise<unknown> | undefined): Promise<void> {
+  const done = new AbortController();
+  await Promise.race([returned, sleep(CLOSE_TIMEOUT_MS, undefined, { signal: done.signal })]);
+  done.abort();
 }
 
 function nameOf({ key, max, ttlMs = 0 }: Terms): string {

@@ -15,6 +15,8 @@ export type Terms = {
 
 /** The calls that a stock makes. They reject with an `AtomicError`. */
 export type Group = {
+  /** How many callers may wait for the slices of one stock. */
+  readonly waitingMax: number;
   /** Makes a reservation that keeps its amount at expiry, and returns the result for its key. */
   reserve(id: string, ttlMs: number, hold: Hold): Promise<Result>;
   settle(id: string, amount: number, options: CallOptions): Promise<unknown>;
@@ -64,9 +66,11 @@ export class Stock {
   #endsAt = Infinity;
   /** The next slice is requested once less than this is left. */
   #refillBelow = 0;
-  /** What the counter had left at the last response. */
+  /** What the counter had left at the last response, and what was returned to it since. */
   #free = 0;
   #waiting: Caller[] = [];
+  /** Later callers overtake one that waits, but only until a response has left it short. */
+  #isSaving = false;
   #refilling: Promise<void> | undefined;
   #lateSlices = 0;
   readonly #settling = new Set<Promise<unknown>>();
@@ -79,11 +83,15 @@ export class Stock {
 
   take(amount: number): Promise<boolean> {
     this.#wasUsed = true;
-    if (this.#waiting.length === 0 && this.#handOut(amount)) {
+    if (this.#handOut(amount)) {
       if (this.#left < this.#refillBelow) this.#refill();
       return ADMITTED;
     }
     return new Promise((resolve, reject) => {
+      if (this.#waiting.length >= this.#group.waitingMax) {
+        const cause = `${this.#waiting.length} calls are waiting for a slice of ${this.#terms.key}`;
+        throw new AtomicError('busy', `${cause}; make fewer at once or raise operationsWaitingMax`);
+      }
       this.#waiting.push({ amount, resolve, reject });
       this.#refill();
     });
@@ -111,8 +119,9 @@ export class Stock {
     if (this.#endsAt !== Infinity && performance.now() >= this.#endsAt) {
       this.#giveBack(({ endsAt }) => endsAt <= performance.now());
     }
-    if (this.#left < amount) return false;
+    if (this.#left < amount || this.#isSaving) return false;
     this.#left -= amount;
+    this.#size.used += amount;
     let owed = amount;
     for (const slice of this.#slices) {
       const part = Math.min(owed, slice.left);
@@ -135,6 +144,7 @@ export class Stock {
       try {
         await this.#reserve();
       } catch (error) {
+        this.#serveWaiting(0);
         for (const { reject } of this.#waiting.splice(0)) reject(error);
       }
     } while (this.#waiting.length > 0);
@@ -154,24 +164,24 @@ export class Stock {
         throw error;
       });
     const isReserved = result.status === DONE;
-    this.#free = Math.min(FREE_MAX, Number(max - result.value));
+    this.#free = Math.max(0, Number(max - result.value));
     if (isReserved) {
       const endsAt = result.ttlMs === undefined ? Infinity : trustedEnd(sentAt, result.ttlMs);
       this.#add({ id, amount, left: amount, endsAt, age: 0 });
     }
-    // A caller that came later may know that another process has returned something since.
-    this.#serveWaiting(isReserved ? 0 : asked);
+    this.#serveWaiting(asked);
     this.#giveBack(isOld);
     this.#refillBelow =
       isReserved && this.#free > 0 && amount > 1 ? Math.min(amount / 2, this.#left) : 0;
   }
 
-  /** At least what the first caller lacks, and what all lack as far as the counter is known to have it. */
+  /** At least what the first caller lacks, and what those lack for which the counter is known to have enough. */
   #nextAmount(): number {
-    const free = this.#free;
-    const demand = this.#waiting.reduce((sum, { amount }) => sum + amount, 0);
-    const first = this.#waiting[0]?.amount ?? 0;
-    const needed = Math.max(first - this.#left, Math.min(demand - this.#left, free));
+    const free = Math.min(FREE_MAX, this.#free);
+    let needed = -this.#left;
+    for (const [at, { amount }] of this.#waiting.entries()) {
+      if (at === 0 || needed + amount <= free) needed += amount;
+    }
     return Math.max(needed, this.#size.next(Math.max(1, Math.floor(free / FREE_PER_SLICE))));
   }
 
@@ -185,13 +195,20 @@ export class Stock {
     throw new AtomicError('timeout', `${cause}; use a longer ttlMs, or add`);
   }
 
-  /** Serves the callers in order. Of the first `judged`, it refuses those for which the counter is too full. */
-  #serveWaiting(judged: number): void {
+  /**
+   * Serves the callers in order. Only the first `asked`, which came before the request, can find the
+   * counter too full: a later one may know that another process has returned something since.
+   */
+  #serveWaiting(asked: number): void {
     const waiting: Caller[] = [];
+    this.#isSaving = false;
     for (const [at, caller] of this.#waiting.entries()) {
-      if (waiting.length === 0 && this.#handOut(caller.amount)) caller.resolve(true);
-      else if (at < judged && caller.amount - this.#left > this.#free) caller.resolve(false);
-      else waiting.push(caller);
+      if (this.#handOut(caller.amount)) caller.resolve(true);
+      else if (at < asked && caller.amount - this.#left > this.#free) caller.resolve(false);
+      else {
+        waiting.push(caller);
+        this.#isSaving ||= at < asked;
+      }
     }
     this.#waiting = waiting;
   }
@@ -203,8 +220,10 @@ export class Stock {
       if (isSelected(slice)) this.#settle(slice.id, slice.amount - slice.left);
       else kept.push(slice);
     }
+    const left = kept.reduce((sum, slice) => sum + slice.left, 0);
     this.#slices = kept;
-    this.#left = kept.reduce((sum, { left }) => sum + left, 0);
+    this.#free += this.#left - left;
+    this.#left = left;
     this.#endsAt = Math.min(...kept.map(({ endsAt }) => endsAt));
   }
 

@@ -58,8 +58,8 @@ it('compares with Valkey, etcd and a baseline, and fails only if a goal is misse
     readonly slots: unknown;
     readonly goals: readonly Goal[];
   };
-  expect(slots).toMatchObject(Array(49).fill({ failures: 0, discrepancy: 0 }));
-  expect(goals).toHaveLength(15);
+  expect(slots).toMatchObject(Array(56).fill({ failures: 0, discrepancy: 0 }));
+  expect(goals).toHaveLength(18);
   expect(code).toBe(goals.every(holds) ? 0 : 1);
   expect(readFileSync(svg, 'utf8')).toContain('Asynchronous Valkey');
 });

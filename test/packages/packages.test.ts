@@ -19,6 +19,7 @@ const DOCUMENTS = [
   'client/README.md',
   'docs/guides/counters.md',
   'docs/guides/reservations.md',
+  'docs/guides/allowances.md',
   'docs/guides/locks.md',
   'ARCHITECTURE.md',
 ];

@@ -38,7 +38,7 @@ export type Pairing = {
 };
 
 /** The throughput as a multiple of the baseline's. */
-const SPEED_GOALS: readonly { workload: Workload; atLeast: number; aim: number }[] = [
+const SPEED_GOALS: readonly { workload: Workload; atLeast: number; aim?: number }[] = [
   { workload: 'incr', atLeast: 1.2, aim: 1.5 },
   { workload: 'transaction', atLeast: 1.35, aim: 1.8 },
   { workload: 'pipeline', atLeast: 1.4, aim: 1.9 },
@@ -46,6 +46,7 @@ const SPEED_GOALS: readonly { workload: Workload; atLeast: number; aim: number }
   { workload: 'get', atLeast: 1.25, aim: 1.7 },
   { workload: 'client', atLeast: 0.95, aim: 1.3 },
   { workload: 'stock', atLeast: 1.1, aim: 1.3 },
+  { workload: 'sequence', atLeast: 20 },
 ];
 
 /** The bounds are in seconds. */
@@ -119,6 +120,7 @@ export function goalsOf({ slots, memory }: Measurements): readonly Goal[] {
       return measured === undefined ? [] : [{ what, ...bounds, measured }];
     }),
     ...lockGoal(slots),
+    ...allowanceGoal(slots),
     ...loggedGoal(slots),
     ...latencyGoal(slots),
     ...memoryGoal(memory),
@@ -133,6 +135,12 @@ function lockGoal(slots: readonly CountingSlot[]): readonly Goal[] {
   const measured = compare({ workload: 'lock', others: SYNCED }, slots)?.ratio;
   const what = `${WORKLOADS.lock.title} / synced Valkey`;
   return measured === undefined ? [] : [{ what, atLeast: 1, aim: 1.3, measured }];
+}
+
+function allowanceGoal(slots: readonly CountingSlot[]): readonly Goal[] {
+  const measured = compare({ workload: 'allowance', others: ['own'], on: 'add' }, slots)?.ratio;
+  const what = `${WORKLOADS.allowance.title} / add`;
+  return measured === undefined ? [] : [{ what, atLeast: 50, aim: 150, measured }];
 }
 
 function latencyGoal(slots: readonly CountingSlot[]): readonly Goal[] {

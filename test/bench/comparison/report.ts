@@ -59,6 +59,7 @@ const LOADS_OF_PART: Readonly<Record<Part, string>> = {
   resp: 'Redis loads without scripts',
   scripts: 'scripts and CL.THROTTLE',
   grpc: 'gRPC loads',
+  local: 'allowances and sequences',
   failover: 'failovers',
 };
 

@@ -10,6 +10,7 @@ import type { Contender, Context } from './contender.ts';
 import { groupLosingLeader } from './failover-loads.ts';
 import { goalsOf, resultsOf } from './figures.ts';
 import { etcd, groupOverGrpc } from './grpc-loads.ts';
+import { groupWithLocalCalls } from './local-loads.ts';
 import { chartOf, markdownOf, progressOf } from './report.ts';
 import { groupOverResp, valkey } from './resp-loads.ts';
 import {
@@ -37,6 +38,7 @@ const STARTS: Readonly<Record<Part, { group: Start; other?: Start }>> = {
   resp: { group: groupOverResp, other: valkey },
   scripts: { group: groupOverResp, other: valkey },
   grpc: { group: groupOverGrpc, other: etcd },
+  local: { group: groupWithLocalCalls },
   failover: { group: groupLosingLeader },
 };
 

@@ -1,7 +1,7 @@
 import type { CountingOutcome } from '../systems/closed-loop.ts';
 
 /** The parts of the comparison. Each starts its own servers, and no ratio spans two parts. */
-export const PARTS = ['resp', 'scripts', 'grpc', 'failover'] as const;
+export const PARTS = ['resp', 'scripts', 'grpc', 'local', 'failover'] as const;
 export type Part = (typeof PARTS)[number];
 
 /** The programs that are compared. `baseline` is an earlier commit of ours. */
@@ -42,6 +42,9 @@ export const WORKLOAD_NAMES = [
   'lock',
   'client',
   'stock',
+  'add',
+  'allowance',
+  'sequence',
   'killed',
   'stopped',
   'frozen',
@@ -65,6 +68,9 @@ export const WORKLOADS: Readonly<Record<Workload, { part: Part; title: string }>
   lock: { part: 'scripts', title: 'Taking and releasing a lock' },
   client: { part: 'grpc', title: "CAS by 64 callers of the system's own client" },
   stock: { part: 'grpc', title: 'Stock Go gRPC client (Add; CAS for etcd)' },
+  add: { part: 'local', title: 'Bounded add by 64 callers of our client' },
+  allowance: { part: 'local', title: 'Allowance, decided in the client' },
+  sequence: { part: 'local', title: 'Default sequence, issued in the client' },
   killed: { part: 'failover', title: 'The leader is killed (SIGKILL)' },
   stopped: { part: 'failover', title: 'The leader is stopped (SIGTERM)' },
   frozen: { part: 'failover', title: 'The leader is frozen (SIGSTOP)' },

@@ -51,6 +51,8 @@ it.each([
   ['incr', 121, true],
   ['incr', 119, false],
   ['transaction', 121, false],
+  ['sequence', 2_001, true],
+  ['sequence', 1_999, false],
 ] as const)('checks %s at %i percent of the baseline: %s', (workload, rate, expected) => {
   const some = [...slotsOf('own', workload, [rate]), ...slotsOf('baseline', workload, [100])];
   expect(allHold(some)).toBe(expected);
@@ -64,6 +66,14 @@ it.each([
     ...slotsOf('own', 'paced', [200], { p99Us }),
     ...slotsOf('baseline', 'paced', [200]),
   ];
+  expect(allHold(some)).toBe(expected);
+});
+
+it.each([
+  [5_001, true],
+  [4_999, false],
+])('checks an allowance at %i percent of add: %s', (rate, expected) => {
+  const some = [...slotsOf('own', 'allowance', [rate]), ...slotsOf('own', 'add', [100])];
   expect(allHold(some)).toBe(expected);
 });
 

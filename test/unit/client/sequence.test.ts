@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
@@ -11,11 +11,18 @@ type Fault = 'none' | 'notProposed' | 'unknown';
 class FaultyCounter {
   value = 0n;
   faults: Fault[] = [];
+  /** The limits of a sequence's rule. */
+  deltaMax = INT64_MAX;
+  ceiling: bigint | undefined;
   readonly deltas: bigint[] = [];
 
   async add(_key: Key, delta: bigint, { min }: { readonly min: bigint }) {
     this.deltas.push(delta);
     await nextTurn();
+    if (delta > this.deltaMax)
+      throw new AtomicError('invalidArgument', 'too large', { reason: 'NOT_FOR_SEQUENCE' });
+    if (this.ceiling !== undefined && this.value + delta > this.ceiling)
+      throw new AtomicError('rangeExhausted', 'no numbers', { reason: 'RANGE_EXHAUSTED' });
     const outcome = this.faults.shift() ?? 'none';
     const applied = outcome !== 'notProposed' && this.value + delta >= min;
     if (applied) this.value += delta;
@@ -77,11 +84,13 @@ describe('Sequence', () => {
   it('returns unique numbers in call order, with concurrent calls and failed writes', async () => {
     const faults = fc.array(fc.constantFrom<Fault>('none', 'notProposed', 'unknown'));
     const steps = fc.array(fc.constantFrom<0 | 1 | 'wait'>(0, 1, 'wait'), { size: 'medium' });
-    const blockSizes = fc.integer({ min: 1, max: 5 });
+    const blockSizes = fc.option(fc.integer({ min: 1, max: 5 }), { nil: undefined, freq: 2 });
     await fc.assert(
       fc.asyncProperty(faults, steps, blockSizes, async (failing, script, blockSize) => {
         const counter = new FaultyCounter();
         counter.faults = [...failing];
+        // Small default blocks, so that the script reaches their ends.
+        if (blockSize === undefined) counter.deltaMax = 4n;
         const newUser = () => ({
           sequence: new Sequence(counter, 'orders', { blockSize }),
           calls: [] as Promise<bigint[]>[],
@@ -101,5 +110,85 @@ describe('Sequence', () => {
         expect(all.filter((number) => number > counter.value)).toEqual([]);
       }),
     );
+  });
+});
+
+describe('the blocks of a default sequence', () => {
+  let nowMs = 0;
+
+  beforeEach(() => {
+    jest.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  });
+
+  afterEach(() => {
+    jest.restoreAllMocks();
+  });
+
+  /** Takes numbers one by one, and returns the last. */
+  async function takeInTurn(sequence: Sequence, count: number): Promise<bigint> {
+    for (let call = 1; call < count; call++) await sequence.next();
+    return sequence.next();
+  }
+
+  it('are reserved once half of the previous one is used', async () => {
+    const counter = new FaultyCounter();
+    const sequence = new Sequence(counter, 'orders');
+    await takeInTurn(sequence, 50);
+    expect(counter.deltas).toEqual([100n]);
+    await sequence.next();
+    await nextTurn();
+    expect(counter.value).toBe(300n);
+    counter.faults = ['notProposed', 'notProposed'];
+    expect(await takeInTurn(sequence, 249)).toBe(300n);
+  });
+
+  it('grow under load up to a limit, without gaps, and shrink after it', async () => {
+    const counter = new FaultyCounter();
+    const sequence = new Sequence(counter, 'orders');
+    expect(await takeInTurn(sequence, 200_000)).toBe(200_000n);
+    expect(counter.deltas.slice(0, 4)).toEqual([100n, 200n, 400n, 800n]);
+    expect(counter.deltas.slice(-2)).toEqual([65_536n, 65_536n]);
+    nowMs += 3_600_000;
+    const reserved = counter.deltas.length;
+    while (counter.deltas.length === reserved) await sequence.next();
+    expect(counter.deltas.at(-1)).toBe(100n);
+  });
+
+  it('neither grow nor come early with a blockSize', async () => {
+    const counter = new FaultyCounter();
+    await takeInTurn(new Sequence(counter, 'orders', { blockSize: 100 }), 300);
+    expect(counter.deltas).toEqual([100n, 100n, 100n]);
+  });
+
+  it('do not grow through failed writes', async () => {
+    const counter = new FaultyCounter();
+    counter.faults = Array<Fault>(10).fill('unknown');
+    const sequence = new Sequence(counter, 'orders');
+    for (let call = 0; call < 10; call++) await expect(sequence.next()).rejects.toThrow();
+    expect(await sequence.next()).toBe(1_001n);
+  });
+
+  it('hide a failed write in advance from the callers', async () => {
+    const counter = new FaultyCounter();
+    counter.faults = ['none', 'notProposed'];
+    expect(await takeInTurn(new Sequence(counter, 'orders'), 150)).toBe(150n);
+  });
+
+  it.each([1n, 50n, 500n])('shrink once to a rule that allows adds of %d', async (deltaMax) => {
+    const counter = new FaultyCounter();
+    counter.deltaMax = deltaMax;
+    expect(await takeInTurn(new Sequence(counter, 'orders'), 3_000)).toBe(3_000n);
+    expect(counter.deltas.filter((delta) => delta > deltaMax).length).toBeLessThan(8);
+  });
+
+  it('use up a range to its last number, and continue in the next', async () => {
+    const counter = new FaultyCounter();
+    counter.ceiling = 1_234n;
+    const sequence = new Sequence(counter, 'orders');
+    expect(await takeInTurn(sequence, 1_234)).toBe(1_234n);
+    await expect(sequence.next()).rejects.toMatchObject({ code: 'rangeExhausted' });
+    counter.ceiling = 1_000_000n;
+    expect(await sequence.next()).toBe(1_235n);
+    expect(counter.deltas.at(-1)).toBe(100n);
   });
 });

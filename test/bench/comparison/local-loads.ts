@@ -1,0 +1,55 @@
+import { connect, type AtomicClient } from '../../../client/index.ts';
+import { CLIENT_TIMEOUT_MS } from '../systems/atomicraft-client.ts';
+import { runClosedLoop, type CountingLoad } from '../systems/closed-loop.ts';
+import type { CommitBuild } from '../../support/releases/commit-build.ts';
+import { CALLERS, startGroup, type Contender, type Context, type Load } from './contender.ts';
+
+/** No run reaches it. */
+const BOUND = { max: 10n ** 12n };
+
+/**
+ * Starts a group of this commit or of the baseline, for the calls that the client of the same commit
+ * serves from memory. A rejected call shows in the check of the total.
+ */
+export async function groupWithLocalCalls(
+  context: Context,
+  baseline?: CommitBuild,
+): Promise<Contender> {
+  const { system, servers } = await startGroup(context, { resp: false, baseline });
+  const options = { servers: servers.cluster.conf, timeoutMs: CLIENT_TIMEOUT_MS };
+  const client = context.running.use((baseline?.client.connect ?? connect)(options));
+  const loadOf = (workload: Load['workload'], load: CountingLoad): Load => ({
+    workload,
+    setup: system,
+    run: (durationMs) => runClosedLoop(load, { inFlight: CALLERS, durationMs }),
+  });
+  const loads = [loadOf('sequence', sequenceLoad(client))];
+  if (baseline === undefined) {
+    loads.push(loadOf('add', addLoad(client)), loadOf('allowance', allowanceLoad(client)));
+  }
+  return { system, servers, loads };
+}
+
+function addLoad(client: AtomicClient): CountingLoad {
+  return { increment: () => client.add('added', 1n, BOUND), total: () => client.get('added') };
+}
+
+/** Reading the total returns the rest, so each slot starts with the smallest slice. */
+function allowanceLoad(client: AtomicClient): CountingLoad {
+  let quota = client.allowance('taken', BOUND);
+  return {
+    increment: () => quota.take(),
+    total: async () => {
+      await quota.close();
+      quota = client.allowance('taken', BOUND);
+      return client.get('taken');
+    },
+  };
+}
+
+/** The only sequence of a key leaves no gaps, so its next number counts its calls. */
+function sequenceLoad(client: AtomicClient): CountingLoad {
+  const sequence = client.sequence('numbers');
+  let reads = 0n;
+  return { increment: () => sequence.next(), total: async () => (await sequence.next()) - ++reads };
+}
