@@ -147,15 +147,15 @@ export class AtomicClient implements AsyncDisposable {
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
     this.#members = new Dispatcher({ ...rest, ...shared, finder, preference: 'member' });
     this.#allowances = new Allowances({
- waitingMax: rest.operationsWaitingMax,
-    reserve: (id, ttlMs, hold) => {
-      const operations = reservationOperations({ id, ttlMs, keepOnExpiry: true, holds: [hold] });
-      const resultOfHold = (results: ResultColumns, at: number): Result =>
-        resultAt(results, at + 1);
-      return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
-    },
-    settle: this.settle.bind(this),
-});
+      waitingMax: rest.operationsWaitingMax,
+      reserve: (id, ttlMs, hold) => {
+        const operations = reservationOperations({ id, ttlMs, keepOnExpiry: true, holds: [hold] });
+        const resultOfHold = (results: ResultColumns, at: number): Result =>
+          resultAt(results, at + 1);
+        return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
+      },
+      settle: this.settle.bind(this),
+    });
   }
 
   /** The `host:port` that currently receives calls, or undefined if there is none. */

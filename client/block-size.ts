@@ -23,8 +23,8 @@ export class BlockSize {
     this.#takenAt = now;
     if (lastedMs < LASTS_MS_MIN) this.#size *= 2;
     else if (lastedMs > LASTS_MS_MAX) this.#size *= LASTS_MS_MIN / lastedMs;
-    const wanted = Math.min(Math.floor(this.#size), this.used * SIZE_PER_USED_MAX);
-    this.#size = Math.min(max, Math.max(this.#min, wanted));
+    const desired = Math.min(Math.floor(this.#size), this.used * SIZE_PER_USED_MAX);
+    this.#size = Math.min(max, Math.max(this.#min, desired));
     this.used = 0;
     return this.#size;
   }

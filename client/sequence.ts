@@ -116,8 +116,8 @@ export class Sequence {
   /** Reserves a block. A default one shrinks until the rule of a sequence, and its range, allow it. */
   async #reserve(callers: number): Promise<Block> {
     if (this.#fixedSize !== undefined) return this.#add(Math.max(this.#fixedSize, callers));
-    const wanted = Math.max(this.#size.next(this.#sizeMax), Math.min(callers, this.#sizeMax));
-    for (let count = wanted; ; count = Math.ceil(count / 2)) {
+    const desired = Math.max(this.#size.next(this.#sizeMax), Math.min(callers, this.#sizeMax));
+    for (let count = desired; ; count = Math.ceil(count / 2)) {
       try {
         return await this.#add(count);
       } catch (error) {

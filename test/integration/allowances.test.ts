@@ -95,7 +95,11 @@ it.each([{}, { max: 1.5 }, { max: 5, ttlMs: 0 }, { max: 5, ttl: 9 }])('rejects %
 });
 
 it("rejects a key under a sequence's rule, whose numbers a default sequence takes in small blocks", async () => {
-  await using admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs: 120_000 });
+  await using admin = new MembershipClient({
+    group: 'Atomic',
+    conf: cluster.conf,
+    timeoutMs: 120_000,
+  });
   await cluster.until('the rule is known', async () => (await admin.listSequences()).length > 0);
   const flags = ['--keyspace=default', '--prefix=orders', '--from=0', '--to=1000'];
   const granted = await cluster.atomic('admin', 'grant_range', ...flags, `--conf=${cluster.conf}`);

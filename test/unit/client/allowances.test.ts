@@ -282,7 +282,7 @@ describe('a window', () => {
     expect(network.value()).toBe(10_000);
   });
 
-  it('ends when the key does, whoever has set its TTL', async () => {
+  it('ends when the key does, even if another write has set its TTL', async () => {
     const network = new Network();
     network.apply([{ type: 'add', key, delta: 0n, ttlMs: 500 }]);
     const quota = await holding(network);
