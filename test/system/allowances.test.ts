@@ -93,7 +93,7 @@ it('never exceeds a bound while processes and leaders are killed, and loses only
   for (const { key, ...options } of LASTING) {
     let admitted = sumOf(takers.map((taker) => admittedBy(taker, key)));
     await using rest = client.allowance(key, options);
-    while (await rest.take()) admitted++;
+    while (admitted <= MAX && (await rest.take())) admitted++;
     const held = sumOf(holds.map(({ name, amount }) => (name === key ? Number(amount) : 0)));
     expect(admitted).toBeLessThanOrEqual(MAX);
     expect(MAX - admitted).toBeLessThanOrEqual(held);
