@@ -117,7 +117,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 6
+          title: Schema revision 7
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1165,14 +1165,42 @@ spec:
                   description: Let callers without credentials, such as braft's clients, read and write the keyspace default. Changing it restarts no pod.
                   type: boolean
                 tls:
-                  description: TLS between members and for clients; disabled if absent. A running group migrates without an outage.
+                  description: TLS between members and for clients; disabled if absent, and {} is enough. A running group migrates without an outage.
+                  x-kubernetes-validations:
+                    - rule: "!has(self.secretName) || !(has(self.additionalNames) || has(self.certificateLifetime) || has(self.caLifetime))"
+                      message: "additionalNames and the lifetimes apply only to issued certificates: remove them or secretName"
                   type: object
                   properties:
                     secretName:
+                      description: "Your own Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for *.NAME-peer.NAMESPACE.svc, for both server and client authentication. Default: the operator issues and renews a CA and the certificate."
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for *.NAME-peer.NAMESPACE.svc, for both server and client authentication.
+                    additionalNames:
+                      description: Host names in lower case and IPv4 addresses for the issued certificate, beside the Services' names.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 253
+                        pattern: ^(\*\.)?[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$
+                    certificateLifetime:
+                      description: "Lifetime of the issued certificate, which is renewed after half of it. Default: 2160h."
+                      x-kubernetes-validations:
+                        - rule: duration(self) >= duration("5m") && duration(self) <= duration("175200h")
+                          message: must be between 5m and 175200h
+                      type: string
+                      maxLength: 16
+                      pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
+                    caLifetime:
+                      description: "Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after two thirds. Default: 87600h."
+                      x-kubernetes-validations:
+                        - rule: duration(self) >= duration("10m") && duration(self) <= duration("175200h")
+                          message: must be between 10m and 175200h
+                      type: string
+                      maxLength: 16
+                      pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     mode:
                       default: Require
                       description: "Require: every connection must use TLS. Prefer: plaintext is accepted too, for use while clients migrate."
@@ -1198,8 +1226,6 @@ spec:
                         minLength: 1
                         maxLength: 253
                         pattern: ^[A-Za-z0-9*._:/-]+$
-                  required:
-                    - secretName
                 resp:
                   default:
                     enabled: true
@@ -2536,7 +2562,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 6
+          title: Schema revision 7
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2987,7 +3013,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 6
+          title: Schema revision 7
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -1,29 +1,13 @@
-// @peculiar/x509 needs this polyfill to be loaded first.
-import 'reflect-metadata';
-import { createPrivateKey, generateKeyPairSync, KeyObject, webcrypto } from 'node:crypto';
+import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { isIP } from 'node:net';
 import { join } from 'node:path';
-import {
-  BasicConstraintsExtension,
-  ExtendedKeyUsage,
-  ExtendedKeyUsageExtension,
-  KeyUsageFlags,
-  KeyUsagesExtension,
-  SubjectAlternativeNameExtension,
-  X509Certificate,
-  X509CertificateGenerator,
-  type Extension,
-  type JsonGeneralName,
-} from '@peculiar/x509';
+import { createAuthority, createLeaf, type Pem } from '../operator/certificates/x509.ts';
 
 const HOUR_MS = 3_600_000;
 /** Longer than any test run. */
 const DEFAULT_LIFE_MS = 24 * HOUR_MS;
-const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
-/** A certificate and its PKCS #8 private key, both PEM-encoded. */
-export type Pem = { readonly cert: string; readonly key: string };
+export type { Pem };
 
 export type CertificateRequest = {
   /** Subject alternative names: DNS names, IP addresses and URIs. */
@@ -49,11 +33,7 @@ export class TestAuthority implements Pem {
 
   /** Creates a self-signed authority that expires in `lifeMs`. */
   static async create(commonName: string, lifeMs = DEFAULT_LIFE_MS): Promise<TestAuthority> {
-    const extensions = [
-      new BasicConstraintsExtension(true, undefined, true),
-      new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
-    ];
-    return new TestAuthority(await sign({ subject: `CN=${commonName}`, extensions, lifeMs }));
+    return new TestAuthority(await createAuthority({ subject: `CN=${commonName}`, ...validityOf(lifeMs) }));
   }
 
   /** Issues a certificate with a new key. */
@@ -63,12 +43,7 @@ export class TestAuthority implements Pem {
     usages = ['serverAuth', 'clientAuth'],
     lifeMs = DEFAULT_LIFE_MS,
   }: CertificateRequest): Promise<Pem> {
-    const extensions = [
-      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-      new ExtendedKeyUsageExtension(usages.map((usage) => ExtendedKeyUsage[usage])),
-      ...(names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names.map(generalName))]),
-    ];
-    return sign({ subject, extensions, lifeMs }, this);
+    return createLeaf({ subject, names, usages, ...validityOf(lifeMs) }, this);
   }
 }
 
@@ -84,38 +59,10 @@ export function writeTlsFolder(folder: string, parts: Pem & { readonly ca: strin
 
 /** Returns a new PEM-encoded private key, which matches no certificate. */
 export function otherKey(): string {
-  return pemOf(generateKeyPairSync('ec', { namedCurve: ALGORITHM.namedCurve }).privateKey);
-}
-
-/** Creates a key and its certificate, which is self-signed if there is no issuer. */
-async function sign(
-  fields: { readonly subject: string; readonly extensions: Extension[]; readonly lifeMs: number },
-  issuer?: Pem,
-): Promise<Pem> {
-  const { subject, extensions, lifeMs } = fields;
-  const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
-  const certificate = await X509CertificateGenerator.create({
-    subject,
-    issuer: issuer === undefined ? subject : new X509Certificate(issuer.cert).subjectName,
-    publicKey: keys.publicKey,
-    signingKey:
-      issuer === undefined
-        ? keys.privateKey
-        : createPrivateKey(issuer.key).toCryptoKey(ALGORITHM, false, ['sign']),
-    signingAlgorithm: ALGORITHM,
-    notBefore: new Date(Date.now() - HOUR_MS),
-    notAfter: new Date(Date.now() + lifeMs),
-    extensions,
-  });
-  // The final newline lets tests concatenate certificates into a bundle.
-  return { cert: `${certificate.toString('pem')}\n`, key: pemOf(KeyObject.from(keys.privateKey)) };
-}
-
-function generalName(value: string): JsonGeneralName {
-  if (isIP(value) !== 0) return { type: 'ip', value };
-  return { type: value.includes(':') ? 'url' : 'dns', value };
-}
-
-function pemOf(privateKey: KeyObject): string {
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+}
+
+function validityOf(lifeMs: number): { notBefore: Date; notAfter: Date } {
+  return { notBefore: new Date(Date.now() - HOUR_MS), notAfter: new Date(Date.now() + lifeMs) };
 }

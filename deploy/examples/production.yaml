@@ -1,9 +1,5 @@
-# Five servers on separate nodes. The cluster tolerates the loss of two. Create the bucket and two
-# Secrets first:
-#
-#   counters-members  a certificate for *.counters-peer.NAMESPACE.svc and counters.NAMESPACE.svc;
-#                     see docs/guides/kubernetes-security.md
-#   s3-credentials    AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; see docs/guides/backup.md
+# Five servers on separate nodes. The cluster tolerates the loss of two. First create the bucket, and the
+# Secret s3-credentials with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; see docs/guides/backup.md.
 #
 # Applications take their credentials from the Secrets counters-user-shop and counters-user-reports.
 apiVersion: atomicraft.dev/v1alpha1
@@ -24,8 +20,8 @@ spec:
       # A quarter of it, about 490Mi, is the budget of all keyspaces.
       limits: { memory: 2Gi }
   memberLossGracePeriod: 10m
-  tls:
-    secretName: counters-members
+  # The operator issues and renews the certificates.
+  tls: {}
   users:
     - name: shop
       limits: { memory: 256Mi, connections: 200 }

@@ -11,6 +11,7 @@ import { networkPolicySchema } from './network-policy.ts';
 import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
 import { SEQUENCES_RULE, sequencesSchema, sequencesStatusSchema } from './sequences.ts';
+import { tlsSchema } from './tls.ts';
 import { LIMIT_SUM_RULE, usersSchema, usersStatusSchema } from './users.ts';
 import { REPLICAS_MAX } from './voters.ts';
 import { rule } from './validation-rule.ts';
@@ -198,50 +199,6 @@ const raftSchema = z
       within('electionTimeout', '100ms', '1m'),
       within('snapshotInterval', '0s', '240h'),
     ],
-  });
-
-const certificateNames = (who: string) =>
-  z
-    .array(
-      z
-        .string()
-        .min(1)
-        .max(253)
-        .regex(/^[A-Za-z0-9*._:/-]+$/),
-    )
-    .max(16)
-    .optional()
-    .meta({ description: `Certificate names of ${who}; * matches a part of a name.` });
-
-const tlsSchema = z
-  .object({
-    secretName: z
-      .string()
-      .min(1)
-      .max(253)
-      .meta({
-        description:
-          'Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must be valid ' +
-          'for *.NAME-peer.NAMESPACE.svc, for both server and client authentication.',
-      }),
-    mode: z
-      .enum(['Require', 'Prefer'])
-      .default('Require')
-      .meta({
-        description:
-          'Require: every connection must use TLS. Prefer: plaintext is accepted too, for use ' +
-          'while clients migrate.',
-      }),
-    adminNames: certificateNames('administrators, who may use `atomic admin`'),
-    clientNames: certificateNames(
-      'clients (if set, every client needs such a certificate; otherwise a password is enough)',
-    ),
-  })
-  .optional()
-  .meta({
-    description:
-      'TLS between members and for clients; disabled if absent. A running group migrates ' +
-      'without an outage.',
   });
 
 const respSchema = z

@@ -239,7 +239,7 @@ export const CONDITIONS = {
     },
   },
   TLSReady: {
-    meaning: 'Members use TLS with the certificate in the Secret that spec.tls names.',
+    meaning: 'Members use TLS with the certificate that the operator issues, or that of spec.tls.secretName.',
     reasons: {
       CertificateActive:
         'Every member presents the certificate; the message gives its expiry time.',

@@ -101,6 +101,10 @@ export const usersSecretName = (name: string): string => `${name}-users`;
 export const usersStateSecretName = (name: string): string => `${name}-users-state`;
 /** The Secret with the credentials of one user, for its applications. */
 export const userSecretName = (name: string, user: string): string => `${name}-user-${user}`;
+/** The Secret with the certificate that the operator has issued, which the members mount. */
+export const issuedSecretName = (name: string): string => `${name}-issued-tls`;
+/** The Secret with the keys of the operator's CAs. No pod mounts it. */
+export const issuedAuthoritySecretName = (name: string): string => `${name}-issued-ca`;
 export const podName = (name: string, ordinal: number): string => `${name}-${ordinal}`;
 export const claimName = (name: string, ordinal: number): string => `data-${name}-${ordinal}`;
 

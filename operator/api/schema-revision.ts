@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 6,
-  hash: 'a132345996bfa6d3d92d39e20787003a41b4773289a7d0c57b92e435cb8d97f0',
+  revision: 7,
+  hash: '50a5616342cf5a54140c73c3c023e4a6c288e89afca397f9de09e82db17bf4b0',
 };

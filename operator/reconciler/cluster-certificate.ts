@@ -77,6 +77,11 @@ export class ClusterCertificate {
     this.#isCompared = false;
   }
 
+  /** Call it after the operator has changed the Secret. */
+  invalidate(): void {
+    this.#readAtMs = -Infinity;
+  }
+
   /** Selects TLS or plaintext for each member and, once per read, checks their certificates. */
   async compare(
     pods: readonly PodObject[],

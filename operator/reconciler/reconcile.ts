@@ -25,8 +25,9 @@ import {
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
 import { imageReference, recordedImage, serverImage, type ImageName } from '../resources/image.ts';
-import { authSecretName, OPERATOR, usersSecretName } from '../api/names.ts';
-import { memberCertificateName } from '../resources/tls.ts';
+import { authSecretName, issuedAuthoritySecretName, OPERATOR, usersSecretName } from '../api/names.ts';
+import { CertificateIssuer } from '../certificates/certificate-issuer.ts';
+import { memberCertificateName, memberSecretName } from '../resources/tls.ts';
 import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { Action, Plan } from '../cluster/plan/action.ts';
 import { leadsToNewPods } from '../cluster/plan/new-pods.ts';
@@ -64,6 +65,7 @@ import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
 import { isRolledOut, statusOf, type ComputedStatus } from '../cluster/status/status.ts';
+import type { CertificateView } from '../observation/pods/pod-tls.ts';
 
 const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
@@ -110,6 +112,7 @@ type Memory = {
   readonly replicas: Replicas;
   readonly secret: AuthSecret;
   readonly certificate: ClusterCertificate;
+  readonly issuer: CertificateIssuer;
   readonly users: ClusterUsers;
   readonly sequences: ClusterSequences;
   readonly diagnosis: PodDiagnosis;
@@ -184,12 +187,13 @@ export class ClusterReconciler {
       return { requeueAfterMs: RETRY_MS };
     }
     const reconciliation = { memory, objects, owner, context, attempts };
-    await this.#readSecrets(reconciliation);
+    await this.#readSecret(reconciliation);
+    const certificate = await this.#reconcileCertificate(reconciliation);
     const undiagnosed = await observe(objects, {
       replicas: memory.replicas,
       fence: memory.fence,
       monitored: memory.monitor?.monitored,
-      certificate: memory.certificate.view,
+      certificate,
       recovery: viewOf(currentOf(stores.recoveriesOf(cluster))),
       expansionRejection: (size) => expansionRejectionOf(memory, size, clock.now()),
       image: (spec, status) => serverImage(spec, status, this.#options.image),
@@ -283,20 +287,35 @@ export class ClusterReconciler {
     return withWriteFailures(next, attempts.failures);
   }
 
-  /** Reads the Secrets with the shared secret and the certificate. */
-  async #readSecrets({ memory, objects, attempts }: Reconciliation): Promise<void> {
+  /** Reads the Secret with the shared secret. */
+  async #readSecret({ memory, objects, attempts }: Reconciliation): Promise<void> {
     const { api, clock } = this.#options;
-    const { cluster, statefulSet, pods } = objects;
-    const { tls } = atomicClusterSpecSchema.parse(cluster.spec ?? {});
-    if (statefulSet !== undefined) {
-      const what = `Secret ${authSecretName(cluster.metadata.name)}`;
-      await attempts.write(what, () => memory.secret.read(api, clock.now()));
+    if (objects.statefulSet === undefined) return;
+    const what = `Secret ${authSecretName(objects.cluster.metadata.name)}`;
+    await attempts.write(what, () => memory.secret.read(api, clock.now()));
+  }
+
+  /** This precedes the observation, because the operator needs the certificate to reach the members. */
+  async #reconcileCertificate({ memory, objects, owner, attempts }: Reconciliation): Promise<CertificateView | undefined> {
+    const { api, clock } = this.#options;
+    const { certificate, issuer, users } = memory;
+    const { namespace = '', name, deletionTimestamp } = objects.cluster.metadata;
+    const { tls, paused } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
+    const isIssued = tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
+    if (isIssued && !paused) {
+      const goal = { tls, objects, usersBundle: users.publishedAuthority };
+      const deps = { api, owner, cluster: { namespace, name } };
+      await attempts.write(`Secret ${issuedAuthoritySecretName(name)}`, async () => {
+        if (await issuer.reconcile(goal, clock.now(), deps)) certificate.invalidate();
+      });
     }
     if (tls !== undefined) {
-      const read = () => memory.certificate.read(api, tls.secretName, clock.now());
-      await attempts.write(`Secret ${tls.secretName}`, read);
+      const secretName = memberSecretName(name, tls);
+      await attempts.write(`Secret ${secretName}`, () => certificate.read(api, secretName, clock.now()));
     }
-    await memory.certificate.compare(pods, memory.replicas);
+    await certificate.compare(objects.pods, memory.replicas);
+    const { view } = certificate;
+    return view && isIssued ? issuer.explain(view, paused) : view;
   }
 
   async #reconcileUsers(
@@ -496,6 +515,7 @@ export class ClusterReconciler {
     const memory: Memory = {
       uid,
       certificate,
+      issuer: new CertificateIssuer(),
       users: new ClusterUsers(),
       sequences: new ClusterSequences(),
       facts: new FactMemory(),

@@ -1,4 +1,5 @@
-import { peerServiceName, type ClusterName } from '../api/names.ts';
+import { issuedSecretName, peerServiceName, type ClusterName } from '../api/names.ts';
+import type { TlsSpec } from '../api/tls.ts';
 
 /** Name and mount path of the certificate volume. */
 export const TLS_VOLUME = 'tls';
@@ -18,4 +19,9 @@ export type Transport = 'plaintext' | 'tls' | 'mixed';
 /** Returns the name that every member's certificate must contain. It may contain others too. */
 export function memberCertificateName({ namespace, name }: ClusterName): string {
   return `*.${peerServiceName(name)}.${namespace}.svc`;
+}
+
+/** Returns the name of the Secret with the members' certificate. */
+export function memberSecretName(cluster: string, { secretName }: TlsSpec): string {
+  return secretName ?? issuedSecretName(cluster);
 }

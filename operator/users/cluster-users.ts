@@ -16,6 +16,7 @@ const RECHECK_MS = {
 type LastSync = {
   /** Identifies the spec and the endpoint that it was for. */
   readonly goal: string;
+  readonly authority: string;
   readonly atMs: number;
   readonly wasAccepted: boolean;
   readonly result: SyncResult;
@@ -28,6 +29,12 @@ export class ClusterUsers {
   /** The result for the current spec; undefined if the last attempt failed. */
   get view(): UsersView | undefined {
     return this.#last?.result;
+  }
+
+  /** The CA certificates that every user's Secret has; empty if that is not certain. */
+  get publishedAuthority(): string {
+    const { result, authority = '' } = this.#last ?? {};
+    return result?.users.every(({ message }) => message === undefined) === true ? authority : '';
   }
 
   /**
@@ -58,7 +65,7 @@ export class ClusterUsers {
     const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;
     const reported = observed.status.users ?? [];
     const result = await syncUsers(goal, { ...deps, cluster, isAccepted, reported });
-    this.#last = { goal: goalText, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
+    this.#last = { goal: goalText, authority, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
   }
 }
 

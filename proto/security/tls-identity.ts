@@ -139,12 +139,17 @@ function pemIn(path: string): string {
   }
 }
 
+/** Returns the certificates in a PEM text, unparsed. */
+export function certificateTexts(pem: string): readonly string[] {
+  return pem.match(CERTIFICATE) ?? [];
+}
+
 /** Parses all certificates in a PEM text. In a chain, the first is the leaf. */
 function certificatesIn(
   path: string,
   pem: string,
 ): readonly [X509Certificate, ...X509Certificate[]] {
-  const texts = pem.match(CERTIFICATE) ?? [];
+  const texts = certificateTexts(pem);
   try {
     const [first, ...others] = texts.map((text) => new X509Certificate(text));
     if (first !== undefined) return [first, ...others];

@@ -1,7 +1,7 @@
 import type { AtomicClusterSpec } from '../../api/atomic-cluster.ts';
 import type { ReasonOf } from '../../api/condition-reasons.ts';
 import { LABELS } from '../../api/names.ts';
-import { TLS_VOLUME, type PodTls, type Transport } from '../../resources/tls.ts';
+import { memberSecretName, TLS_VOLUME, type PodTls, type Transport } from '../../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
 
 const UNUSABLE = ['SecretMissing', 'CertificateInvalid', 'CertificateExpired'] as const;
@@ -44,14 +44,14 @@ export function isUsable(certificate: CertificateView | undefined): boolean {
  * settings unchanged.
  */
 export function desiredTls(
-  objects: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
+  objects: Pick<ClusterObjects, 'cluster' | 'statefulSet' | 'pods'>,
   { tls }: Pick<AtomicClusterSpec, 'tls'>,
   certificate: CertificateView | undefined,
 ): PodTls | undefined {
   if (tls === undefined) return undefined;
   const { statefulSet } = objects;
   const pods = memberPods(objects);
-  const { secretName } = tls;
+  const secretName = memberSecretName(objects.cluster.metadata.name, tls);
   const mode = tls.mode === 'Require' ? 'require' : 'prefer';
   // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
   if (statefulSet === undefined && pods.length === 0) return { secretName, mode };

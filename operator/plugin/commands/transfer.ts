@@ -4,7 +4,7 @@ import { identityFrom, type ReplicaTls } from '../../../client/index.ts';
 import { secretToSend, tlsPartsIn, type SecretObject } from '../../resources/secret-content.ts';
 import { authSecretName, ordinalOf, peerId, podName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
-import { memberCertificateName } from '../../resources/tls.ts';
+import { memberCertificateName, memberSecretName } from '../../resources/tls.ts';
 import type { CommandContext, OpenReplica, PluginDependencies } from '../io/dependencies.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
@@ -83,7 +83,7 @@ async function readTls(
   deps: PluginDependencies,
 ): Promise<ReplicaTls | undefined> {
   if (spec.tls === undefined) return undefined;
-  const { secretName } = spec.tls;
+  const secretName = memberSecretName(name, spec.tls);
   const serverNames = memberCertificateName({ namespace, name });
   const secret = await required(deps.api).get<SecretObject>(SECRETS, {
     namespace,

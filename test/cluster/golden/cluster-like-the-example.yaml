@@ -46,8 +46,7 @@ spec:
     step: 1000000
   storage:
     size: 20Gi
-  tls:
-    secretName: counters-members
+  tls: {}
   users:
   - limits:
       connections: 200
@@ -133,7 +132,7 @@ spec:
   volumes:
     - name: tls
       secret:
-        secretName: counters-members
+        secretName: release-issued-tls
         # Only the CA: the members' key would make this pod an administrator.
         items:
           - key: ca.crt

@@ -17,7 +17,7 @@ import {
 } from '../support/backup-fixture.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm } from '../support/helm.ts';
-import { applyMemberCertificate, RedisClient } from '../support/redis-client.ts';
+import { RedisClient } from '../support/redis-client.ts';
 
 const EXAMPLE = resolve(import.meta.dirname, '../../../deploy/examples/production.yaml');
 
@@ -26,10 +26,9 @@ const shop = new RedisClient(cluster, 'shop');
 
 setUpBackupTests(async () => {
   const example = parse(readFileSync(EXAMPLE, 'utf8')) as { readonly spec: object };
-  const { tls, pod, backup } = atomicClusterSpecSchema.parse(example.spec);
+  const { pod, backup } = atomicClusterSpecSchema.parse(example.spec);
   const secretName = backup?.destination.s3?.secretName ?? '';
   await createNamespace(cluster);
-  await applyMemberCertificate(cluster, tls?.secretName ?? '');
   await applyCredentials(cluster.namespace, secretName, storage().server.credentials);
   const values = {
     ...example.spec,

@@ -2,6 +2,7 @@
 {{- $inherited := include "cluster.testPod" . | fromYaml }}
 {{- $user := include "cluster.testUser" . }}
 {{- $certificate := .Values.test.tlsSecretName }}
+{{- $hasTls := kindIs "map" .Values.tls }}
 # Runs a write, a matching compare-exchange and a mismatching one through the client Service, with
 # the credentials of a user.
 apiVersion: v1
@@ -49,7 +50,7 @@ spec:
         - name: ATOMIC_CONF
           value: {{ $name }}.{{ .Release.Namespace }}.svc:8100
         {{- end }}
-        {{- with .Values.tls }}
+        {{- if $hasTls }}
         {{- if $certificate }}
         - name: ATOMIC_TLS_PATH
           value: /etc/atomicraft/tls
@@ -71,7 +72,7 @@ spec:
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
-      {{- with .Values.tls }}
+      {{- if $hasTls }}
       volumeMounts:
         - name: tls
           mountPath: /etc/atomicraft/tls
@@ -79,7 +80,7 @@ spec:
   volumes:
     - name: tls
       secret:
-        secretName: {{ $certificate | default .secretName }}
+        secretName: {{ $certificate | default .Values.tls.secretName | default (printf "%s-issued-tls" $name) }}
         {{- if not $certificate }}
         # Only the CA: the members' key would make this pod an administrator.
         items:

@@ -12,6 +12,7 @@ import { podTemplate } from '../../../../../operator/resources/stateful-set.ts';
 import type { PodTls } from '../../../../../operator/resources/tls.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'counters' };
+const cluster = { metadata: CLUSTER };
 const PLAIN = undefined;
 const PREFER: PodTls = { secretName: 'members', mode: 'prefer' };
 const REQUIRE: PodTls = { secretName: 'members', mode: 'require' };
@@ -37,7 +38,7 @@ function desired(
 ): PodTls | undefined {
   const statefulSet = { metadata: CLUSTER, spec: { template: { spec: podSpec(live.template) } } };
   const pods = live.pods.map((tls) => ({ metadata: CLUSTER, spec: podSpec(tls) }));
-  return desiredTls({ statefulSet, pods }, specOf(mode), certificate);
+  return desiredTls({ cluster, statefulSet, pods }, specOf(mode), certificate);
 }
 
 describe('the TLS settings of pods', () => {
@@ -49,18 +50,20 @@ describe('the TLS settings of pods', () => {
     const member = { metadata: CLUSTER, spec: podSpec(REQUIRE) };
     const reader = { metadata: { ...CLUSTER, labels: readerLabels('counters', 'job') }, spec: {} };
     const statefulSet = { metadata: CLUSTER, spec: { template: { spec: member.spec } } };
-    const objects = { statefulSet, pods: [member, reader] };
+    const objects = { cluster, statefulSet, pods: [member, reader] };
     expect(desiredTls(objects, specOf('Require'), GOOD)).toEqual(REQUIRE);
     expect(transportOf(objects, member.spec)).toBe('tls');
-    const onlyReader = { statefulSet: undefined, pods: [reader] };
+    const onlyReader = { cluster, statefulSet: undefined, pods: [reader] };
     expect(desiredTls(onlyReader, specOf('Require'), undefined)).toEqual(REQUIRE);
   });
 
   it('follow the spec from the first pod on, whether or not the Secret exists', () => {
-    const nothing = { statefulSet: undefined, pods: [] };
+    const nothing = { cluster, statefulSet: undefined, pods: [] };
     expect(desiredTls(nothing, specOf('Require'), undefined)).toEqual(REQUIRE);
     expect(desiredTls(nothing, specOf('Prefer'), undefined)).toEqual(PREFER);
     expect(desiredTls(nothing, specOf(), undefined)).toBeUndefined();
+    const issued = atomicClusterSpecSchema.parse({ tls: {} });
+    expect(desiredTls(nothing, issued, undefined)?.secretName).toBe('counters-issued-tls');
   });
 
   it.each([
@@ -78,7 +81,7 @@ describe('the TLS settings of pods', () => {
   it('continue from those of the running pods when the StatefulSet is recreated', () => {
     const recreated = (live: Live['pods'], certificate: CertificateView) => {
       const pods = live.map((tls) => ({ metadata: CLUSTER, spec: podSpec(tls) }));
-      return desiredTls({ statefulSet: undefined, pods }, specOf('Require'), certificate);
+      return desiredTls({ cluster, statefulSet: undefined, pods }, specOf('Require'), certificate);
     };
     const missing: CertificateView = { reason: 'SecretMissing', message: '' };
     expect(recreated([PLAIN, PLAIN], missing)).toEqual(PLAIN);

@@ -1,0 +1,94 @@
+import { z } from 'zod';
+import { DURATION_PATTERN } from './duration.ts';
+import { rule } from './validation-rule.ts';
+
+/** The defaults of the lifetimes: 90 days and ten years. */
+export const CERTIFICATE_LIFETIME = '2160h';
+export const AUTHORITY_LIFETIME = '87600h';
+const LIFETIME_MAX = '175200h';
+
+const LABEL = '[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?';
+const HOST_NAME = new RegExp(String.raw`^(\*\.)?${LABEL}(\.${LABEL})*$`);
+
+/** It has no default in the schema, because that would appear beside `secretName` too. */
+const lifetime = (least: string, description: string) =>
+  z
+    .string()
+    .regex(new RegExp(DURATION_PATTERN))
+    .max(16)
+    .optional()
+    .meta({
+      description,
+      'x-kubernetes-validations': [
+        rule(
+          `duration(self) >= duration("${least}") && duration(self) <= duration("${LIFETIME_MAX}")`,
+          `must be between ${least} and ${LIFETIME_MAX}`,
+        ),
+      ],
+    });
+
+const certificateNames = (who: string) =>
+  z
+    .array(
+      z
+        .string()
+        .min(1)
+        .max(253)
+        .regex(/^[A-Za-z0-9*._:/-]+$/),
+    )
+    .max(16)
+    .optional()
+    .meta({ description: `Certificate names of ${who}; * matches a part of a name.` });
+
+/** Schema of `spec.tls`. */
+export const tlsSchema = z
+  .object({
+    secretName: z
+      .string()
+      .min(1)
+      .max(253)
+      .optional()
+      .meta({
+        description:
+          'Your own Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for ' +
+          '*.NAME-peer.NAMESPACE.svc, for both server and client authentication. Default: the ' +
+          'operator issues and renews a CA and the certificate.',
+      }),
+    additionalNames: z
+      .array(z.string().max(253).regex(HOST_NAME))
+      .max(32)
+      .optional()
+      .meta({
+        description:
+          "Host names in lower case and IPv4 addresses for the issued certificate, beside the Services' names.",
+        'x-kubernetes-list-type': 'atomic',
+      }),
+    certificateLifetime: lifetime('5m', `Lifetime of the issued certificate, which is renewed after half of it. Default: ${CERTIFICATE_LIFETIME}.`),
+    caLifetime: lifetime('10m', 'Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after ' + `two thirds. Default: ${AUTHORITY_LIFETIME}.`),
+    mode: z
+      .enum(['Require', 'Prefer'])
+      .default('Require')
+      .meta({
+        description:
+          'Require: every connection must use TLS. Prefer: plaintext is accepted too, for use ' +
+          'while clients migrate.',
+      }),
+    adminNames: certificateNames('administrators, who may use `atomic admin`'),
+    clientNames: certificateNames(
+      'clients (if set, every client needs such a certificate; otherwise a password is enough)',
+    ),
+  })
+  .optional()
+  .meta({
+    description:
+      'TLS between members and for clients; disabled if absent, and {} is enough. A running group ' +
+      'migrates without an outage.',
+    'x-kubernetes-validations': [
+      rule(
+        '!has(self.secretName) || !(has(self.additionalNames) || has(self.certificateLifetime) || has(self.caLifetime))',
+        'additionalNames and the lifetimes apply only to issued certificates: remove them or secretName',
+      ),
+    ],
+  });
+
+export type TlsSpec = NonNullable<z.output<typeof tlsSchema>>;

@@ -1,0 +1,130 @@
+import { X509Certificate } from 'node:crypto';
+import { jest } from '@jest/globals';
+import { tlsSchema } from '../../../operator/api/tls.ts';
+import { CertificateIssuer } from '../../../operator/certificates/certificate-issuer.ts';
+import { ApiError } from '../../../operator/controller/api-error.ts';
+import type { PodObject } from '../../../operator/observation/kubernetes-objects.ts';
+import { SECRETS } from '../../../operator/resources/resource-types.ts';
+import { tlsPartsIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
+import { certificateTexts, type TlsParts } from '../../../proto/security/tls-identity.ts';
+import { FakeClock } from '../kubernetes/fake-clock.ts';
+import { FakeKubernetes } from './fake-kubernetes.ts';
+
+export const ISSUED = 'c-issued-tls';
+export const AUTHORITIES = 'c-issued-ca';
+export const DAY_MS = 86_400_000;
+
+const CLUSTER = { namespace: 'demo', name: 'c' };
+const OWNER = {
+  apiVersion: 'atomicraft.dev/v1alpha1',
+  kind: 'AtomicCluster',
+  name: 'c',
+  uid: 'uid',
+  controller: true,
+};
+
+/** The real issuer for the cluster `c`, with members and users that lag one step behind it. It mocks `Date.now`. */
+export class IssuerRig {
+  readonly kubernetes = new FakeKubernetes(new FakeClock());
+  issuer = new CertificateIssuer();
+  tls: object = {};
+  /** The Secret that each member mounts. */
+  mounts = [ISSUED, ISSUED, ISSUED];
+  isRunning = true;
+  /** The CAs in the users' Secrets, and whether the operator can write those. */
+  usersBundle = '';
+  canWriteUsers = true;
+  nowMs = Date.now();
+
+  constructor() {
+    jest.spyOn(Date, 'now').mockImplementation(() => this.nowMs);
+  }
+
+  /** Reconciles once after some time. A failed request restarts the operator. */
+  async step(afterMs: number): Promise<void> {
+    this.nowMs += afterMs;
+    const tls = tlsSchema.unwrap().parse(this.tls);
+    const objects = { statefulSet: undefined, pods: this.mounts.map((name) => this.#pod(name)) };
+    const deps = { api: this.kubernetes.api, owner: OWNER, cluster: CLUSTER };
+    try {
+      await this.issuer.reconcile(
+        { tls, objects, usersBundle: this.usersBundle },
+        this.nowMs,
+        deps,
+      );
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.issuer = new CertificateIssuer();
+    }
+    if (this.canWriteUsers) this.usersBundle = this.parts().ca || this.usersBundle;
+  }
+
+  /**
+   * Reconciles repeatedly, and returns the members' certificates in order.
+   *
+   * @throws Error if a call could fail between those who have one version of the Secrets and the next.
+   */
+  async run(steps: number, stepMs: number): Promise<readonly X509Certificate[]> {
+    const seen = new Set<string>();
+    for (let step = 0; step < steps; step++) {
+      const before = this.mounts.map((name) => this.parts(name));
+      const { usersBundle } = this;
+      await this.step(stepMs);
+      const all = [...before, this.parts()].filter(({ cert }) => cert !== '');
+      const bundles = [
+        ...all.map(({ ca }) => ca),
+        ...(this.canWriteUsers && usersBundle !== '' ? [usersBundle] : []),
+      ];
+      if (!all.every(({ cert }) => bundles.every((bundle) => this.trusts(bundle, cert)))) {
+        throw new Error(`a certificate is not trusted in step ${step}`);
+      }
+      if (this.parts().cert !== '') seen.add(this.parts().cert);
+    }
+    return [...seen].map((cert) => new X509Certificate(cert));
+  }
+
+  trusts(bundle: string, cert: string): boolean {
+    const leaf = new X509Certificate(cert);
+    const isValid = ({ validFromDate, validToDate }: X509Certificate): boolean =>
+      validFromDate.getTime() <= this.nowMs && this.nowMs < validToDate.getTime();
+    const issuer = authoritiesIn(bundle).find((one) => leaf.checkIssued(one));
+    return (
+      issuer !== undefined && leaf.verify(issuer.publicKey) && isValid(leaf) && isValid(issuer)
+    );
+  }
+
+  parts(name = ISSUED): TlsParts {
+    return tlsPartsIn(this.kubernetes.api.peek<SecretObject>(SECRETS, { ...CLUSTER, name }));
+  }
+
+  /** Creates or changes a Secret as a person would. */
+  put(name: string, values: Readonly<Record<string, string>>): void {
+    const key = { ...CLUSTER, name };
+    const live = this.kubernetes.api.peek<SecretObject>(SECRETS, key);
+    const data = Object.fromEntries(Object.entries(values).map(([at, text]) => [at, btoa(text)]));
+    const secret: SecretObject = { metadata: key, ...live, data: { ...live?.data, ...data } };
+    this.kubernetes.api.put(SECRETS, secret, 'user');
+  }
+
+  remove(name: string): void {
+    this.kubernetes.api.remove(SECRETS, { ...CLUSTER, name });
+  }
+
+  /** Returns what TLSReady adds to its message. */
+  note(isPaused = false): string {
+    return this.issuer.explain({ reason: 'CertificateActive', message: '' }, isPaused).message;
+  }
+
+  #pod(secretName: string): PodObject {
+    const state = this.isRunning ? { running: {} } : {};
+    return {
+      metadata: CLUSTER,
+      spec: { volumes: [{ name: 'tls', secret: { secretName } }] },
+      status: { containerStatuses: [{ name: 'server', state }] },
+    };
+  }
+}
+
+export function authoritiesIn(bundle: string): readonly X509Certificate[] {
+  return certificateTexts(bundle).map((text) => new X509Certificate(text));
+}
