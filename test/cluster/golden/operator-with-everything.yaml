@@ -8,11 +8,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 spec:
   minAvailable: 1
   selector:
@@ -30,11 +30,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 ---
 # Source: atomic-operator/templates/image.yaml
 # The chart atomic-cluster reads this to run its test with the installed image.
@@ -46,11 +46,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
   annotations:
     config.kubernetes.io/local-config: "true"
 data:
@@ -68,9 +68,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     grafana_dashboard: "1"
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 data:
   atomicraft-cluster.json: |
     {
@@ -1627,9 +1627,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     grafana_dashboard: "1"
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 data:
   atomicraft-operator.json: |
     {
@@ -2669,11 +2669,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters]
@@ -2765,11 +2765,11 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusterrecoveries, atomicbackups]
@@ -2785,11 +2785,11 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusters/scale, atomicclusterrecoveries, atomicbackups]
@@ -2804,11 +2804,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2828,11 +2828,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
   annotations:
     config.kubernetes.io/local-config: "true"
 rules:
@@ -2850,11 +2850,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -2873,11 +2873,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
   annotations:
     config.kubernetes.io/local-config: "true"
 roleRef:
@@ -2899,11 +2899,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2925,8 +2925,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: atomic-operator-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: atomic-operator-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: atomic-operator
@@ -2946,11 +2946,11 @@ metadata:
   labels:
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/instance: release
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: atomic-operator-0.2.0
+    helm.sh/chart: atomic-operator-0.3.0
 spec:
   replicas: 2
   selector:
@@ -2965,8 +2965,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: atomic-operator
         app.kubernetes.io/part-of: atomicraft
-        app.kubernetes.io/version: 0.2.0
-        helm.sh/chart: atomic-operator-0.2.0
+        app.kubernetes.io/version: 0.3.0
+        helm.sh/chart: atomic-operator-0.3.0
       annotations:
         prometheus.io/port: "8081"
         prometheus.io/scrape: "true"
@@ -3057,8 +3057,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: atomic-operator-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: atomic-operator-0.3.0
 spec:
   # Alerts for clusters and the operator; docs/runbooks/alerts.md explains each one. The chart wraps this
   # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
@@ -3566,8 +3566,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: atomic-operator-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: atomic-operator-0.3.0
 spec:
   selector:
     matchLabels:
@@ -3857,8 +3857,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: atomic-operator-test
     app.kubernetes.io/part-of: atomicraft
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: atomic-operator-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: atomic-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
