@@ -9,6 +9,8 @@ import {
   type ReservationInfo,
 } from '../proto/counters/reservations.ts';
 import { DONE, resultAt, type Result, type ResultColumns } from '../proto/counters/results.ts';
+import { FIRST_FORMAT } from '../proto/counters/format.ts';
+import { formatOfRows } from '../proto/counters/row-reader.ts';
 import { encodeRows } from '../proto/counters/row-writer.ts';
 import { operationOf, typeName, type Draft } from '../proto/counters/validation.ts';
 import type { CounterPage as ServicePage, ListQuery } from '../proto/counters/service.ts';
@@ -117,6 +119,8 @@ export class AtomicClient implements AsyncDisposable {
   /** Notifies the reservations that have timers. */
   readonly #onClose = new Set<() => void>();
   readonly #allowances: Allowances;
+  /** Whether the group has accepted a refund or debt, which it rejects during an upgrade from 0.2.0. */
+  #hasSecondFormat = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
@@ -282,7 +286,7 @@ export class AtomicClient implements AsyncDisposable {
    * Takes `cost` tokens from a bucket that holds up to `burst` and gains `count` in each `periodMs`.
    * Too few tokens are not an error: nothing changes, and the result has `applied: false` and
    * `retryAfterMs`. A negative cost refunds tokens, and `allowDebt` takes a cost that does not fit.
-   * The used tokens stay used if the rate changes. The key stores the state of the bucket, so use it for nothing else.
+   * The used tokens stay used if the rate changes. Use the key for nothing else.
    *
    * @throws AtomicError `invalidArgument` if the key holds another counter, which stays unchanged.
    */
@@ -546,14 +550,21 @@ export class AtomicClient implements AsyncDisposable {
       const request = build();
       const { path, operations, transaction, requestId } = request;
       const dispatcher = path === 'member' ? this.#members : this.#dispatcher;
+      const rows = encodeRows(operations);
+      const isAlone =
+        !this.#hasSecondFormat &&
+        operations[0]?.type === 'throttle' &&
+        formatOfRows(rows) > FIRST_FORMAT;
       const call = dispatcher.sender.enqueue({
         path,
-        rows: encodeRows(operations),
+        rows,
+        isAlone,
         transaction,
         requestId,
         deadline: this.#admit(dispatcher, options),
         succeeded: (results, _position, at) => {
           unwatch?.();
+          this.#hasSecondFormat ||= isAlone;
           const error = errorOfResults(request, results, at);
           if (error === undefined) resolve(convert(results, at, request));
           else reject(error);

@@ -59,6 +59,8 @@ export class Reservation implements AsyncDisposable {
   #hasEnded: boolean;
   /** What `release` settles: nothing, until `settle` shows that the work was done. */
   #owed: Amounts = 0n;
+  /** The amounts that were settled. A repeat is not sent, because the ID may be in use again. */
+  #settled: string | undefined;
   #settling: Promise<unknown> | undefined;
   #ttlMs: number;
   /** Extensions that are in progress or have an unknown outcome. Any of them may be applied last. */
@@ -102,6 +104,7 @@ export class Reservation implements AsyncDisposable {
    *
    * @param amounts - one for all keys, or one for each. Each is at least 0.
    * @returns false if the reservation had expired or ended, so that this call charged nothing.
+   * A repeated call with equal amounts returns true again.
    * @throws AtomicError. `release` then repeats the call, or keeps the reserved amounts if these
    * were invalid.
    */
@@ -162,11 +165,12 @@ export class Reservation implements AsyncDisposable {
   }
 
   async #settle(amounts: Amounts, options?: CallOptions): Promise<boolean> {
-    if (this.#hasEnded) return false;
+    if (this.#hasEnded) return this.#settled === textOf(amounts);
     this.#unwatch();
     this.#owed = amounts;
     const applied = await this.#deps.client.settle(this.id, amounts, options);
     this.#hasEnded = true;
+    if (applied) this.#settled = textOf(amounts);
     return applied;
   }
 
@@ -217,6 +221,12 @@ export class Reservation implements AsyncDisposable {
     this.#renewal.clear();
     this.#deps.onClose.delete(this.#onClose);
   }
+}
+
+/** Returns a text that is equal for amounts that have the same effect. */
+function textOf(amounts: Amounts): string {
+  const texts = [amounts].flat().map(String);
+  return (new Set(texts).size === 1 ? texts.slice(0, 1) : texts).join();
 }
 
 /** Returns the monotonic time until which a TTL lasts for certain, given when its call was started. */

@@ -26,7 +26,7 @@ type Reservation = {
 
 /**
  * Checks the keys that have reservations or rates, and returns them as `keys`. A key is undecided if
- * other writes change it, if it has several rates, or if several calls reserve one of its IDs.
+ * other writes change it, if it has several rates, refunds or debt, or if several calls reserve one of its IDs.
  */
 export function checkBudgets(all: readonly HistoryOperation[], options: SearchOptions) {
   const keys = new Set(all.filter((it) => is(it, 'reserve', 'throttle')).map(({ key }) => key));
@@ -44,7 +44,7 @@ export function checkBudgets(all: readonly HistoryOperation[], options: SearchOp
     if (writes.every((it) => is(it, 'reserve')) && held.every(isOneCall)) {
       const initial = options.initialValues.get(key) ?? 0n;
       breach = firstOf(held, wrongEnd) ?? firstOf(own, (it) => wrongValue(it, held, initial));
-    } else if (writes.every((it) => is(it, 'throttle')) && new Set(writes.map(rateOf)).size === 1) {
+    } else if (writes.every(isPlainThrottle) && new Set(writes.map(rateOf)).size === 1) {
       breach = excessRate(writes.filter(isApplied), options.clockRateError);
     } else undecided.push(key);
     if (breach !== undefined) breaches.push(breach);
@@ -78,8 +78,10 @@ function reservationsOf(operations: readonly HistoryOperation[], rateError: numb
 }
 
 function wrongEnd({ first, calls, settles, expiresAt, endedAt }: Reservation): Breach | undefined {
+  const mayRepeat = settles.some(({ invokedAt }) => invokedAt <= endedAt);
   const again =
-    settles.filter(isApplied)[1] ?? calls.find((it) => isApplied(it) && it.invokedAt > endedAt);
+    settles.filter(isApplied).find((it, _, [one = it]) => amountsOf(it) !== amountsOf(one)) ??
+    calls.find((it) => isApplied(it) && it.invokedAt > endedAt && !(mayRepeat && is(it, 'settle')));
   if (again !== undefined)
     return { operation: again, reason: 'found a reservation that had ended' };
   const mayEndAt = Math.min(expiresAt, ...settles.map(({ invokedAt }) => invokedAt));
@@ -157,6 +159,14 @@ function isOneCall({ first, holds }: Reservation): boolean {
   return (
     hasOneHoldPerKey && holds.every((it) => (it.transaction ?? it) === (first.transaction ?? first))
   );
+}
+
+function isPlainThrottle(it: HistoryOperation): it is Of<'throttle'> {
+  return is(it, 'throttle') && it.call.cost >= 0n && it.call.allowDebt !== true;
+}
+
+function amountsOf({ call }: Of<'settle'>): string {
+  return [...new Set(call.amounts)].join();
 }
 
 function rateOf({ call: { count, periodMs, burst = count } }: Of<'throttle'>): string {

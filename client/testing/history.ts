@@ -40,6 +40,7 @@ type BudgetCall =
       readonly periodMs: number;
       readonly cost: bigint;
       readonly burst?: bigint | undefined;
+      readonly allowDebt?: boolean | undefined;
     }
   | {
       readonly kind: 'reserve';

@@ -51,7 +51,7 @@ const CLOCK_RATE_ERROR = 0.001;
  * and held, and a rate admits no more than its burst and its tokens. This takes quadratic time for the
  * reservations of a key, and assumes that their sum does not saturate. It does not detect a wrong
  * rejection by a reserve or a throttle, or an abandoned reservation that never expires. Such a key is
- * undecided if other writes change it, if it has several rates, or if one of its IDs is repeated.
+ * undecided if other writes change it, if it has several rates, refunds or debt, or if one of its IDs is repeated.
  *
  * @param options.stepsMax - search steps per set of keys before it is reported as undecided.
  * @param options.clockRateError - the fraction by which a server's clock may be faster than the

@@ -5,6 +5,7 @@
 const FILL_MS_MAX = 36_525n * 86_400_000n;
 
 export const NANOS_PER_MS = 1_000_000n;
+const DEBT_NS_MAX = FILL_MS_MAX * NANOS_PER_MS;
 
 export type RateArguments = {
   readonly count: bigint;
@@ -12,23 +13,23 @@ export type RateArguments = {
   readonly burst?: bigint | undefined;
 };
 
-const DEBT_NS_MAX = FILL_MS_MAX * NANOS_PER_MS;
+/** The ticks of a millisecond and of a token, which identify a rate. */
+export type Ticks = readonly [perMs: bigint, perToken: bigint];
 
 /**
  * Computes in ticks, of which both a millisecond and a token take a whole number. While a tick is at
  * least a nanosecond, rounding the debt down to ticks recovers it exactly, so the rate never drifts.
  */
 export class Rate {
-  /** Tells rates apart. It is rounded, so the arithmetic does not use it. */
-  readonly msPerToken: number;
+  readonly ticks: Ticks;
   readonly #ticksPerMs: bigint;
   readonly #ticksPerToken: bigint;
   /** The debt of an empty bucket. */
   readonly #capacityTicks: bigint;
 
   constructor({ count, periodMs, burst = count }: RateArguments) {
-    [this.#ticksPerMs, this.#ticksPerToken] = ticksOf(count, BigInt(periodMs));
-    this.msPerToken = periodMs / Number(count);
+    this.ticks = ticksOf(count, BigInt(periodMs));
+    [this.#ticksPerMs, this.#ticksPerToken] = this.ticks;
     this.#capacityTicks = burst * this.#ticksPerToken;
   }
 
@@ -42,11 +43,11 @@ export class Rate {
     return this.#capacityTicks <= FILL_MS_MAX * this.#ticksPerMs;
   }
 
-  /** Returns the debt at this rate for the tokens that `debtNs` stands for at another. */
-  converted(debtNs: bigint, msPerToken: number): bigint {
-    if (msPerToken === this.msPerToken) return debtNs;
-    const exact = (Number(debtNs) / msPerToken) * this.msPerToken;
-    return exact < DEBT_NS_MAX ? BigInt(Math.floor(exact)) : DEBT_NS_MAX;
+  /** Returns the debt at this rate for the tokens that `debtNs` stands for at another, rounded up. */
+  converted(debtNs: bigint, [perMs, perToken]: Ticks): bigint {
+    if (perMs === this.#ticksPerMs && perToken === this.#ticksPerToken) return debtNs;
+    const ticks = (debtNs * perMs) / NANOS_PER_MS;
+    return this.#debtOf(divideUp(ticks * this.#ticksPerToken, perToken));
   }
 
   /** Whether a bucket holds `cost` tokens. A negative cost always fits. */
@@ -56,9 +57,7 @@ export class Rate {
 
   /** Returns the debt after taking `cost` tokens, from 0 to 100 years. */
   take(debtNs: bigint, cost: bigint): bigint {
-    const ticks = this.#ticksOf(debtNs) + cost * this.#ticksPerToken;
-    const nextNs = ticks > 0n ? divideUp(ticks * NANOS_PER_MS, this.#ticksPerMs) : 0n;
-    return nextNs < DEBT_NS_MAX ? nextNs : DEBT_NS_MAX;
+    return this.#debtOf(this.#ticksOf(debtNs) + cost * this.#ticksPerToken);
   }
 
   remaining(debtNs: bigint): bigint {
@@ -66,11 +65,23 @@ export class Rate {
     return ticks > 0n ? ticks / this.#ticksPerToken : 0n;
   }
 
-  /** Returns the time until a bucket that lacks `cost` tokens has them, or undefined for never. */
-  retryAfterMs(debtNs: bigint, cost: bigint): number | undefined {
+  /**
+   * Returns the time until a bucket that lacks `cost` tokens has them, or undefined for never.
+   *
+   * @param fullAfterMs - differs from the debt if the bucket still refills at an earlier rate.
+   */
+  retryAfterMs(debtNs: bigint, cost: bigint, fullAfterMs: number): number | undefined {
     const spareTicks = this.#capacityTicks - cost * this.#ticksPerToken;
     if (spareTicks < 0n) return undefined;
-    return Number(divideUp(this.#ticksOf(debtNs) - spareTicks, this.#ticksPerMs));
+    const ticks = this.#ticksOf(debtNs);
+    if (ticks === 0n || fullAfterMs === Rate.millisecondsOf(debtNs))
+      return Number(divideUp(ticks - spareTicks, this.#ticksPerMs));
+    return Number(divideUp((ticks - spareTicks) * BigInt(fullAfterMs), ticks));
+  }
+
+  #debtOf(ticks: bigint): bigint {
+    const debtNs = ticks > 0n ? divideUp(ticks * NANOS_PER_MS, this.#ticksPerMs) : 0n;
+    return debtNs < DEBT_NS_MAX ? debtNs : DEBT_NS_MAX;
   }
 
   #ticksOf(debtNs: bigint): bigint {
@@ -83,7 +94,7 @@ export class Rate {
  * nanosecond, it slows the rate by less than 0.0002 %, so that a burst still has all its tokens. Above
  * a token in each nanosecond that is impossible, and each call is charged up to 1 ns too much instead.
  */
-function ticksOf(count: bigint, periodMs: bigint): readonly [bigint, bigint] {
+function ticksOf(count: bigint, periodMs: bigint): Ticks {
   const divisor = greatestCommonDivisor(count, periodMs);
   const nanosPerToken = (periodMs * NANOS_PER_MS) / count;
   if (count / divisor <= NANOS_PER_MS || nanosPerToken === 0n) {

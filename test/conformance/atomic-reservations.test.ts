@@ -121,6 +121,7 @@ it('a bad argument is named, and nothing is proposed', async () => {
     ['period', () => throttle({ period: undefined })],
     ['burst', () => throttle({ burst: 0n })],
     ['burst', () => throttle({ burst: 2n ** 62n })],
+    ['name', () => reservations({ name: 'x'.repeat(513) })],
     ['page_token', () => reservations({ pageToken: 'junk' })],
   ];
   for (const [field, call] of cases) await expect(call()).rejects.toMatchObject(invalid(field));

@@ -6,6 +6,7 @@ import type { WriteBatch } from '../../proto/counters/write-batch.ts';
 import {
   encodeConfigure,
   encodeRegisterSession,
+  encodeSequenceChange,
   encodeWrites,
 } from '../../server/atomic/state/command.ts';
 import { DEFAULT_KEYSPACE } from '../../proto/model/keyspace.ts';
@@ -21,6 +22,7 @@ export const OPERATIONS: readonly Operation[] = [
   { type: 'delete', key: '07', expectedValue: 0n },
   { type: 'expire', key: 'stock', ttlMs: 9 },
   { type: 'throttle', key: 'rate', count: 3n, periodMs: 1_000, cost: 2n, burst: 5n },
+  { type: 'throttle', key: 'rate', count: 7n, periodMs: 900, cost: -1n, allowDebt: true },
 ];
 
 const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
@@ -55,6 +57,11 @@ export const BATCHES: readonly WriteBatch[] = [
       { type: 'extend', key: 'job', ttlMs: 600 },
       { type: 'settle', key: 'other', parts: 1n },
       { type: 'settlement', key: 0n, amount: 3n },
+      { type: 'reserve', key: 'done', parts: 1n, ttlMs: 500 },
+      { type: 'hold', key: 9n, amount: 2n, max: 9n },
+      { type: 'settle', key: 'done', parts: 1n },
+      { type: 'settlement', key: 0n, amount: 1n },
+      { type: 'throttle', key: 'debt', count: 1n, periodMs: 900, cost: 3n, allowDebt: true },
     ]),
   },
   {
@@ -84,6 +91,7 @@ export function sampleEntries(): readonly Uint8Array[] {
   return [
     encodeConfigure(SEED, SETTINGS),
     ...SESSIONS.map((session) => encodeRegisterSession(DEFAULT_KEYSPACE, session)),
+    encodeSequenceChange({ type: 'open', lineage: 'sample', token: 'token', rules: [] }),
     encodeWrites(5, LOGGED),
   ];
 }
@@ -93,7 +101,8 @@ export function sampleState(): AtomicState {
   const state = new AtomicState();
   allSteps(state.configure({ low: 1, high: 2 }, SETTINGS));
   for (const session of SESSIONS) state.register(DEFAULT_KEYSPACE, session, session.sessionId);
+  state.sequences.restore({ lineage: 'sample', rules: [], removed: [] });
   state.advanceTime(5);
-  allSteps(state.applyWrites(LOGGED, 4, undefined));
+  allSteps(state.applyWrites(LOGGED, 5, undefined));
   return state;
 }

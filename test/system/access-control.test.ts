@@ -6,10 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { status } from '@grpc/grpc-js';
 import { connect } from '../../client/index.ts';
-import {
-  AtomicServiceService as Counters,
-  MaintenanceServiceService as Maintenance,
-} from '../../proto/gen/atomic/v1/atomic.ts';
+import { MaintenanceServiceService as Maintenance } from '../../proto/gen/atomic/v1/atomic.ts';
 import { MonitoringServiceService } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService as Cli } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService as Raft } from '../../proto/gen/raft/v1/raft.ts';
@@ -86,8 +83,7 @@ describe('an error that quotes its input', () => {
 describe('a caller without the secret', () => {
   const restricted = [Cli, Maintenance, MonitoringServiceService, Raft]
     .flatMap((service) => Object.values<{ path: string }>(service).map(({ path }) => path))
-    .filter((path) => path !== Cli.getLeader.path && path !== Cli.listPeers.path)
-    .concat(Counters.listReservations.path);
+    .filter((path) => path !== Cli.getLeader.path && path !== Cli.listPeers.path);
 
   it('is denied every method of administrators and peers before it sends a message', async () => {
     using caller = new GrpcCaller({ port: PORT });
@@ -225,14 +221,15 @@ describe('backups that are not read', () => {
 });
 
 // These calls are logged, so they follow the tests that count the audit log's lines.
-describe('the list of reservations', () => {
+describe('the list of keyspaces', () => {
   it.each([
     ['ada.test', status.OK],
     ['app.test', status.PERMISSION_DENIED],
   ])('ends for %s, who has the secret, with the status %d', async (name, code) => {
     await cluster.leader();
     using caller = new GrpcCaller({ port: PORT, tls: await certify(name) });
-    const { path } = Counters.listReservations;
-    expect(await caller.call(path, new Uint8Array(), WITH_SECRET)).toMatchObject({ code });
+    const { path, requestSerialize } = Maintenance.listKeyspaces;
+    const request = requestSerialize({ group: groupId });
+    expect(await caller.call(path, request, WITH_SECRET)).toMatchObject({ code });
   });
 });

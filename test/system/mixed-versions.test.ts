@@ -13,6 +13,10 @@ import { NEWEST_FORMAT } from '../../server/atomic/service/format-check.ts';
 import * as admin from '../support/mixed-versions/administration.ts';
 import { runClientCases } from '../support/mixed-versions/client-cases.ts';
 import {
+  expectHoldersListed,
+  runCorrectionCases,
+} from '../support/mixed-versions/correction-cases.ts';
+import {
   NEWER_METHODS,
   runGrpcCases,
   runSnapshotCases,
@@ -50,6 +54,8 @@ import { elementsOf, type RawClient } from '../support/resp/raw-client.ts';
 const VERSIONS = ['old', 'new'] as const;
 const MEMBERS = [0, 1, 2];
 const DAY_MS = 86_400_000;
+/** No token returns during the test. */
+const RATE = { count: 20, periodMs: 100 * DAY_MS };
 
 const builds = await oldAndNewBuilds();
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-mixed-'));
@@ -211,9 +217,15 @@ describe('a group that is upgraded under load', () => {
     await expectServing({ leader: 2 });
   });
 
+  it('keeps the used tokens of a bucket that was made before, also at another rate', async () => {
+    const result = await clients.new.throttle('bucket', { ...RATE, count: 1_000, cost: -1 });
+    expect(result).toMatchObject({ applied: true, remaining: BigInt(1_001 - open.length) });
+  });
+
   it('settles and expires the reservations that were made before', async () => {
     for (const id of open) {
       expect(await clients.new.settle(`settled ${id}`, 1n)).toBe(true);
+      expect(await clients.old.settle(`settled ${id}`, 1n)).toBe(true);
       expect(await clients.old.extend(`released ${id}`, 1)).toBe(true);
     }
     await group.cluster.until('the reservations expire', async () => {
@@ -278,6 +290,8 @@ describe('a group that is upgraded under load', () => {
     const isUpgraded = MEMBERS.every((member) => group.versionOf(member) === 'new');
     for (const target of targets) {
       await (isUpgraded ? expectTextsServed(target) : expectTextsRejected(target));
+      await runCorrectionCases(target, isUpgraded);
+      if (group.versionOf(target.member.server.number) === 'new') await expectHoldersListed(target);
       await runSnapshotCases(target);
     }
 
@@ -285,6 +299,9 @@ describe('a group that is upgraded under load', () => {
     for (const key of ['settled', 'released'])
       await reserve(key, { id: `${key} ${id}`, ttlMs: DAY_MS });
     open.push(id);
+    expect(await clients.old.throttle('bucket', RATE)).toMatchObject({
+      remaining: BigInt(RATE.count - open.length),
+    });
     await group.selfCheckAgrees(leader);
     await Promise.all(writers().map((writer) => writer.stop()));
     await expectEqualStates(group, MEMBERS);

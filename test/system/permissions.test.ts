@@ -19,7 +19,15 @@ import {
   UNARY_ATTEMPTS,
 } from '../support/permissions/grpc-methods.ts';
 import { PARENT_COMMANDS, REDIS_COMMANDS } from '../support/permissions/redis-commands.ts';
-import { ID, KEY, RESERVATION, SCRIPT, SEED, VALUE } from '../support/permissions/victim.ts';
+import {
+  HELD_KEY,
+  ID,
+  KEY,
+  RESERVATION,
+  SCRIPT,
+  SEED,
+  VALUE,
+} from '../support/permissions/victim.ts';
 import { RawClient, elementsOf } from '../support/resp/raw-client.ts';
 import { writeUsersFile } from '../support/processes/users.ts';
 
@@ -74,7 +82,7 @@ async function victimsData(): Promise<unknown> {
       'leader',
       keyspace,
       ['DBSIZE'],
-      ['MGET', KEY, String(ID), 'stock'],
+      ['MGET', KEY, String(ID), HELD_KEY],
       ['TTL', KEY],
       ['SCRIPT', 'EXISTS', digestOf(SCRIPT)],
     );

@@ -45,6 +45,16 @@ describe('the recipes', () => {
     expect(await client.lookup('running:exports')).toMatchObject({ exists: false });
   });
 
+  it('admit a call of a rolling window only when an earlier one has left it', async () => {
+    expect(await run('rolling-window')).toBe(FIRST_OUTPUTS['rolling-window']);
+    const ids = [];
+    for await (const { id } of client.reservations({ key: 'calls:ada' })) ids.push(id);
+    // Three calls leave the window early, and the others stay however slow the machine is.
+    for (const [at, id] of ids.entries()) await client.extend(id, at < 3 ? 1 : 3_600_000);
+    await cluster.until('three have expired', async () => (await client.get('calls:ada')) === 7n);
+    expect(await run('rolling-window')).toBe('admitted 3 of 25\n');
+  });
+
   it('fence off the holder of a lock that has paused', async () => {
     expect(await run('lock')).toBe(FIRST_OUTPUTS.lock);
     expect(await run('lock')).toContain('bob: write 4 accepted\n');

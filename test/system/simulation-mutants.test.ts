@@ -7,6 +7,7 @@ const FAST = [
   'commits entries of older terms by counting',
   'does not check its log records',
   'applies a forwarded write twice',
+  'does not remember settlements',
   'uses the voters of a reset before its lineage is durable',
 ];
 

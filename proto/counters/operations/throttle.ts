@@ -52,13 +52,12 @@ export const throttle = defineOperation({
       : ['burst', 'takes more than 100 years to refill at this rate; lower it, or raise the rate'],
   result: ({ status, value, ttlMs }, fields): ThrottleResult => {
     const rate = new Rate(fields);
-    const debtMs = Rate.millisecondsOf(value);
-    const resetAfterMs = value > 0n && ttlMs !== undefined ? ttlMs : debtMs;
-    const waitMs = status === NOT_APPLIED ? rate.retryAfterMs(value, fields.cost) : 0;
+    const resetAfterMs = value > 0n && ttlMs !== undefined ? ttlMs : Rate.millisecondsOf(value);
     return {
       applied: status === DONE,
       remaining: rate.remaining(value),
-      retryAfterMs: waitMs && Math.ceil(waitMs * (resetAfterMs / debtMs)),
+      retryAfterMs:
+        status === NOT_APPLIED ? rate.retryAfterMs(value, fields.cost, resetAfterMs) : 0,
       resetAfterMs,
     };
   },

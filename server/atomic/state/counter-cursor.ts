@@ -1,10 +1,11 @@
 // The value of a counter's record is its int64 (2 words). While reservations hold amounts in it,
 // its generation (2) and twice their number (1) follow. The lowest bit of that word says that
-// `reserve` has created the counter. Since `SECOND_FORMAT`, the rate of a bucket (2) follows instead. A key can hold a text instead; see record.ts.
+// `reserve` has created the counter. Since `SECOND_FORMAT`, a bucket's int64 is followed by the
+// `Ticks` of its rate (4). A key can hold a text instead; see record.ts.
 import { NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../../../proto/counters/operation.ts';
+import type { Ticks } from '../../../proto/counters/rate.ts';
 import { HOLDS_TEXT, KEY_ABSENT, NO_TTL } from '../../../proto/counters/results.ts';
 import type { RowReader } from '../../../proto/counters/row-reader.ts';
-import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { NO_RECORD, logicalBytes } from './key-chunk.ts';
 import type { RecordTable } from './key-table.ts';
 import { KeyVersions } from './key-versions.ts';
@@ -12,6 +13,7 @@ import {
   expiryOf,
   hasEqualValue,
   INT64_WORDS,
+  int64At,
   isExpired,
   isText,
   KEY_AT,
@@ -21,6 +23,7 @@ import {
   recordEnd,
   setExpiry,
   setHeader,
+  setInt64,
   setNumber,
   setRowKey,
   setText,
@@ -52,9 +55,7 @@ export type Tables<Table extends RecordTable = RecordTable> = {
 /** The expiry time for a TTL of 0. It is before every group time, and is never stored. */
 export const PAST = -1;
 
-const BUCKET_VALUE_WORDS = 2 * INT64_WORDS;
-/** Converts between a rate and its two words. */
-const RATE = Buffer.alloc(FIELD_BYTES);
+const BUCKET_VALUE_WORDS = 3 * INT64_WORDS;
 const HELD_VALUE_WORDS = 2 * INT64_WORDS + 1;
 /**
  * All cursors share it, because each draft has one, and an array of this size is slow to allocate.
@@ -110,15 +111,13 @@ export class CounterCursor {
     return textOf(this.#table.found, this.#storedAt);
   }
 
-  /** `Rate.msPerToken` of the last `storeBucket`, if nothing else has stored the key. Only valid until the next change. */
-  get msPerToken(): number | undefined {
+  /** The rate that `storeBucket` has stored, if the key still has one. Only valid until the next change. */
+  get ticks(): Ticks | undefined {
     const words = this.#table.found;
-    if (!this.exists || this.isText) return undefined;
+    if (this.expiresAt === NEVER || this.isText) return undefined;
     const value = valueAt(words, this.#storedAt);
     if (recordEnd(words, this.#storedAt) - value !== BUCKET_VALUE_WORDS) return undefined;
-    RATE.writeInt32LE(words[value + INT64_WORDS] ?? 0);
-    RATE.writeInt32LE(words[value + INT64_WORDS + 1] ?? 0, WORD_BYTES);
-    return RATE.readDoubleLE();
+    return [int64At(words, value + INT64_WORDS), int64At(words, value + 2 * INT64_WORDS)];
   }
 
   /** The part of the quota that is not used. It is negative after the quota was lowered. */
@@ -182,15 +181,14 @@ export class CounterCursor {
   }
 
   /** As `store` for the current value, with its rate. A bucket of 0.2.0 gets that only if it fits. */
-  storeBucket(msPerToken: number, expiresAt: number): boolean {
+  storeBucket([perMs, perToken]: Ticks, expiresAt: number): boolean {
     const { record, low, high } = this;
     if (!this.#environment.hasSecondFormat) return this.store(low, high, expiresAt);
-    RATE.writeDoubleLE(msPerToken);
     const value = valueAt(record, 0);
     record[value] = low;
     record[value + 1] = high;
-    record[value + INT64_WORDS] = RATE.readInt32LE();
-    record[value + INT64_WORDS + 1] = RATE.readInt32LE(WORD_BYTES);
+    setInt64(record, value + INT64_WORDS, perMs);
+    setInt64(record, value + 2 * INT64_WORDS, perToken);
     setHeader(record, keyBitsOf(record, 0), BUCKET_VALUE_WORDS);
     if (this.#put(expiresAt, this.#addedBytes())) return true;
     setHeader(record, keyBitsOf(record, 0), INT64_WORDS);

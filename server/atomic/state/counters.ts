@@ -288,14 +288,14 @@ export class Counters<Table extends RecordTable = KeyTable> {
     this.#current.find(row);
     const { sequences } = this.#environment;
     const sequence = row.layout.isRead ? undefined : sequenceOf(sequences, this.#current.record);
-    const status = sequence === undefined ? this.#apply(type, row) : this.#applyTo(sequence, row);
+    let status = type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
+    if (sequence !== undefined) status = this.#applyTo(sequence, row);
+    else if (!this.#current.isText || acceptsText(row)) status = this.#apply(type, row);
     this.#current.report(results, at, status);
     return status;
   }
 
   #apply(type: OperationType | 'count', row: RowReader): number {
-    if (this.#current.isText && !acceptsText(row))
-      return type === 'get' ? HOLDS_TEXT : NOT_A_COUNTER;
     switch (type) {
       case 'get':
         return DONE;
@@ -434,7 +434,7 @@ export class Counters<Table extends RecordTable = KeyTable> {
     const nextDebtNs = rate.take(debtNs, cost);
     const expiresAt = nextDebtNs === 0n ? PAST : timeMs + Rate.millisecondsOf(nextDebtNs);
     current.value = BigInt(timeMs) * NANOS_PER_MS + nextDebtNs;
-    const isStored = current.storeBucket(rate.msPerToken, expiresAt);
+    const isStored = current.storeBucket(rate.ticks, expiresAt);
     current.value = isStored ? nextDebtNs : debtNs;
     if (!isStored) return MEMORY_FULL;
     current.exists = nextDebtNs > 0n;
@@ -450,9 +450,9 @@ export class Counters<Table extends RecordTable = KeyTable> {
 
   /** Reports the bucket's debt at a rate in place of the current key's value, and returns it. */
   #reportDebt(rate: Rate): bigint {
-    const { value, msPerToken = rate.msPerToken } = this.#current;
+    const { value, ticks = rate.ticks } = this.#current;
     const debtNs = value - BigInt(this.#environment.timeMs) * NANOS_PER_MS;
-    return (this.#current.value = debtNs > 0n ? rate.converted(debtNs, msPerToken) : 0n);
+    return (this.#current.value = debtNs > 0n ? rate.converted(debtNs, ticks) : 0n);
   }
 
   /** Reports the number of keys in place of the current key's value. */

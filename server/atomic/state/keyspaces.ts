@@ -124,13 +124,8 @@ export class Keyspaces {
   }
 
   /** Call it after each batch of writes. */
-  limitSettlements(keyspace: Keyspace): void {
-    const { counters, quota } = keyspace;
-    this.forgottenSettlements += forgetOldest(
-      counters.settlementTable,
-      quota.settlementBytesMax,
-      keyspace,
-    );
+  limitSettlements({ counters: { settlementTable }, quota, timeMs }: Keyspace): void {
+    this.forgottenSettlements += forgetOldest(settlementTable, quota.settlementBytesMax, timeMs);
   }
 
   /** Evicts sessions after those of one kind have grown in `keyspace`. */

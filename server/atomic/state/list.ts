@@ -94,13 +94,14 @@ function visitPage(
     const name = keyText(words, at);
     if (!name.startsWith(query.prefix)) continue;
     const length = visit(name, words, at);
-    if (length > 0) visited++;
+    visited += Math.sign(length);
     namesLength += length;
   }
   return undefined;
 }
 
-function* recordsFrom(
+/** Generates the records in hash order, from a position on. */
+export function* recordsFrom(
   table: KeyTable,
   from: number,
 ): Generator<{ readonly pair: number; readonly words: Int32Array; readonly at: number }> {

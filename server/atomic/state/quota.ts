@@ -14,8 +14,8 @@ export const MEMBER_BYTES_MAX = 19 << 20;
 /** A reserve is an eighth of a capacity, and at least this. */
 const RESERVE_BYTES_MIN = 32 << 10;
 const CAPACITY_PER_RESERVE_BYTE = 8;
-/** Bounds the time for forgetting settlements. It holds 140,000 that have a UUID and one amount. */
-const SETTLEMENT_BYTES_MAX = 16 << 20;
+/** Bounds the time for forgetting settlements. It holds 65,000 that have a UUID and one amount. */
+const SETTLEMENT_BYTES_MAX = 8 << 20;
 
 /** The logical sizes, in bytes, up to which one keyspace may grow. They can be below its usage. */
 export class Quota {

@@ -53,7 +53,7 @@ import {
 import type { Results } from './results.ts';
 import type { UndoLog } from './undo-log.ts';
 import { sequenceOf } from './sequence.ts';
-import { Settlements } from './settlements.ts';
+import type { Settlements } from './settlements.ts';
 
 /** One log entry ends expired reservations up to about this many holds. It is part of the format. */
 export const ENTRY_HOLDS_MAX = 4_096;
@@ -153,12 +153,12 @@ export class Reservations {
       amounts.push(readInt64(row.bytes, row.offsetOf(SETTLEMENT.amount)));
     }
     const holds = record === undefined ? 0 : holdsOf(record).length;
-    let status = record === undefined ? NOT_APPLIED : MISMATCH;
-    if (record !== undefined && (amounts.length === 1 || amounts.length === holds)) {
+    let status = MISMATCH;
+    if (record === undefined) {
+      status = this.#settlements.has(this.#record, amounts) ? DONE : NOT_APPLIED;
+    } else if (amounts.length === 1 || amounts.length === holds) {
       this.#end(record, amounts);
       this.#settlements.add(record, amounts);
-      status = DONE;
-    } else if (record === undefined && this.#settlements.has(this.#record, amounts)) {
       status = DONE;
     }
     reportPlain(results, at, status, holds);

@@ -1,6 +1,7 @@
 import type { ResultReader } from '../../../proto/counters/result-reader.ts';
 import { NAME_BYTES_MAX } from '../../../proto/counters/operation.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
+import { FIRST_FORMAT } from '../../../proto/counters/format.ts';
+import { formatOfRows, RowReader } from '../../../proto/counters/row-reader.ts';
 import { NONE } from '../resources/short-list.ts';
 import { CommandRows, decodeCommand, type PendingRows } from './command-batch.ts';
 import { compactKey, UPGRADE_PENDING } from './commands/arguments.ts';
@@ -21,7 +22,7 @@ const OPERATIONS_MAX = 1_024;
 const BYTES_MAX = 1 << 20;
 const QUEUED = simple('QUEUED');
 /**
- * A leader of 0.2.0 would reject only the command with a text or a database, and apply the others. It
+ * A leader of 0.2.0 would reject only the command that needs `SECOND_FORMAT`, and apply the others. It
  * does not know this read, so it discards a transaction that ends with it.
  */
 const VERSION_PROBE = requestOf(['getrange', '0', '0', '0']);
@@ -127,8 +128,10 @@ export class Transaction {
   #needsProbe({ rows, server }: Client, parts: readonly Part[], from: number): boolean {
     if (server.hasSecondFormat()) return false;
     const row = new RowReader(rows.buffer.subarray(0, rows.end));
-    for (let at = 0; row.next(); at++)
-      if (at >= from && (row.fieldBits & row.layout.textBits) !== 0) return true;
+    for (let at = 0; row.next(); at++) {
+      const bytes = row.bytes.subarray(row.startAt, row.endAt);
+      if (at >= from && formatOfRows({ bytes, count: 1 }) > FIRST_FORMAT) return true;
+    }
     return this.#queued.some(
       ({ command, request }, at) =>
         parts[at] instanceof CommandStep && command.needsSecondFormat?.(request),

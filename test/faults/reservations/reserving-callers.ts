@@ -115,7 +115,10 @@ export class ReservingCallers {
     const reply = await this.#call(client, request);
     if (reply === undefined) return;
     job.outcome = reply[0] === 1 ? 'settled' : 'expired';
-    if (this.#random.chance(0.1) && (await this.#call(client, request))?.[0] === 1) {
+    if (!this.#random.chance(0.1)) return;
+    // Only the amounts of a successful settlement may succeed again.
+    const again = job.outcome === 'settled' ? request.with(-1, '2') : request;
+    if ((await this.#call(client, again))?.[0] === 1) {
       this.violations.push(`${job.id} was settled after it had ended`);
     }
   }

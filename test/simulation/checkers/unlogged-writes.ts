@@ -49,11 +49,11 @@ function hasResults(keys: KeysModel, write: Write, results: readonly Result[]): 
       ({ type }, at) => type === 'throttle' && atStamp.results[at]?.status === NOT_APPLIED,
     );
   if (atStamp.hasChanged || !(mayFailLater || atStamp.results.every(isSameOutcome))) return false;
-  const aheadMs = atStamp.results.map(({ ttlMs = 0, value }, at) => {
+  const aheadMs = atStamp.results.map(({ ttlMs, value }, at) => {
     const found = results[at];
+    if (ttlMs !== undefined) return ttlMs - (found?.ttlMs ?? 0);
     // Values that come from a throttle are times in nanoseconds. Its key need not have a TTL.
-    const byValueMs = Math.ceil(Math.abs(Number(value - (found?.value ?? 0n))) / 1e6);
-    return Math.max(ttlMs - (found?.ttlMs ?? 0), byValueMs);
+    return Math.ceil(Math.abs(Number(value - (found?.value ?? 0n))) / 1e6);
   });
   const later = keys.copy();
   later.stamp(keys.timeMs + Math.max(0, ...aheadMs));

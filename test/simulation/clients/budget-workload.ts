@@ -41,11 +41,21 @@ const RATES = [
   },
 ] as const;
 
+/** Refunds, debt and these rates all meet on one key. The last rate equals the first. */
+const CORRECTED_KEY = 'rate/corrected';
+const CORRECTED_RATES = [
+  { count: 3n, periodMs: 2_000 },
+  { count: 7n, periodMs: 3_000 },
+  { count: 10n, periodMs: 10 },
+  { count: 6n, periodMs: 4_000 },
+] as const;
+
 /** Generates the reservations and throttles of one client. */
 export class BudgetWorkload {
   readonly #deps: Dependencies;
   #recent: Reserved[] = [];
   #ids = 0;
+  #lastSettle: RowOperation[] | undefined;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -78,10 +88,12 @@ export class BudgetWorkload {
     const { random } = this.#deps;
     const choice = random.fraction();
     const earlier = random.pick(this.#recent);
-    if (choice < 0.3) return [this.#throttle()];
+    if (choice < 0.3) return [this.#isShared() ? this.#correction() : this.#throttle()];
+    if (choice < 0.36 && this.#lastSettle !== undefined) return this.#lastSettle;
     if (choice < 0.6 || earlier === undefined) return this.#reserve();
     if (choice < 0.72) return [{ type: 'extend', key: earlier.id, ttlMs: this.#pick(TTLS_MS) }];
-    return this.#isShared() && choice < 0.85 ? earlier.rows : this.#settle(earlier);
+    if (this.#isShared() && choice < 0.85) return earlier.rows;
+    return (this.#lastSettle = this.#settle(earlier));
   }
 
   #reserve(): RowOperation[] {
@@ -127,6 +139,17 @@ export class BudgetWorkload {
     const cost = unit * this.#pick([0n, 1n, 1n, 1n, 2n, 5n]);
     const target = this.#isShared() ? this.#deps.sharedKey() : key;
     return { type: 'throttle', key: target, count, periodMs, burst, cost };
+  }
+
+  #correction(): RowOperation {
+    const { random, sharedKey } = this.#deps;
+    return {
+      type: 'throttle',
+      key: random.chance(0.2) ? sharedKey() : CORRECTED_KEY,
+      ...this.#pick<(typeof CORRECTED_RATES)[number]>(CORRECTED_RATES),
+      cost: this.#pick([-20n, -2n, -1n, 0n, 1n, 2n, 3n, 11n]),
+      allowDebt: random.chance(0.3),
+    };
   }
 
   #isShared(): boolean {

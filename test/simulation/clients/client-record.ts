@@ -59,8 +59,8 @@ function callOfRow(row: RowOperation, rows: readonly RowOperation[]): HistoryCal
   }
   const operation = clientOperation(row);
   if (operation.type !== 'throttle') return callOf(operation);
-  const { count, periodMs, cost, burst } = operation;
-  return { kind: 'throttle', count, periodMs, cost, burst };
+  const { count, periodMs, cost, burst, allowDebt } = operation;
+  return { kind: 'throttle', count, periodMs, cost, burst, allowDebt };
 }
 
 function isTransaction(request: CounterOperation): boolean {

@@ -2,7 +2,7 @@
 // recognizes a counter's holds by a generation. Here each counter lists its holds instead.
 import { clamp } from '../../../client/testing/counter-model.ts';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
-import type { FullAt } from './bucket.ts';
+import type { FullAt, Rate } from './bucket.ts';
 import type { Stored } from './row-transition.ts';
 
 /** The amount of the key at `position` of the reservation `id`. */
@@ -18,6 +18,8 @@ export type HeldCounter = {
   readonly isCreatedByReserve: boolean;
   /** Only if the last write was a throttle whose rate must not drift. */
   readonly fullAt?: FullAt | undefined;
+  /** The rate of a bucket, which lasts until a write changes more than the key's TTL. */
+  readonly rate?: Rate | undefined;
   readonly text?: string | undefined;
 };
 

@@ -15,11 +15,18 @@ import {
 } from '../../../proto/counters/results.ts';
 import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
-import { debtOf, isBucket, taken } from './bucket.ts';
+import { debtOf, isBucket, taken, type Bucket } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
-import { GENERATION_BYTES, keyBytes, reservationBytes, textBytes } from './logical-size.ts';
+import {
+  GENERATION_BYTES,
+  keyBytes,
+  RATE_BYTES,
+  reservationBytes,
+  textBytes,
+} from './logical-size.ts';
 import { databaseAt, keyAt, placeOf, type Place } from './place.ts';
 import { hasModifier, rowTransition, type Stored } from './row-transition.ts';
+import { SettlementsModel } from './settlements-model.ts';
 
 type Executed = { readonly results: Result[]; readonly hasChanged: boolean };
 
@@ -55,6 +62,10 @@ const STATUSES = {
  */
 export class KeysModel {
   budgetBytes = Infinity;
+  /** Without it, neither settlements nor the rates of buckets are stored. */
+  hasSecondFormat = false;
+  requestWindowMs = 0;
+  #settlements = new SettlementsModel();
   #timeMs = 0;
   /** Includes expired keys, which use memory until they are swept. */
   #stored = new Map<Place, HeldCounter>();
@@ -82,6 +93,9 @@ export class KeysModel {
     copy.#timeMs = this.#timeMs;
     copy.#stored = new Map(this.#stored);
     copy.#reservations = this.#reservations;
+    copy.#settlements = this.#settlements;
+    copy.hasSecondFormat = this.hasSecondFormat;
+    copy.requestWindowMs = this.requestWindowMs;
     return copy;
   }
 
@@ -142,9 +156,15 @@ export class KeysModel {
   clear(): void {
     this.#stored = new Map();
     this.#reservations = new Map();
+    this.#settlements = new SettlementsModel();
+  }
+
+  limitSettlements(bytesMax: number): void {
+    this.#settlements = this.#settlements.limited(bytesMax, this.#timeMs);
   }
 
   sweep(): void {
+    this.#settlements = this.#settlements.swept(this.#timeMs);
     for (const key of this.#stored.keys()) {
       if (this.#live(key) === undefined) this.#stored.delete(key);
     }
@@ -163,7 +183,9 @@ export class KeysModel {
   /** Returns a function that restores the present state. */
   #save(): () => void {
     const [stored, reservations] = [new Map(this.#stored), this.#reservations];
+    const settlements = this.#settlements;
     return () => {
+      this.#settlements = settlements;
       this.#stored = stored;
       this.#reservations = reservations;
     };
@@ -202,7 +224,8 @@ export class KeysModel {
       if (before !== undefined) this.#stored.delete(place);
     } else if (after !== before) {
       if (!this.#fits(place, { text: after.text })) return this.#resultOf(MEMORY_FULL, before);
-      this.#stored.set(place, written(after, changesInPlace ? before : undefined));
+      const counter = written(after, changesInPlace ? before : undefined);
+      this.#stored.set(place, { ...counter, rate: rateAfter(type, before) });
     }
     const result = this.#resultOf(DONE, changesInPlace ? after : before);
     return isSaturating(operation) ? { ...result, value: valueOf(before) } : result;
@@ -216,8 +239,18 @@ export class KeysModel {
     if (row.cost === 0n) return DONE;
     const after = taken(before, row, this.#timeMs);
     if (after === undefined) return NOT_APPLIED;
-    if (!this.#fits(place)) return MEMORY_FULL;
-    this.#stored.set(place, { ...written(after, undefined), fullAt: after.fullAt });
+    if (after.expiresAt > this.#timeMs) return this.#storeBucket(place, after);
+    if (before !== undefined) this.#stored.delete(place);
+    return DONE;
+  }
+
+  #storeBucket(place: Place, after: Bucket): number {
+    const desired = this.hasSecondFormat ? after.rate : undefined;
+    const fits = this.#fits(place, { rate: desired });
+    // A key that already has a record does without its rate.
+    if (!fits && !this.#stored.has(place)) return MEMORY_FULL;
+    const rate = fits ? desired : undefined;
+    this.#stored.set(place, { ...written(after, undefined), fullAt: after.fullAt, rate });
     return DONE;
   }
 
@@ -255,6 +288,7 @@ export class KeysModel {
     }
     const expiresAt = this.#timeMs + call.ttlMs;
     this.#reservations = new Map(this.#reservations).set(id, { expiresAt, call });
+    this.#settlements = this.#settlements.without(id);
     return { status: this.usedBytes() <= this.budgetBytes ? DONE : MEMORY_FULL };
   }
 
@@ -263,16 +297,22 @@ export class KeysModel {
     const holds = this.#reservations.get(id)?.call.holds;
     const amounts = (rows.length === 1 ? holds?.flatMap(() => rows) : undefined) ?? rows;
     let status = amounts.length === holds?.length ? DONE : MISMATCH;
-    if (holds === undefined) status = NOT_APPLIED;
-    if (status === DONE)
-      this.#end(
-        id,
-        amounts.map(({ amount }) => amount),
-      );
+    const actual = amounts.map(({ amount }) => amount);
+    if (holds === undefined) {
+      status = this.#settlements.has(id, actual, this.#timeMs) ? DONE : NOT_APPLIED;
+    } else if (status === DONE) {
+      this.#end(id, actual);
+      this.#remember(id, actual);
+    }
     return [
       { ...this.#resultOf(status, undefined), value: BigInt(holds?.length ?? 0) },
       ...rows.map((row) => this.#report(status === DONE ? DONE : CANCELLED, row)),
     ];
+  }
+
+  #remember(id: Place, amounts: readonly bigint[]): void {
+    const expiresAt = this.#timeMs + this.requestWindowMs;
+    if (this.hasSecondFormat) this.#settlements = this.#settlements.with(id, amounts, expiresAt);
   }
 
   #extend(id: Place, ttlMs: number): number {
@@ -297,10 +337,14 @@ export class KeysModel {
   /** A write needs room only for what it adds to its key, so it can shorten one above the budget. */
   #fits(
     place: Place,
-    { text, pendingBytes = 0 }: { text?: string | undefined; pendingBytes?: number } = {},
+    {
+      text,
+      rate,
+      pendingBytes = 0,
+    }: Pick<HeldCounter, 'text' | 'rate'> & { pendingBytes?: number },
   ): boolean {
     const stored = this.#stored.get(place);
-    const added = bytesOf(place, { text, holds: [] }) - (stored ? bytesOf(place, stored) : 0);
+    const added = bytesOf(place, { text, rate, holds: [] }) - (stored ? bytesOf(place, stored) : 0);
     return added <= 0 || this.usedBytes() + pendingBytes + added <= this.budgetBytes;
   }
 
@@ -315,7 +359,8 @@ export class KeysModel {
     const hasCounter = !['count', 'reserve', 'settle', 'settlement', 'extend'].includes(type);
     const state = hasCounter ? this.#live(placeOf(row)) : undefined;
     const result = this.#resultOf(status, state);
-    return type === 'throttle' ? { ...result, value: debtOf(state, this.#timeMs) } : result;
+    if (row.type !== 'throttle') return result;
+    return { ...result, value: debtOf(state, row, this.#timeMs) };
   }
 
   #resultOf(status: number, state: KeyState): Result {
@@ -326,9 +371,17 @@ export class KeysModel {
   }
 }
 
-function bytesOf(place: Place, { text, holds }: Pick<HeldCounter, 'text' | 'holds'>): number {
+function bytesOf(
+  place: Place,
+  { text, rate, holds }: Pick<HeldCounter, 'text' | 'rate' | 'holds'>,
+): number {
   const key = keyAt(place);
-  return text === undefined ? keyBytes(key, holds.length > 0) : textBytes(key, text);
+  if (text !== undefined) return textBytes(key, text);
+  return keyBytes(key, holds.length > 0) + (rate === undefined ? 0 : RATE_BYTES);
+}
+
+function rateAfter(type: PlainOperation['type'], before: HeldCounter | undefined) {
+  return type === 'expire' ? before?.rate : undefined;
 }
 
 function isSaturating(operation: RowOperation): boolean {

@@ -9,6 +9,16 @@ const BYTES_PER_WORD = 6;
 /** The record of the last generation, which exists while any reservation does. */
 export const GENERATION_BYTES = RECORD_BYTES + BYTES_PER_WORD * 3;
 
+/** What a bucket needs beyond a counter. */
+export const RATE_BYTES = BYTES_PER_WORD * 4;
+
+/** The record of the newest settlement's number, which lasts as long as any settlement. */
+export const NEWEST_SETTLEMENT_BYTES = RECORD_BYTES + BYTES_PER_WORD * 3;
+
+export function settlementBytes(id: Key, amounts: number): number {
+  return RECORD_BYTES + BYTES_PER_WORD * (keyWords(id) + 2 + 2 * amounts);
+}
+
 export function keyBytes(key: Key, hasHolds: boolean): number {
   return RECORD_BYTES + BYTES_PER_WORD * (keyWords(key) + (hasHolds ? 5 : 2));
 }

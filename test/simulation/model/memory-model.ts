@@ -18,6 +18,11 @@ export function clientSessionBytesMax(name: string, settings: Settings): number 
   return limit === undefined ? Infinity : reserveOf(limit);
 }
 
+/** A large budget gives each keyspace more than it can fill, however many share it. */
+export function settlementBytesMax(name: string, settings: Settings): number {
+  return reserveOf(limitOf(name, settings) ?? settings.memoryBudgetBytes);
+}
+
 export function allowanceOf(
   own: KeyspaceModel,
   all: readonly KeyspaceModel[],

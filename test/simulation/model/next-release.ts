@@ -12,6 +12,7 @@ export const NEXT_RELEASE: Formats = {
 
 function isNew(row: RowOperation): boolean {
   if (((row.modifiers ?? 0) & DATABASE_FLAGS) !== 0) return true;
+  if (row.type === 'throttle') return row.cost < 0n || row.allowDebt === true;
   if (row.type === 'exchange') return row.text !== undefined;
   if (row.type === 'compareExchange') return (row.expectedText ?? row.newText) !== undefined;
   return row.type === 'expire' || row.type === 'delete';

@@ -8,7 +8,12 @@ import { check } from '../checkers/violation.ts';
 import { identityOf, type Write } from '../clients/write-identity.ts';
 import { KeyspaceModel } from './keyspace-model.ts';
 import { requestBytes } from './logical-size.ts';
-import { allowanceOf, clientSessionBytesMax, type Allowance } from './memory-model.ts';
+import {
+  allowanceOf,
+  clientSessionBytesMax,
+  settlementBytesMax,
+  type Allowance,
+} from './memory-model.ts';
 
 /** A write that passed all duplicate checks and ran at the log index `index`. */
 export type Execution = {
@@ -36,6 +41,7 @@ export class ServiceModel {
   readonly keyspaces = new Map<string, KeyspaceModel>();
   #timeMs = 0;
   #settings: Settings | undefined;
+  #hasSecondFormat = false;
 
   /** Applies the data of an entry. Must be called in log order. */
   apply(index: number, data: Uint8Array): Applied {
@@ -72,6 +78,8 @@ export class ServiceModel {
         break;
       // The simulator has no rules, so the opening of a lineage changes no key.
       case 'sequences':
+        this.#hasSecondFormat = true;
+        break;
       case 'checkpoint':
       case 'verdict':
         break;
@@ -114,7 +122,10 @@ export class ServiceModel {
       return undefined;
     }
     keyspace.keys.budgetBytes = allowance.keys;
+    keyspace.keys.hasSecondFormat = this.#hasSecondFormat;
+    keyspace.keys.requestWindowMs = settings.requestWindowMs;
     const { results, hasChanged } = keyspace.keys.execute(write);
+    keyspace.keys.limitSettlements(settlementBytesMax(keyspace.name, settings));
     if (requestId === undefined) return { results, repeatableAtMs: Infinity };
     const isFull = !hasChanged && results.some(({ status }) => status === MEMORY_FULL);
     if (isFull) return { results, repeatableAtMs: this.#timeMs };

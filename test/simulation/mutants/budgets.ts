@@ -1,4 +1,5 @@
 import { INT64_MAX, type RowOperation } from '../../../proto/counters/operation.ts';
+import { Rate } from '../../../proto/counters/rate.ts';
 import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
@@ -13,9 +14,10 @@ import { KeyTable } from '../../../server/atomic/state/key-table.ts';
 import { INT64_WORDS, KEY_AT, setHeader } from '../../../server/atomic/state/record.ts';
 import { keepsAmounts } from '../../../server/atomic/state/reservation-record.ts';
 import { dueReservations } from '../../../server/atomic/state/reservations.ts';
+import { Settlements } from '../../../server/atomic/state/settlements.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
-import type { Settings } from '../settings.ts';
-import { replaced } from './bug.ts';
+import { LONG_WINDOW_MS, type Settings } from '../settings.ts';
+import { replaced, withMethods } from './bug.ts';
 import { rewriting } from './counters.ts';
 import type { Mutant } from './mutant.ts';
 import { DEFAULT_KEYSPACE } from '../../../proto/model/keyspace.ts';
@@ -103,10 +105,50 @@ export const BUDGETS: readonly Mutant[] = [
       machine: rewritingRows((row) => {
         if (row.type !== 'throttle') return row;
         const periodMs = Number((BigInt(row.periodMs) * 1_000_000n) / row.count);
+        // No valid row has a period of 0.
+        if (periodMs === 0) return row;
         return { ...row, count: 1_000_000n, periodMs, burst: row.burst ?? row.count };
       }),
     },
     settings: SEPARATE,
+  },
+  {
+    name: 'does not remember settlements',
+    bug: withMethods(Settlements.prototype, { add: () => undefined }),
+    settings: SEPARATE,
+  },
+  {
+    name: 'reports success for any settlement of an ended reservation',
+    bug: withMethods(Settlements.prototype, { has: () => true }),
+    settings: SEPARATE,
+  },
+  {
+    name: 'remembers a settlement after its ID is reserved again',
+    bug: withMethods(Settlements.prototype, { remove: () => undefined }),
+    settings: { ...OVERLAPPING, requestWindowMs: LONG_WINDOW_MS },
+  },
+  {
+    name: 'ignores refunds',
+    bug: {
+      machine: rewritingRows((row) =>
+        row.type === 'throttle' && row.cost < 0n ? { ...row, cost: 0n } : row,
+      ),
+    },
+    settings: OVERLAPPING,
+  },
+  {
+    name: 'rejects a cost that it should charge as debt',
+    bug: {
+      machine: rewritingRows((row) =>
+        row.type === 'throttle' ? { ...row, allowDebt: false } : row,
+      ),
+    },
+    settings: OVERLAPPING,
+  },
+  {
+    name: 'keeps the time of a bucket, not its used tokens, when the rate changes',
+    bug: withMethods(Rate.prototype, { converted: (debtNs) => debtNs }),
+    settings: OVERLAPPING,
   },
 ];
 

@@ -77,3 +77,24 @@ export function tamperedTransport(
 
 /** Returns the fault tolerance that a leader with this status reports. */
 export type ReportedTolerance = (status: NodeStatus) => number | undefined;
+
+/** Replaces methods of a class while a member applies entries, which is synchronous here. */
+export function withMethods<T extends object>(
+  prototype: T,
+  methods: Partial<T> & ThisType<T>,
+): Bug {
+  const real = Object.getOwnPropertyDescriptors(prototype);
+  return {
+    machine: (machine) =>
+      replaced(machine, {
+        onApply: (iterator) => {
+          Object.assign(prototype, methods);
+          try {
+            return machine.onApply(iterator);
+          } finally {
+            Object.defineProperties(prototype, real);
+          }
+        },
+      }),
+  };
+}

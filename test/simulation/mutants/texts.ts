@@ -3,7 +3,7 @@ import { DATABASE_FLAGS } from '../../../proto/counters/rows.ts';
 import { CounterCursor } from '../../../server/atomic/state/counter-cursor.ts';
 import type { Settings } from '../settings.ts';
 import { rewritingRows } from './budgets.ts';
-import { replaced, type Bug } from './bug.ts';
+import { withMethods } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 
 const WITH_TEXTS: Partial<Settings> = { servers: 3, namedShare: 0.9, textShare: 0.6 };
@@ -23,7 +23,7 @@ export const TEXTS: readonly Mutant[] = [
   },
   {
     name: 'needs no memory for a longer text',
-    bug: withCursor({
+    bug: withMethods(CounterCursor.prototype, {
       storeText(text, expiresAt) {
         if (this.exists)
           Object.defineProperty(this, 'freeBytes', { value: Infinity, configurable: true });
@@ -36,7 +36,7 @@ export const TEXTS: readonly Mutant[] = [
   },
   {
     name: 'ignores the zeros at the end of a text when it compares',
-    bug: withCursor({
+    bug: withMethods(CounterCursor.prototype, {
       hasText(bytes) {
         const expected = Buffer.from(bytes).toString('latin1');
         const length = Math.max(expected.length, this.isText ? this.text.length : 0);
@@ -46,20 +46,3 @@ export const TEXTS: readonly Mutant[] = [
     settings: WITH_TEXTS,
   },
 ];
-
-/** Replaces methods of all cursors while a member applies entries, which is synchronous here. */
-function withCursor(methods: Partial<CounterCursor> & ThisType<CounterCursor>): Bug {
-  return {
-    machine: (machine) =>
-      replaced(machine, {
-        onApply: (iterator) => {
-          Object.assign(CounterCursor.prototype, methods);
-          try {
-            return machine.onApply(iterator);
-          } finally {
-            Object.defineProperties(CounterCursor.prototype, REAL);
-          }
-        },
-      }),
-  };
-}

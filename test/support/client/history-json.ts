@@ -38,6 +38,7 @@ const operationSchema = z.object({
       periodMs: z.number(),
       cost: int64,
       burst: int64.optional(),
+      allowDebt: z.boolean().optional(),
     }),
     z.object({
       kind: z.literal('reserve'),

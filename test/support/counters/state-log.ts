@@ -59,6 +59,12 @@ export class StateLog {
     return this;
   }
 
+  /** Opens a lineage, as the leader does once every member has the second format. */
+  useSecondFormat(): this {
+    this.state.sequences.restore({ lineage: 'test', rules: [], removed: [] });
+    return this;
+  }
+
   /** Opens a session and returns its ID, which needs all 53 bits. */
   register({ isMember = false, sessionsMax = 4, keyspace = DEFAULT_KEYSPACE } = {}): number {
     const sessionId = Number.MAX_SAFE_INTEGER - this.index;

@@ -6,7 +6,12 @@ import { logIn, PASSWORD } from './member-caller.ts';
 import { OTHER_USER, type Target } from './target.ts';
 
 /** The commands that 0.2.0 lacks, as COMMAND LIST names them. Every other one needs a case. */
-export const NEWER_COMMANDS: readonly string[] = ['getrange', 'incrbyfloat', 'script|show'];
+export const NEWER_COMMANDS: readonly string[] = [
+  'atomic.holders',
+  'getrange',
+  'incrbyfloat',
+  'script|show',
+];
 
 /** Who sends a command. Only `atLeader`, who is also a writer, does not connect to the target. */
 type Sender = 'writer' | 'reader' | 'other' | 'atLeader';

@@ -4,7 +4,7 @@ import type { Operation } from '../../../proto/counters/operation.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import * as api from '../../../proto/gen/atomic/v1/atomic.ts';
 import * as braft from '../../../proto/gen/example/atomic.ts';
-import { ID, KEY, RESERVATION, VALUE } from './victim.ts';
+import { HELD_KEY, ID, KEY, RESERVATION, VALUE } from './victim.ts';
 
 /** A valid request that aims at the victim's data. */
 export type Attempt<Request, Response> = { readonly title: string; readonly request: Request } & (
@@ -37,6 +37,7 @@ const reservationId = RESERVATION;
 const second = { seconds: 1n, nanos: 0 };
 const READ = { request: { $case: 'get', get: { name } } } as const;
 const WRITE = { request: { $case: 'add', add: { name, delta: 1n } } } as const;
+const hasReservation = (page?: api.ListReservationsResponse) => page?.reservations.length !== 0;
 
 /** Callers without credentials may use these. They show addresses, health and public definitions. */
 export const PUBLIC_METHODS = [
@@ -50,7 +51,6 @@ export const PUBLIC_METHODS = [
 
 /** Only administrators or members may use these. */
 export const RESTRICTED_METHODS = Object.entries({
-  'atomic.v1.AtomicService': 'ListReservations',
   'atomic.v1.MaintenanceService':
     'GetStateHash GetDesiredSettings Backup ListKeyspaces DeleteKeyspace ' +
     'ListSequences GrantRange CloseSequences DeleteSequence PrepareReopening',
@@ -94,6 +94,9 @@ export const UNARY_ATTEMPTS: readonly UnaryAttempt[] = [
   write(BRAFT.compareExchange, { id: ID, expectedValue: VALUE, newValue: 1n }),
   read(COUNTERS.get, api.GetRequest.create({ name }), ({ value }) => value === VALUE),
   read(COUNTERS.list, api.ListRequest.create(), ({ counters }) => counters.length > 0),
+  ...['', HELD_KEY].map((name) =>
+    read(COUNTERS.listReservations, api.ListReservationsRequest.create({ name }), hasReservation),
+  ),
   read(
     COUNTERS.transaction,
     api.TransactionRequest.create({ operations: [READ] }),
@@ -130,6 +133,12 @@ export const BATCH_ATTEMPTS: readonly BatchAttempt[] = [
     title: 'a list',
     request: batchOf({ kind: Kind.KIND_LIST }),
     finds: ({ page }) => page?.counters.length !== 0,
+  },
+  {
+    class: 'read',
+    title: 'a list of reservations',
+    request: batchOf({ kind: Kind.KIND_LIST_RESERVATIONS }),
+    finds: ({ reservations }) => hasReservation(reservations),
   },
   {
     class: 'write',

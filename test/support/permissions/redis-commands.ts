@@ -1,6 +1,6 @@
 // The class of every Redis command. It is written by hand, independently of the server's table.
 import { digestOf } from '../../../server/ports/resp/commands/script-cache.ts';
-import { KEY, RESERVATION, SCRIPT, VALUE } from './victim.ts';
+import { HELD_KEY, KEY, RESERVATION, SCRIPT, VALUE } from './victim.ts';
 
 /** Each request is valid, and aims at the victim's data if the command can. */
 export type ClassifiedCommand = { readonly name: string; readonly request: readonly string[] } & (
@@ -12,6 +12,7 @@ export type ClassifiedCommand = { readonly name: string; readonly request: reado
 const NIL = /^\$-1\r\n$/;
 const ZERO = /^:0\r\n$/;
 const NO_TTL = /^:-2\r\n$/;
+const EMPTY_PAGE = /^\*2\r\n\$1\r\n0\r\n\*0\r\n$/;
 const NO_SCRIPT = /^-NOSCRIPT/;
 const DIGEST = digestOf(SCRIPT);
 const LATER_S = 4_000_000_000;
@@ -62,7 +63,8 @@ const READS: readonly (readonly [string | readonly string[], RegExp])[] = [
   [`pttl ${KEY}`, NO_TTL],
   [`expiretime ${KEY}`, NO_TTL],
   [`pexpiretime ${KEY}`, NO_TTL],
-  ['scan 0 COUNT 1000', /^\*2\r\n\$1\r\n0\r\n\*0\r\n$/],
+  ['scan 0 COUNT 1000', EMPTY_PAGE],
+  [`atomic.holders ${HELD_KEY}`, EMPTY_PAGE],
   ['info keyspace', /# Keyspace\r\n\r\n$/],
   [['eval', SCRIPT, '0'], NIL],
   [['eval_ro', SCRIPT, '0'], NIL],

@@ -49,6 +49,12 @@ describe('ending a reservation', () => {
     expect(settled()).toEqual([7]);
   });
 
+  it('reports success again for equal amounts, without another call', async () => {
+    const { hold, settled } = reserved();
+    const results = [await hold.settle(7), await hold.settle([7n, 7n]), await hold.settle(8)];
+    expect([results, settled()]).toEqual([[true, true, false], [7]]);
+  });
+
   it('repeats a failed settlement instead of releasing', async () => {
     const { hold, settle, settled } = reserved();
     settle.mockRejectedValueOnce(UNKNOWN);

@@ -62,6 +62,25 @@ class Group extends StateLog {
 }
 
 describe('a reservation', () => {
+  it('that is never settled gives an exact rolling window, unlike a bucket', () => {
+    const group = new Group();
+    const bucket: RowOperation = {
+      type: 'throttle',
+      key: 'b',
+      count: 10n,
+      periodMs: 100,
+      cost: 1n,
+    };
+    const times = { window: [] as number[], bucket: [] as number[] };
+    for (let call = 0; call < 1_000; group.nowMs = Math.floor(++call / 3)) {
+      if (group.reserve(`${call}`, [on('k', 1n, 10n)]).applied) times.window.push(group.nowMs);
+      if (group.write([bucket])[0]?.status === DONE) times.bucket.push(group.nowMs);
+    }
+    const most = (all: number[]): number =>
+      Math.max(...all.map((from) => all.filter((at) => at >= from && at < from + 100).length));
+    expect([most(times.window), times.window.length, most(times.bucket)]).toEqual([10, 40, 19]);
+  });
+
   it('is returned at its deadline and not before, unless it was settled or is kept', () => {
     const group = new Group();
     for (const id of ['a', 'b', 'c']) group.reserve(id, [on('k')]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { Operation } from '../../../../proto/counters/operation.ts';
+import { INT64_MAX, INT64_MIN, type Operation } from '../../../../proto/counters/operation.ts';
 import { throttle, type ThrottleResult } from '../../../../proto/counters/operations/throttle.ts';
 import { budget } from '../../../support/budget.ts';
 import { StateLog } from '../../../support/counters/state-log.ts';
@@ -8,7 +8,12 @@ import { defaultOf } from '../../../support/counters/default-keyspace.ts';
 
 const DAY_MS = 86_400_000;
 
-type Rate = { readonly count: bigint; readonly periodMs: number; readonly burst: bigint };
+type Rate = {
+  readonly count: bigint;
+  readonly periodMs: number;
+  readonly burst: bigint;
+  readonly allowDebt?: boolean;
+};
 
 /** A token bucket whose level is an exact fraction with the period as its denominator. */
 class ExactBucket {
@@ -146,5 +151,126 @@ describe('throttle', () => {
       expect(admitted).toBeLessThanOrEqual(ideal);
     }
     expect(admitted).toBeGreaterThanOrEqual(0.999 * ideal);
+  });
+});
+
+const per = (count: bigint, periodMs: number): Rate => ({ count, periodMs, burst: count });
+const newLog = (): StateLog => new StateLog().configure().useSecondFormat();
+
+describe('a refund', () => {
+  const rate = per(10n, 3_600_000);
+
+  it('returns tokens up to the capacity, and then removes the key', () => {
+    const log = newLog();
+    const remaining = [8n, -5n, INT64_MIN].map((cost) => take(log, rate, cost)[0]?.remaining);
+    expect([remaining, log.state.usage().keys]).toEqual([[2n, 7n, 10n], 0]);
+  });
+
+  it('changes nothing in a full bucket', () => {
+    const log = newLog();
+    expect(take(log, rate, -5n)).toEqual([
+      { applied: true, remaining: 10n, retryAfterMs: 0, resetAfterMs: 0 },
+    ]);
+    expect(defaultOf(log.state).counters.changes).toBe(0);
+  });
+
+  it('is undone with its transaction, which restores the rate too', () => {
+    const log = newLog();
+    take(log, rate, 8n);
+    const hash = log.state.hash();
+    for (const cost of [-1n, -99n]) {
+      const refund: Operation = { type: 'throttle', key: 'k', ...per(99n, 1_000), cost };
+      log.write([refund, { type: 'add', key: 'q', delta: 1n, max: 0n }], { transaction: true });
+      expect(log.state.hash()).toBe(hash);
+    }
+  });
+});
+
+describe('debt', () => {
+  const rate = per(1_000n, 60_000);
+  const withDebt = { ...rate, allowDebt: true };
+
+  it('makes later calls wait until it is paid off', () => {
+    const log = newLog();
+    expect([...take(log, withDebt, 1_200n), ...take(log, rate, 1n)]).toEqual([
+      { applied: true, remaining: 0n, retryAfterMs: 0, resetAfterMs: 72_000 },
+      { applied: false, remaining: 0n, retryAfterMs: 12_060, resetAfterMs: 72_000 },
+    ]);
+    log.nowMs = 12_059;
+    expect(take(log, rate, 1n)).toMatchObject([{ applied: false }]);
+    log.nowMs++;
+    expect(take(log, rate, 1n)).toMatchObject([{ applied: true }]);
+  });
+
+  it('is reduced by a refund, and lasts at most 100 years', () => {
+    const log = newLog();
+    log.nowMs = 100 * 365 * DAY_MS;
+    const longest = { applied: true, resetAfterMs: 36_525 * DAY_MS };
+    expect(take(log, withDebt, INT64_MAX, 2)).toMatchObject([longest, longest]);
+    expect(take(log, rate, -1_000n)[0]?.resetAfterMs).toBe(longest.resetAfterMs - 60_000);
+    expect(take(log, { ...withDebt, count: 1n }, 1n)).toMatchObject([longest]);
+  });
+});
+
+describe('a changed rate', () => {
+  it.each([
+    [per(5n, DAY_MS), per(1_000n, DAY_MS), 994n],
+    [per(5n, DAY_MS), per(1_000n, 1_000), 994n],
+    [per(1_000n, DAY_MS), per(7n, DAY_MS), 1n],
+    [per(7n, 9_000), per(1_000n, 1_000), 994n],
+    [per(86_399_999_999n, 1_000 * DAY_MS), per(1_000n, DAY_MS), 994n],
+  ])('keeps five tokens used, in case %#', async (first, second, remaining) => {
+    const log = newLog();
+    take(log, first, 1n, 5);
+    await log.restart();
+    expect(take(log, second, 0n)).toMatchObject([{ remaining: remaining + 1n }]);
+    expect(take(log, second, 1n)).toMatchObject([{ applied: true, remaining }]);
+  });
+
+  it('gains no token from the rounding of a token that has partly returned', () => {
+    const log = newLog();
+    take(log, per(5n, DAY_MS), 5n);
+    log.nowMs = 1;
+    expect(take(log, per(1_000n, 1_000), 1n)).toMatchObject([{ remaining: 994n }]);
+  });
+
+  it('admits a rejected call within a millisecond of its retryAfterMs', () => {
+    const rates = fc.record({
+      periodMs: fc.constantFrom(1, 1_000, 7_777, DAY_MS),
+      count: fc.bigInt(1n, 100_000n),
+      burst: fc.bigInt(1n, 50n),
+    });
+    fc.assert(
+      fc.property(rates, rates, fc.bigInt(1n, 99n), (first, second, extra) => {
+        const log = newLog();
+        take(log, { ...first, allowDebt: true }, second.burst + extra);
+        const [rejected] = take(log, second, 1n);
+        expect(rejected?.applied).toBe(false);
+        expect(rejected?.retryAfterMs).toBeLessThanOrEqual(rejected?.resetAfterMs ?? 0);
+        log.nowMs = (rejected?.retryAfterMs ?? 0) + 1;
+        expect(take(log, second, 1n)).toMatchObject([{ applied: true }]);
+      }),
+      { numRuns: budget({ short: 300, long: 20_000 }) },
+    );
+  });
+
+  it('is noticed in a bucket of the first format once a call has stored its rate', () => {
+    const log = new StateLog().configure();
+    const [slow, fast] = [per(5n, DAY_MS), per(1_000n, DAY_MS)];
+    take(log, slow, 4n);
+    const bytes = log.state.usage().keyBytes;
+    expect(take(log.useSecondFormat(), fast, 0n)).toMatchObject([{ remaining: 200n }]);
+    expect(take(log, slow, 1n)).toMatchObject([{ applied: true, remaining: 0n }]);
+    expect(take(log, fast, 0n)).toMatchObject([{ remaining: 995n }]);
+    expect(log.state.usage().keyBytes).toBe(bytes + 24);
+  });
+
+  it('is not needed to charge a bucket of the first format at a full budget', () => {
+    const log = new StateLog().configure();
+    take(log, per(5n, DAY_MS), 1n);
+    const { keyBytes } = log.state.usage();
+    log.configure({ memoryBudgetBytes: keyBytes }).useSecondFormat();
+    expect(take(log, per(5n, DAY_MS), 1n)).toMatchObject([{ applied: true, remaining: 3n }]);
+    expect(log.state.usage().keyBytes).toBe(keyBytes);
   });
 });

@@ -17,10 +17,10 @@ const HOLD = { kind: 'reserve', id: 'r', amount: 3n, max: 5n, ttlMs: 100 } as co
 const RESERVE: Row = [0, 'k', HOLD, saw()];
 const KEEP: Row = [0, 'k', { ...HOLD, keepOnExpiry: true }, saw()];
 const get = (at: number, value: bigint): Row => [at, 'k', { kind: 'get' }, saw(value)];
-const settle = (at: number, result = saw()): Row => [
+const settle = (at: number, result = saw(), amount = 1n): Row => [
   at,
   'r',
-  { kind: 'settle', amounts: [1n] },
+  { kind: 'settle', amounts: [amount] },
   result,
 ];
 const extend = (at: number, ttlMs: number, result = saw()): Row => [
@@ -29,10 +29,10 @@ const extend = (at: number, ttlMs: number, result = saw()): Row => [
   { kind: 'extend', ttlMs },
   result,
 ];
-const throttle = (at: number, burst = 2n): Row => [
+const throttle = (at: number, fields = {}): Row => [
   at,
   'k',
-  { kind: 'throttle', count: 1n, periodMs: 100, cost: 1n, burst },
+  { kind: 'throttle', count: 1n, periodMs: 100, cost: 1n, burst: 2n, ...fields },
   saw(),
 ];
 
@@ -45,6 +45,7 @@ function verdictOf(rows: readonly Row[]): Verdict {
 
 it.each<[string, Row[]]>([
   ['a settlement', [RESERVE, get(5, 3n), settle(10), get(20, 1n), settle(30, REJECTED)]],
+  ['a repeated settlement', [RESERVE, settle(5), settle(10), get(20, 1n)]],
   ['a late expiry', [RESERVE, get(150, 3n), get(200, 0n), settle(210, REJECTED)]],
   ['a settlement with an unknown outcome', [RESERVE, settle(5, UNKNOWN), get(10, 3n), get(20, 1n)]],
   ['a TTL that may have been shortened', [RESERVE, extend(5, 10, UNKNOWN), get(20, 0n)]],
@@ -54,7 +55,8 @@ it.each<[string, Row[]]>([
 });
 
 it.each<[string, Row[], string]>([
-  ['a second settlement', [RESERVE, settle(5), settle(10)], 'had ended'],
+  ['a settlement of another amount', [RESERVE, settle(5), settle(5, saw(), 2n)], 'had ended'],
+  ['a settlement after the expiry', [RESERVE, extend(150, 9, REJECTED), settle(160)], 'had ended'],
   ['an extension after the end', [RESERVE, settle(150, REJECTED), extend(160, 9)], 'had ended'],
   ['an early end', [RESERVE, extend(5, 900), settle(500, REJECTED)], 'cannot have ended'],
   ['an early return', [RESERVE, get(50, 0n)], '3 to 3'],
@@ -70,7 +72,9 @@ it.each<[string, Row[], string]>([
 it.each<[string, Row[]]>([
   ['other writes', [RESERVE, [5, 'k', { kind: 'delete' }, saw(3n)]]],
   ['a repeated ID', [RESERVE, [5, 'k', HOLD, saw()]]],
-  ['two rates', [throttle(0), throttle(5, 9n)]],
+  ['two rates', [throttle(0), throttle(5, { burst: 9n })]],
+  ['a refund', [throttle(0), throttle(5, { cost: -1n })]],
+  ['debt', [throttle(0, { cost: 9n, allowDebt: true })]],
 ])('leaves a key with %s undecided', (_, rows) => {
   expect(verdictOf(rows)).toMatchObject({ ok: false, violations: [], undecided: ['k'] });
 });

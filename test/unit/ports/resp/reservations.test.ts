@@ -1,4 +1,4 @@
-import { beforeEach, expect, it } from '@jest/globals';
+import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MemorySession } from '../../../support/resp/memory-session.ts';
 
 let session: MemorySession;
@@ -60,6 +60,49 @@ it('replies to CL.THROTTLE as redis-cell does', () => {
   expect(run('CL.THROTTLE k 15 30 60 0')).toBe('0 16 0 -1 32');
 });
 
+it('refunds, charges debt and follows a changed rate, also in a script and in MULTI', () => {
+  const relay = (command: string): string =>
+    session.call('EVAL', 'return redis.call(unpack(ARGV))[3]', '0', ...command.split(' '));
+  expect(run('CL.THROTTLE k 9 10 3600 8', 'CL.THROTTLE k 9 10 3600 -5')).toBe('0 10 7 -1 1080');
+  expect(relay('CL.THROTTLE k 9 10 3600 -1')).toBe(':8\r\n');
+  expect(run('MULTI', 'CL.THROTTLE k 9 10 3600 -9', 'EXISTS k', 'EXEC')).toBe('0 10 10 -1 0 0');
+  expect(run('CL.THROTTLE d 999 1000 60 1200 debt')).toBe('0 1000 0 -1 72');
+  expect(run('CL.THROTTLE d 999 1000 60')).toBe('1 1000 0 13 72');
+  run(...Array.from({ length: 5 }, () => 'CL.THROTTLE r 4 5 86400'));
+  // A rejected call stores nothing, so the bucket still refills at the first rate.
+  expect(run('CL.THROTTLE r 4 1000 86400')).toBe('1 5 0 17280 86400');
+  expect(run('CL.THROTTLE r 999 1000 86400')).toBe('0 1000 994 -1 519');
+});
+
+describe('ATOMIC.HOLDERS', () => {
+  it('gives the ID, amount and TTL of the live reservations on a key of its database', () => {
+    run('ATOMIC.RESERVE a 100 KEEP j 1 99 7 2 99 7 3 99', 'ATOMIC.RESERVE b 10 KEEP 7 1 99');
+    run('ATOMIC.RESERVE c 100 KEEP j 1 99', 'SELECT 1', 'ATOMIC.RESERVE d 100 KEEP 7 4 99');
+    session.state.timeMs += 10;
+    expect(run('ATOMIC.HOLDERS 7')).toBe('0 d 4 90');
+    expect(run('SELECT 0', 'ATOMIC.HOLDERS 7 0')).toBe('0 a 5 90');
+  });
+
+  it('omits the reservations of an earlier counter with the key', () => {
+    expect(run('ATOMIC.RESERVE a 100 KEEP k 1 9', 'DEL k', 'ATOMIC.HOLDERS k')).toBe('0');
+    expect(run('ATOMIC.RESERVE b 100 KEEP k 1 9', 'ATOMIC.HOLDERS k')).toBe('0 b 1 100');
+  });
+
+  it('continues at a cursor', () => {
+    for (let id = 0; id < 1_500; id++) run(`ATOMIC.RESERVE id-${id} 100 KEEP k 1 9999`);
+    const [cursor = '', ...first] = run('ATOMIC.HOLDERS k').split(' ');
+    const [last, ...second] = run(`ATOMIC.HOLDERS k ${cursor}`).split(' ');
+    const ids = [...first, ...second].filter((word) => word.startsWith('id-'));
+    expect([last, ids.length, new Set(ids).size]).toEqual(['0', 1_500, 1_500]);
+  });
+
+  it('is rejected in MULTI and in a script', () => {
+    expect(run('MULTI', 'ATOMIC.HOLDERS k', 'EXEC')).toMatch(/^-EXECABORT .*ATOMIC.HOLDERS is not/);
+    const reply = session.call('EVAL', "return redis.call('ATOMIC.HOLDERS', 'k')", '0');
+    expect(reply).toMatch(/^-ERR .*(?:not supported in scripts|not allowed from script)/);
+  });
+});
+
 it.each([
   'SET k 0',
   'SET k 2500',
@@ -86,6 +129,8 @@ it.each([
   ['ATOMIC.SETTLE a -1', 'amounts[0]'],
   ['ATOMIC.SETTLE a 1 1', 'amounts: give one amount'],
   ['ATOMIC.EXTEND a -1', 'ttl-ms'],
+  ['ATOMIC.HOLDERS k x', 'cursor'],
+  ['ATOMIC.HOLDERS k 0 0', 'number of arguments'],
   ['CL.THROTTLE k -1 1 1', 'max_burst'],
   ['CL.THROTTLE k 1 0 1', 'count'],
   ['CL.THROTTLE k 1 1 0', 'period'],
