@@ -126,6 +126,7 @@ async function viewOf(
       reason: reasons.join('; '),
     },
     own: status,
+    keyspaces: own.stateMachine.state.keyspaces.summaries(),
     responses: new Map([[status.peer, self], ...others]),
   });
 }

@@ -64,6 +64,15 @@ describe('the status page in a real browser', () => {
       }
       await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
       await client.exchange(1n, 5n);
+      const row = page.locator('#keyspaces tr', { hasText: 'KiB' });
+      await row.getByRole('cell', { name: '1', exact: true }).waitFor();
+      expect(await row.locator('th, td').allTextContents()).toEqual([
+        'default',
+        '1',
+        '0',
+        expect.stringMatching(/^\d+ KiB$/),
+        'shared',
+      ]);
       // Kill a server other than the one that serves the page.
       const down = cluster.server(2);
       await cluster.kill(down);

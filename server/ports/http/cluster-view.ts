@@ -13,6 +13,7 @@ export type ClusterFacts = {
   readonly groups: readonly string[];
   readonly server: ClusterView['server'];
   readonly own: NodeStatus;
+  readonly keyspaces: ClusterView['keyspaces'];
   readonly responses: ReadonlyMap<PeerId, MemberResponse>;
 };
 
@@ -37,6 +38,7 @@ export function clusterView(facts: ClusterFacts): ClusterView {
     configurationIndex: own.configuration.index,
     changing: own.changeStage !== 'none' || own.configuration.configuration.outgoing !== undefined,
     members,
+    keyspaces: facts.keyspaces,
   };
 }
 

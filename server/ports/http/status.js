@@ -108,6 +108,11 @@ function durationText(ms) {
   return `${Math.floor(total / 86_400)} d`;
 }
 
+function sizeText(bytes) {
+  if (bytes < 2 ** 20) return `${whole.format(Math.ceil(bytes / 2 ** 10))} KiB`;
+  return `${(bytes / 2 ** 20).toFixed(1)} MiB`;
+}
+
 const latencyText = (ms) => (ms < 10 ? ms.toFixed(2) : ms.toFixed(ms < 100 ? 1 : 0));
 
 // ---- drawing ------------------------------------------------------------------------
@@ -246,6 +251,20 @@ function drawMembers(view) {
     drawMember(row, member, range);
   });
   for (const row of rows.values()) row.remove();
+}
+
+function drawKeyspaces({ keyspaces }) {
+  const body = element('keyspaces');
+  body.closest('section').hidden = keyspaces.length === 0;
+  while (body.rows.length > keyspaces.length) body.deleteRow(-1);
+  while (body.rows.length < keyspaces.length) {
+    body.insertRow().innerHTML = `<th scope="row"></th>${'<td class="number"></td>'.repeat(4)}`;
+  }
+  keyspaces.forEach(({ name, keys, reservations, usedBytes, limitBytes }, position) => {
+    const limit = limitBytes === undefined ? 'shared' : sizeText(limitBytes);
+    const texts = [name, ...[keys, reservations].map(whole.format), sizeText(usedBytes), limit];
+    texts.forEach((text, column) => setText(body.rows[position].cells[column], text));
+  });
 }
 
 function drawProblems(view) {
@@ -401,6 +420,7 @@ function draw(view) {
   drawProblems(view);
   drawFigures(view);
   drawMembers(view);
+  drawKeyspaces(view);
   noteEvents(view);
   drawCharts();
 }

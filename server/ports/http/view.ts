@@ -1,5 +1,6 @@
 import type { GetActivityResponse } from '../../../proto/gen/atomic/v1/monitoring.ts';
 import type { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
+import type { KeyspaceSummary } from '../../atomic/state/keyspaces.ts';
 
 /** One server's view of a group: the response of /status.json, which the status page renders. */
 export type ClusterView = {
@@ -22,6 +23,8 @@ export type ClusterView = {
   readonly changing: boolean;
   /** This server and all members of its configuration, sorted by peer ID. */
   readonly members: readonly MemberView[];
+  /** The keyspaces that have data or a limit in this server's state, sorted by name. */
+  readonly keyspaces: readonly KeyspaceSummary[];
 };
 
 export type MemberView = {

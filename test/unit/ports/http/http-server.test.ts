@@ -24,6 +24,7 @@ const VIEW: ClusterView = {
   configurationIndex: 0,
   changing: false,
   members: [],
+  keyspaces: [],
 };
 
 async function freePort(): Promise<number> {
