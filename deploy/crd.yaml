@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 7
+          title: Schema revision 8
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -209,7 +209,7 @@ spec:
                       properties:
                         whenDeleted:
                           default: Retain
-                          description: Whether the volumes are retained or deleted when the AtomicCluster is deleted. Volumes that no running group has used are always retained.
+                          description: Whether the volumes are retained or deleted when the AtomicCluster is deleted. Volumes that no running group has used are always retained. Generated passwords and the issued CA are retained until the last claim is deleted.
                           type: string
                           enum:
                             - Retain
@@ -362,6 +362,30 @@ spec:
                             - Preferred
                             - Required
                             - Ignored
+                commonMetadata:
+                  description: Metadata of every object that the operator creates for the cluster, except Events. The fields for particular objects take precedence. A change causes a rolling restart.
+                  type: object
+                  properties:
+                    labels:
+                      description: Additional labels of all objects.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                          message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
+                    annotations:
+                      description: Additional annotations of all objects.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/|[^/]*security[.](alpha|beta)[.]kubernetes[.]io/|io[.](kubernetes|containerd|katacontainers)[.]|[^/]*(crio[.]io|cdi[.]k8s[.]io|gvisor[.]dev)/|dev[.]gvisor[.]|kubernetes[.]io/config[.]|(pv|volume|volume[.](alpha|beta))[.]kubernetes[.]io/)'))
+                          message: "annotations of the operator, of security profiles, of container runtimes and of volume binding are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
                 pod:
                   default:
                     resources: {}
@@ -1109,6 +1133,30 @@ spec:
                         type: string
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                      secretMetadata:
+                        description: Metadata of the user's Secret, such as the annotations with which a controller copies it to another namespace.
+                        type: object
+                        properties:
+                          labels:
+                            description: Additional labels of the Secret.
+                            x-kubernetes-validations:
+                              - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                                message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                            maxProperties: 64
+                            type: object
+                            additionalProperties:
+                              type: string
+                              maxLength: 4096
+                          annotations:
+                            description: Additional annotations of the Secret.
+                            x-kubernetes-validations:
+                              - rule: self.all(key, !key.matches('^(atomicraft[.]dev/|[^/]*security[.](alpha|beta)[.]kubernetes[.]io/|io[.](kubernetes|containerd|katacontainers)[.]|[^/]*(crio[.]io|cdi[.]k8s[.]io|gvisor[.]dev)/|dev[.]gvisor[.]|kubernetes[.]io/config[.]|(pv|volume|volume[.](alpha|beta))[.]kubernetes[.]io/)'))
+                                message: "annotations of the operator, of security profiles, of container runtimes and of volume binding are reserved: use another key"
+                            maxProperties: 64
+                            type: object
+                            additionalProperties:
+                              type: string
+                              maxLength: 4096
                     required:
                       - name
                 allowAnonymous:
@@ -1188,7 +1236,6 @@ spec:
                       type: boolean
                   description: The Redis protocol (RESP) port, to which users, tls and networkPolicy apply as to the gRPC port. Changing these settings causes a rolling restart.
                 service:
-                  description: The Service that clients connect to.
                   default:
                     type: ClusterIP
                     ipFamilyPolicy: SingleStack
@@ -1216,6 +1263,39 @@ spec:
                         - SingleStack
                         - PreferDualStack
                         - RequireDualStack
+                    loadBalancerSourceRanges:
+                      description: "The sources that the load balancer admits, such as 10.0.0.0/8. Default: all."
+                      x-kubernetes-list-type: atomic
+                      minItems: 1
+                      maxItems: 256
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 49
+                        format: cidr
+                    loadBalancerClass:
+                      description: Class of the load balancer. After a change, delete the Service to apply it.
+                      type: string
+                      minLength: 1
+                      maxLength: 317
+                    externalTrafficPolicy:
+                      description: "Local keeps the callers' addresses: only nodes with a ready member accept external traffic."
+                      type: string
+                      enum:
+                        - Cluster
+                        - Local
+                    internalTrafficPolicy:
+                      description: "Local: a pod reaches only a member on its own node, and cannot connect if there is none."
+                      type: string
+                      enum:
+                        - Cluster
+                        - Local
+                  description: The Service that clients connect to.
+                  x-kubernetes-validations:
+                    - rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerSourceRanges) || has(self.loadBalancerClass))
+                      message: "loadBalancerSourceRanges and loadBalancerClass need type: LoadBalancer"
+                    - rule: self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)
+                      message: "externalTrafficPolicy needs type: NodePort or LoadBalancer"
                 networkPolicy:
                   default:
                     enabled: true
@@ -2509,7 +2589,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 7
+          title: Schema revision 8
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -2956,7 +3036,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 7
+          title: Schema revision 8
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

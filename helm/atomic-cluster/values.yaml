@@ -6,6 +6,11 @@
 # storage:
 #   size: 10Gi
 #
+# Labels and annotations of every object that the operator creates; see docs/guides/pods.md.
+#
+# commonMetadata:
+#   labels: { team: payments }
+#
 # Users; see docs/guides/kubernetes-users.md. Without this list, the cluster has the user `default`.
 #
 # users:

@@ -8,7 +8,12 @@ import {
 } from './backup-spec.ts';
 import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
-import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
+import {
+  customAnnotations,
+  customLabels,
+  customMetadata,
+  podTemplateSchema,
+} from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
 import { SEQUENCES_RULE, sequencesSchema, sequencesStatusSchema } from './sequences.ts';
 import { tlsSchema } from './tls.ts';
@@ -129,7 +134,8 @@ const storageSchema = z
           .meta({
             description:
               'Whether the volumes are retained or deleted when the AtomicCluster is deleted. ' +
-              'Volumes that no running group has used are always retained.',
+              'Volumes that no running group has used are always retained. Generated passwords ' +
+              'and the issued CA are retained until the last claim is deleted.',
           }),
         quarantineTTL: duration(
           '168h',
@@ -209,6 +215,54 @@ const respSchema = z
     description:
       'The Redis protocol (RESP) port, to which users, tls and networkPolicy apply as to the gRPC ' +
       'port. Changing these settings causes a rolling restart.',
+  });
+
+const trafficPolicy = (description: string) =>
+  z.enum(['Cluster', 'Local']).optional().meta({ description });
+
+const serviceSchema = z
+  .object({
+    type: z
+      .enum(['ClusterIP', 'NodePort', 'LoadBalancer'])
+      .default('ClusterIP')
+      .meta({ description: 'Type of the client Service.' }),
+    annotations: stringMap('Annotations of the client Service.').optional(),
+    ipFamilyPolicy: z
+      .enum(['SingleStack', 'PreferDualStack', 'RequireDualStack'])
+      .default('SingleStack')
+      .meta({ description: 'IP family policy of all Services of the cluster.' }),
+    // An empty list would allow all sources.
+    loadBalancerSourceRanges: z
+      .array(z.string().max(49).meta({ format: 'cidr' }))
+      .min(1)
+      .max(256)
+      .optional()
+      .meta({
+        description: 'The sources that the load balancer admits, such as 10.0.0.0/8. Default: all.',
+        'x-kubernetes-list-type': 'atomic',
+      }),
+    loadBalancerClass: z.string().min(1).max(317).optional().meta({
+      description: 'Class of the load balancer. After a change, delete the Service to apply it.',
+    }),
+    externalTrafficPolicy: trafficPolicy(
+      "Local keeps the callers' addresses: only nodes with a ready member accept external traffic.",
+    ),
+    internalTrafficPolicy: trafficPolicy(
+      'Local: a pod reaches only a member on its own node, and cannot connect if there is none.',
+    ),
+  })
+  .meta({
+    description: 'The Service that clients connect to.',
+    'x-kubernetes-validations': [
+      rule(
+        "self.type == 'LoadBalancer' || !(has(self.loadBalancerSourceRanges) || has(self.loadBalancerClass))",
+        'loadBalancerSourceRanges and loadBalancerClass need type: LoadBalancer',
+      ),
+      rule(
+        "self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)",
+        'externalTrafficPolicy needs type: NodePort or LoadBalancer',
+      ),
+    ],
   });
 
 const resourcesSchema = z.object({
@@ -365,6 +419,11 @@ export const atomicClusterSpecSchema = z
       })
       .prefault({})
       .meta({ description: 'Protection of the quorum against planned and unplanned disruptions.' }),
+    commonMetadata: customMetadata(
+      'all objects',
+      'Metadata of every object that the operator creates for the cluster, except Events. The ' +
+        'fields for particular objects take precedence. A change causes a rolling restart.',
+    ),
     pod: podSchema.prefault({}),
     podTemplate: podTemplateSchema.optional(),
     serviceAccount: z
@@ -382,20 +441,7 @@ export const atomicClusterSpecSchema = z
     ),
     tls: tlsSchema,
     resp: respSchema.prefault({}),
-    service: z
-      .object({
-        type: z
-          .enum(['ClusterIP', 'NodePort', 'LoadBalancer'])
-          .default('ClusterIP')
-          .meta({ description: 'Type of the client Service.' }),
-        annotations: stringMap('Annotations of the client Service.').optional(),
-        ipFamilyPolicy: z
-          .enum(['SingleStack', 'PreferDualStack', 'RequireDualStack'])
-          .default('SingleStack')
-          .meta({ description: 'IP family policy of all Services of the cluster.' }),
-      })
-      .prefault({})
-      .meta({ description: 'The Service that clients connect to.' }),
+    service: serviceSchema.prefault({}),
     networkPolicy: networkPolicySchema.prefault({}),
     monitoring: z
       .object({

@@ -1,4 +1,4 @@
-import { LABELS, OPERATOR, USERS_SECRET_TYPE } from './names.ts';
+import { authSecretName, LABELS, OPERATOR, USERS_SECRET_TYPE } from './names.ts';
 import {
   APPROVE_VERB,
   ATOMIC_CLUSTER_RECOVERY,
@@ -195,9 +195,16 @@ export function installationGuards(installation: Installation): readonly Guard[]
 
 /**
  * Returns the policy that confines the operator's updates and deletions of Secrets to its own type,
- * which RBAC cannot express. Labels would not do, because an update can set them.
+ * which RBAC cannot express. Labels would not do, because an update can set them. The operator may
+ * also label the shared secret that it has created, but not change its value or its owner.
  */
 function secretsGuard(installation: Installation): Guard {
+  const labelsSharedSecret = [
+    "request.operation == 'UPDATE'",
+    `oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.kind == '${ATOMIC_CLUSTER.kind}' && oldObject.metadata.name == o.name + '${authSecretName('')}')`,
+    'object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences',
+    'object.?data == oldObject.?data',
+  ].join(' && ');
   return guardOf(`${installation.prefix}-secrets`, {
     failurePolicy: 'Fail',
     matchConstraints: {
@@ -207,7 +214,7 @@ function secretsGuard(installation: Installation): Guard {
     matchConditions: [{ name: 'is-the-operator', expression: isOperator(installation) }],
     validations: [
       {
-        expression: `oldObject.type == '${USERS_SECRET_TYPE}'`,
+        expression: `oldObject.type == '${USERS_SECRET_TYPE}' || (${labelsSharedSecret})`,
         message: `the operator may update and delete only Secrets of the type ${USERS_SECRET_TYPE}`,
         reason: 'Forbidden',
       },

@@ -61,7 +61,7 @@ export const ANNOTATIONS = {
   template: 'atomicraft.dev/template',
   /** On objects that the operator applies: hash of the fields that it applied. */
   applied: 'atomicraft.dev/applied',
-  /** On claims: the keys of the labels and annotations that the spec added. */
+  /** The keys of the labels and annotations that the spec added to an object. */
   customKeys: 'atomicraft.dev/custom-keys',
   /** On claims: the storage class that the spec named, which tells it from a default class. */
   storageClass: 'atomicraft.dev/storage-class',

@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 7,
-  hash: '50a5616342cf5a54140c73c3c023e4a6c288e89afca397f9de09e82db17bf4b0',
+  revision: 8,
+  hash: '163561e6633b9446237c57d4e7417422f30e7a06f19a5610f4ce3c271e4ddde7',
 };

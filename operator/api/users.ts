@@ -7,6 +7,7 @@ import {
   USERS_MAX,
   type User,
 } from '../../proto/security/users-file.ts';
+import { customMetadata } from './pod-template/schema.ts';
 import { quantityBytes } from './quantity.ts';
 import { rule } from './validation-rule.ts';
 
@@ -78,6 +79,11 @@ const userSchema = z.object({
         'Your own Secret in this namespace with the keys of passwordKeys. The operator reads it ' +
         'every minute and never changes it. Default: generated passwords.',
     }),
+  secretMetadata: customMetadata(
+    'the Secret',
+    "Metadata of the user's Secret, such as the annotations with which a controller copies it " +
+      'to another namespace.',
+  ),
 });
 
 // CEL expressions about the user in the variable `user`.

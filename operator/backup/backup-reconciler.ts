@@ -23,6 +23,7 @@ import { currentTls } from '../observation/pods/pod-tls.ts';
 import { serviceAccountProblem } from '../observation/jobs/service-account.ts';
 import { StaleObservation } from '../observation/observe.ts';
 import { backupJob } from '../resources/backup-job.ts';
+import { withCustomMetadata } from '../resources/custom-metadata.ts';
 import { OPERATOR } from '../api/names.ts';
 import { JOBS } from '../resources/resource-types.ts';
 import { admit, keepOf } from './admission.ts';
@@ -190,12 +191,13 @@ export class BackupReconciler {
 
   async #create(
     backup: AtomicBackupObject,
-    { metadata }: ValidCluster,
+    { metadata, spec }: ValidCluster,
     { signal }: ReconcileContext,
   ): Promise<void> {
     signal.throwIfAborted();
     try {
-      await this.#options.api.create(ATOMIC_BACKUP, backup);
+      const labelled = withCustomMetadata(backup.metadata, spec.commonMetadata);
+      await this.#options.api.create(ATOMIC_BACKUP, { ...backup, metadata: labelled });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       // The backup exists, but the cache does not show it yet.

@@ -11,7 +11,15 @@ import { SECRETS } from '../resources/resource-types.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { OwnedSecret, type SecretDependencies } from '../users/owned-secret.ts';
-import { advanced, authorityValues, bundleOf, following, parseAuthorities, type Authorities, type Authority } from './authorities.ts';
+import {
+  advanced,
+  authorityValues,
+  bundleOf,
+  following,
+  parseAuthorities,
+  type Authorities,
+  type Authority,
+} from './authorities.ts';
 import { memberCertificate } from './member-certificate.ts';
 import { isValidAt } from './validity.ts';
 
@@ -57,8 +65,17 @@ export class CertificateIssuer {
    */
   async reconcile(goal: IssuingGoal, nowMs: number, deps: SecretDependencies): Promise<boolean> {
     const mounts = mountsOf(goal.objects, issuedSecretName(deps.cluster.name));
-    const goalText = JSON.stringify([goal.tls, goal.usersBundle, mounts]);
-    const pauseMs = Math.min(RECHECK_MS_MAX, lifetimesOf(goal.tls).certificateMs / CHECKS_PER_LIFETIME);
+    const goalText = JSON.stringify([
+      goal.tls,
+      goal.usersBundle,
+      mounts,
+      deps.claims,
+      deps.commonMetadata,
+    ]);
+    const pauseMs = Math.min(
+      RECHECK_MS_MAX,
+      lifetimesOf(goal.tls).certificateMs / CHECKS_PER_LIFETIME,
+    );
     if (this.#last?.goal === goalText && nowMs - this.#last.atMs < pauseMs) return false;
     this.#last = undefined;
     const hasChanged = await this.#issue(goal, mounts, deps);
@@ -68,10 +85,17 @@ export class CertificateIssuer {
 
   /** Adds to the result of a certificate check what the operator will do, or why it does nothing. */
   explain(view: CertificateView, isPaused: boolean): CertificateView {
-    const failure = this.#last ? undefined : 'the operator cannot write its Secrets; see the condition Stalled';
-    const note = isPaused ? 'spec.paused keeps the operator from issuing certificates' : (failure ?? this.#pending);
+    const failure = this.#last
+      ? undefined
+      : 'the operator cannot write its Secrets; see the condition Stalled';
+    const note = isPaused
+      ? 'spec.paused keeps the operator from issuing certificates'
+      : (failure ?? this.#pending);
     if (view.reason === 'SecretMissing') {
-      return { ...view, message: `no certificate has been issued: ${note ?? 'the operator is about to do so'}` };
+      return {
+        ...view,
+        message: `no certificate has been issued: ${note ?? 'the operator is about to do so'}`,
+      };
     }
     return { ...view, message: `${view.message}; ${note ?? 'the operator renews it'}` };
   }
@@ -81,7 +105,11 @@ export class CertificateIssuer {
     // Read first: its version then keeps a superseded operator from publishing older CAs.
     const members = await OwnedSecret.read(issuedSecretName(cluster.name), deps);
     const state = await OwnedSecret.read(issuedAuthoritySecretName(cluster.name), deps);
-    const issued = { cert: members.text('tls.crt'), key: members.text('tls.key'), ca: members.text('ca.crt') };
+    const issued = {
+      cert: members.text('tls.crt'),
+      key: members.text('tls.key'),
+      ca: members.text('ca.crt'),
+    };
     const stored = parseAuthorities((key) => state.text(key), issued.ca);
     const start = await startingPoint(stored, issued, mounts, deps);
     if (typeof start === 'string') {
@@ -96,7 +124,12 @@ export class CertificateIssuer {
       mounts.former === undefined &&
       issued.ca.includes(String(certificate)) &&
       (goal.usersBundle.includes(String(certificate)) || leftMs < certificateMs * URGENT_SHARE);
-    const facts = { nowMs, lifetimeMs: authorityMs, presentUntilMs: present?.untilMs, isDistributed };
+    const facts = {
+      nowMs,
+      lifetimeMs: authorityMs,
+      presentUntilMs: present?.untilMs,
+      isDistributed,
+    };
     const authorities = await advanced(start.authorities, facts);
     await state.write(authorityValues(authorities));
     this.#pending = successionText(authorities);
@@ -104,7 +137,9 @@ export class CertificateIssuer {
     const { signer } = authorities;
     const { additionalNames = [] } = goal.tls;
     const desired = { ...cluster, additionalNames, lifetimeMs: certificateMs };
-    const { cert, key } = signer ? await memberCertificate(desired, signer, present, nowMs) : (present ?? issued);
+    const { cert, key } = signer
+      ? await memberCertificate(desired, signer, present, nowMs)
+      : (present ?? issued);
     const ca = bundleOf(authorities);
     await members.write({ 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca });
     return cert !== issued.cert || ca !== issued.ca;
@@ -123,7 +158,9 @@ async function startingPoint(
 ): Promise<{ readonly authorities: Authorities; readonly present: Usable | undefined } | string> {
   const own = { authorities: stored, present: usable(issued) };
   if (former === undefined || (isIssuedInUse && stored.signer !== undefined)) return own;
-  const parts = tlsPartsIn(await api.get<SecretObject>(SECRETS, { namespace: cluster.namespace, name: former }));
+  const parts = tlsPartsIn(
+    await api.get<SecretObject>(SECRETS, { namespace: cluster.namespace, name: former }),
+  );
   try {
     const untilMs = expiryMs(firstToExpire(identityFrom(parts, memberCertificateName(cluster))));
     return { authorities: following(stored, parts.ca), present: { ...parts, untilMs } };
@@ -157,7 +194,11 @@ function mountsOf(objects: IssuingGoal['objects'], issued: string): Mounts {
     (pod) => currentTls(pod?.spec)?.secretName ?? [],
   );
   const former = [...inUse, ...others].find((name) => name !== issued);
-  return { former, isFormerInUse: inUse.some((name) => name !== issued), isIssuedInUse: inUse.includes(issued) };
+  return {
+    former,
+    isFormerInUse: inUse.some((name) => name !== issued),
+    isIssuedInUse: inUse.includes(issued),
+  };
 }
 
 function lifetimesOf({ certificateLifetime, caLifetime }: TlsSpec) {

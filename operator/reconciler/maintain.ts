@@ -1,3 +1,4 @@
+import { ATOMIC_BACKUP } from '../api/atomic-backup.ts';
 import { ApiError } from '../controller/api-error.ts';
 import {
   controllerOf,
@@ -5,14 +6,20 @@ import {
   type KubernetesObject,
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
-import { claimMetadataPatch, ownClaimAnnotations } from '../resources/custom-metadata.ts';
-import { claimName, podName } from '../api/names.ts';
-import { CLAIMS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
+import {
+  claimMetadata,
+  metadataPatch,
+  ownClaimAnnotations,
+  withCustomMetadata,
+} from '../resources/custom-metadata.ts';
+import { authSecretName, claimName, LABELS, OPERATOR, podName } from '../api/names.ts';
+import { CLAIMS, JOBS, PODS, SECRETS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { WriteAttempts } from '../cluster/objects/write-attempts.ts';
 import type { ClusterStores } from './cluster-stores.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observed } from '../observation/observed.ts';
 import {
+  hasLabels,
   isControlledBy,
   isUpToDate,
   ensureObject,
@@ -49,7 +56,7 @@ export async function maintain(observed: Observed, deps: MaintenanceDependencies
   await deleteObsolete(desired, deps);
   await labelPods(observed, deps);
   await markClaims(observed, deps);
-  await labelClaims(observed, deps);
+  await labelCached(observed, deps);
 }
 
 /** Adopts a StatefulSet, and thus its pods, that a former cluster orphaned. */
@@ -145,22 +152,54 @@ async function markClaims(
   }
 }
 
-/** Gives existing claims the labels and annotations of the spec, which their template cannot. */
-async function labelClaims(
-  { name, group, claims, spec, status }: Observed,
-  { api, objects, attempts }: MaintenanceDependencies,
-): Promise<void> {
+/** Gives the labels and annotations of the spec to the cached objects that are not applied. */
+async function labelCached(observed: Observed, deps: MaintenanceDependencies): Promise<void> {
+  const { name, group, claims, spec, status } = observed;
+  const { api, stores, objects, owner, attempts } = deps;
+  const common = withCustomMetadata({}, spec.commonMetadata);
+  const label = (type: ResourceType, live: KubernetesObject, desired = common) =>
+    attempts.write(`labels of ${nameOf(type, live)}`, () => relabel(api, type, live, desired));
   for (const claim of claims) {
     const live = objects.claims.find(({ metadata }) => metadata.uid === claim.uid);
     const isOurs = !claim.deleting && !isForeignClaim(claim, group?.clusterId ?? status.clusterID);
-    if (live === undefined || !isOurs) continue;
-    const changes = claimMetadataPatch(name, spec.storage, live.metadata);
-    if (changes === undefined) continue;
-    const body = { metadata: { ...changes, uid: claim.uid } };
-    await attempts.write(`labels of ${nameOf(CLAIMS, live)}`, () =>
-      unlessReplaced(() => api.patch(CLAIMS, live.metadata, { body })),
-    );
+    if (live !== undefined && isOurs) await label(CLAIMS, live, claimMetadata(name, spec));
   }
+  const { statefulSet: set } = objects;
+  if (set !== undefined && isControlledBy(set, owner.uid)) await label(STATEFUL_SETS, set);
+  for (const backup of stores.backupsOf(keyText(observed))) {
+    if (hasLabels(backup, name)) await label(ATOMIC_BACKUP, backup);
+  }
+}
+
+/**
+ * Gives `spec.commonMetadata` to the existing Jobs and to the shared secret, which are not cached.
+ *
+ * @throws ApiError
+ */
+export async function labelUncached(
+  { namespace, name, spec }: Observed,
+  { api, owner }: OwnerDependencies,
+): Promise<void> {
+  const common = withCustomMetadata({}, spec.commonMetadata);
+  const labelSelector = `${LABELS.managedBy}=${OPERATOR},${LABELS.cluster}=${name}`;
+  const { items } = await api.list(JOBS, { namespace, labelSelector });
+  for (const job of items) await relabel(api, JOBS, job, common);
+  const secret = await api.get(SECRETS, { namespace, name: authSecretName(name) });
+  if (secret !== undefined && isControlledBy(secret, owner.uid)) {
+    await relabel(api, SECRETS, secret, common);
+  }
+}
+
+async function relabel(
+  api: OwnerDependencies['api'],
+  type: ResourceType,
+  { metadata: live }: KubernetesObject,
+  desired: Parameters<typeof metadataPatch>[0],
+): Promise<void> {
+  const changes = metadataPatch(desired, live);
+  if (changes === undefined) return;
+  const body = { metadata: { ...changes, uid: live.uid } };
+  await unlessReplaced(() => api.patch(type, live, { body }));
 }
 
 /**
@@ -171,8 +210,10 @@ async function unlessReplaced(patch: () => Promise<unknown>): Promise<void> {
   try {
     await patch();
   } catch (error) {
-    const replaced = error instanceof ApiError && [404, 409, 422].includes(error.code);
-    if (!replaced) throw error;
+    if (!(error instanceof ApiError)) throw error;
+    // An admission policy also rejects with 422.
+    const hasOtherUid = error.code === 422 && error.message.includes('metadata.uid');
+    if (!hasOtherUid && error.code !== 404 && error.code !== 409) throw error;
   }
 }
 

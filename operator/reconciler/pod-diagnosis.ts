@@ -170,12 +170,9 @@ function ordinalToRestart(observation: Observation): number | undefined {
   return members.find((some) => some.length > 0)?.[0]?.ordinal;
 }
 
-function hasDesiredClaimMetadata(
-  { name, spec: { storage } }: Observation,
-  { spec }: StatefulSetObject,
-): boolean {
+function hasDesiredClaimMetadata(observation: Observation, { spec }: StatefulSetObject): boolean {
   const { labels, annotations } = spec?.volumeClaimTemplates?.[0]?.metadata ?? {};
-  const desired = newClaimMetadata(name, storage);
+  const desired = newClaimMetadata(observation.name, observation.spec);
   return isDeepStrictEqual([labels, annotations], [desired.labels, desired.annotations]);
 }
 

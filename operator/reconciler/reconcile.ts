@@ -25,7 +25,12 @@ import {
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
 import { imageReference, recordedImage, serverImage, type ImageName } from '../resources/image.ts';
-import { authSecretName, issuedAuthoritySecretName, OPERATOR, usersSecretName } from '../api/names.ts';
+import {
+  authSecretName,
+  issuedAuthoritySecretName,
+  OPERATOR,
+  usersSecretName,
+} from '../api/names.ts';
 import { CertificateIssuer } from '../certificates/certificate-issuer.ts';
 import { memberCertificateName, memberSecretName } from '../resources/tls.ts';
 import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';
@@ -46,7 +51,7 @@ import { eventMessageOf, withCallName } from '../cluster/execute/action-event.ts
 import { execute } from '../cluster/execute/execute.ts';
 import { StaleObservation, observe, type Observation } from '../observation/observe.ts';
 import type { AtomicClusterObject, ClusterObjects } from '../observation/kubernetes-objects.ts';
-import { maintain } from './maintain.ts';
+import { labelUncached, maintain } from './maintain.ts';
 import { reconcileServiceMonitor, type MonitorMemory } from '../cluster/objects/monitoring.ts';
 import {
   ForeignObject,
@@ -61,6 +66,7 @@ import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/rec
 import { Replicas, type ConnectReplica } from '../observation/group/replicas.ts';
 import { ClusterSequences, SEQUENCES_REQUEUE_MS } from '../sequences/cluster-sequences.ts';
 import { ClusterUsers } from '../users/cluster-users.ts';
+import { secretDependencies } from '../users/owned-secret.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusEvents } from './status-events.ts';
@@ -121,6 +127,8 @@ type Memory = {
   fence: number | undefined;
   expansionRejection: ExpansionRejection | undefined;
   monitor: MonitorMemory | undefined;
+  /** The `spec.commonMetadata` that the uncached objects have, as JSON. */
+  labelled?: string;
 };
 
 /** A rejected expansion to `size`. It is retried after `untilMs`. */
@@ -211,6 +219,7 @@ export class ClusterReconciler {
     const isActive = !observed.deleting && !observed.spec.paused;
     if (isActive) {
       await maintain(observed, { api, stores, objects, owner, attempts, operatorNamespace });
+      await this.#labelUncached(observed, reconciliation);
       await this.#reconcileSecret(reconciliation);
       await this.#reconcileUsers(observed, reconciliation);
       await this.#reconcileMonitor(observed, reconciliation);
@@ -296,35 +305,55 @@ export class ClusterReconciler {
   }
 
   /** This precedes the observation, because the operator needs the certificate to reach the members. */
-  async #reconcileCertificate({ memory, objects, owner, attempts }: Reconciliation): Promise<CertificateView | undefined> {
+  async #reconcileCertificate({
+    memory,
+    objects,
+    owner,
+    attempts,
+  }: Reconciliation): Promise<CertificateView | undefined> {
     const { api, clock } = this.#options;
     const { certificate, issuer, users } = memory;
-    const { namespace = '', name, deletionTimestamp } = objects.cluster.metadata;
+    const { name, deletionTimestamp } = objects.cluster.metadata;
     const { tls, paused } = atomicClusterSpecSchema.parse(objects.cluster.spec ?? {});
-    const isIssued = tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
+    const isIssued =
+      tls !== undefined && tls.secretName === undefined && deletionTimestamp === undefined;
     if (isIssued && !paused) {
       const goal = { tls, objects, usersBundle: users.publishedAuthority };
-      const deps = { api, owner, cluster: { namespace, name } };
+      const deps = secretDependencies(objects, { api, owner });
       await attempts.write(`Secret ${issuedAuthoritySecretName(name)}`, async () => {
         if (await issuer.reconcile(goal, clock.now(), deps)) certificate.invalidate();
       });
     }
     if (tls !== undefined) {
       const secretName = memberSecretName(name, tls);
-      await attempts.write(`Secret ${secretName}`, () => certificate.read(api, secretName, clock.now()));
+      await attempts.write(`Secret ${secretName}`, () =>
+        certificate.read(api, secretName, clock.now()),
+      );
     }
     await certificate.compare(objects.pods, memory.replicas);
     const { view } = certificate;
     return view && isIssued ? issuer.explain(view, paused) : view;
   }
 
+  async #labelUncached(
+    observed: Observed,
+    { memory, owner, attempts }: Reconciliation,
+  ): Promise<void> {
+    const desired = JSON.stringify(observed.spec.commonMetadata ?? {});
+    if (memory.labelled === desired) return;
+    await attempts.write('labels of the Jobs and the shared secret', async () => {
+      await labelUncached(observed, { api: this.#options.api, owner });
+      memory.labelled = desired;
+    });
+  }
+
   async #reconcileUsers(
     observed: Observed,
-    { memory, owner, attempts, context: { signal } }: Reconciliation,
+    { memory, objects, owner, attempts, context: { signal } }: Reconciliation,
   ): Promise<void> {
     const { api, clock, hashPassword: hash = hashPassword } = this.#options;
     const authority = observed.spec.tls === undefined ? '' : memory.certificate.authority;
-    const deps = { api, owner, signal, hashPassword: hash };
+    const deps = { ...secretDependencies(objects, { api, owner }), signal, hashPassword: hash };
     await attempts.write(`Secret ${usersSecretName(observed.name)}`, () =>
       memory.users.reconcile(observed, { authority, nowMs: clock.now() }, deps),
     );
@@ -338,7 +367,8 @@ export class ClusterReconciler {
   }: Reconciliation): Promise<void> {
     const name = authSecretName(cluster.metadata.name);
     await attempts.write(`Secret ${name}`, async () => {
-      const created = await memory.secret.recreateIfMissing({ api: this.#options.api, owner });
+      const deps = { api: this.#options.api, owner, commonMetadata: cluster.spec?.commonMetadata };
+      const created = await memory.secret.recreateIfMissing(deps);
       if (created === undefined) return;
       const content = created === 'same' ? 'the same content' : 'new content for all members';
       this.#record(cluster, {

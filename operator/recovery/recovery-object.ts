@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import type { recoverySpecSchema, RecoveryStatus } from '../api/atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
+import type { AtomicClusterObject } from '../observation/kubernetes-objects.ts';
 import type { RecoveryView } from '../observation/observed.ts';
 import {
   byAge,
@@ -9,6 +10,7 @@ import {
   referenceTo,
 } from '../controller/kubernetes-object.ts';
 import { commonLabels } from '../api/names.ts';
+import { withCustomMetadata } from '../resources/custom-metadata.ts';
 import { isFinal } from './phases/step-of.ts';
 
 /** An AtomicClusterRecovery as returned by the API server. */
@@ -29,15 +31,13 @@ export function currentOf(all: readonly RecoveryObject[]): RecoveryObject | unde
 
 /** Builds a recovery that is owned by its cluster. */
 export function newRecovery(
-  cluster: KubernetesObject,
+  cluster: AtomicClusterObject,
   { name, spec }: { readonly name: string; readonly spec: NonNullable<RecoveryObject['spec']> },
 ): RecoveryObject {
   const { namespace = '', name: clusterName } = cluster.metadata;
   const ownerReferences = [ownerOf(cluster)];
-  return {
-    metadata: { namespace, name, labels: commonLabels(clusterName), ownerReferences },
-    spec,
-  };
+  const own = { namespace, name, labels: commonLabels(clusterName), ownerReferences };
+  return { metadata: withCustomMetadata(own, cluster.spec?.commonMetadata), spec };
 }
 
 /** Returns an owner reference, so that an object is garbage-collected with the cluster. */

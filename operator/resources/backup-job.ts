@@ -2,7 +2,14 @@ import type { Retention } from '../../proto/backup/retention.ts';
 import type { BackupLocation } from '../api/backup-spec.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { destinationAccess } from './backup-location.ts';
-import { jobPodTemplate, variablesOf, type JobSource, type PodAccess } from './job-pod.ts';
+import {
+  jobAddress,
+  jobMetadata,
+  jobPodTemplate,
+  variablesOf,
+  type JobSource,
+  type PodAccess,
+} from './job-pod.ts';
 import { CONTAINERS, jobLabels } from '../api/names.ts';
 import { clientAccess } from './stateful-set.ts';
 import type { PodTls } from './tls.ts';
@@ -45,9 +52,9 @@ export function backupJob(
     `--mib-per-second=${MIB_PER_SECOND}`,
     `--timeout-ms=${DEADLINE_SECONDS * 1_000}`,
   ];
-  const access = [clientAccess(source, tls), storage, retentionSettings(keep)];
+  const access = [clientAccess(source, tls, jobAddress(source)), storage, retentionSettings(keep)];
   return {
-    metadata: { namespace: source.namespace, name: job, labels, ownerReferences: [owner] },
+    metadata: jobMetadata(source, { name: job, labels, ownerReferences: [owner] }),
     spec: {
       backoffLimit: RETRIES,
       // A retry waits for the terminating pod, so that two attempts never overlap.

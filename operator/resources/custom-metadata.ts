@@ -1,3 +1,4 @@
+import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { annotationRejection, labelRejection } from '../api/pod-template/metadata.ts';
 import type { ObjectMeta, OwnerReference } from '../controller/kubernetes-object.ts';
 import { ANNOTATIONS, commonLabels, type ClusterName } from '../api/names.ts';
@@ -5,7 +6,7 @@ import { ANNOTATIONS, commonLabels, type ClusterName } from '../api/names.ts';
 type StringMap = Readonly<Record<string, string>>;
 
 /** Labels and annotations that a spec adds to an object. */
-type CustomMetadata = {
+export type CustomMetadata = {
   readonly labels?: StringMap | undefined;
   readonly annotations?: StringMap | undefined;
 };
@@ -28,27 +29,36 @@ export function serviceAccountMetadata(cluster: string, custom: CustomMetadata =
 }
 
 /**
- * Returns the labels and annotations of a cluster's claims. One annotation records the custom keys,
- * so that the operator can tell an entry that left the spec from one that another tool added.
+ * Adds custom labels and annotations to metadata. A later layer overrides an earlier one, and `own`
+ * overrides all. One annotation records the custom keys, so that `metadataPatch` can tell an entry
+ * that left the spec from one that another tool added. Without such keys, it returns `own` itself.
  */
-function claimMetadata(cluster: string, custom: CustomMetadata): Metadata {
-  const { labels, annotations } = allowedOf(custom);
+export function withCustomMetadata<Own extends Metadata>(
+  own: Own,
+  ...layers: readonly (CustomMetadata | undefined)[]
+): Own {
+  const { labels, annotations } = allowedOf(...layers);
   const keys = [...keysOf('labels', labels), ...keysOf('annotations', annotations)];
+  if (keys.length === 0) return own;
+  const record = { [ANNOTATIONS.customKeys]: keys.sort().join(',') };
   return {
-    labels: { ...labels, ...commonLabels(cluster) },
-    ...(keys.length > 0 && {
-      annotations: { ...annotations, [ANNOTATIONS.customKeys]: keys.sort().join(',') },
-    }),
+    ...own,
+    labels: { ...labels, ...own.labels },
+    annotations: { ...annotations, ...own.annotations, ...record },
   };
 }
 
+type ClaimSettings = Pick<AtomicClusterSpec, 'storage' | 'commonMetadata'>;
+
+/** Returns the labels and annotations of a cluster's claims. */
+export function claimMetadata(cluster: string, spec: ClaimSettings): Metadata {
+  return withCustomMetadata({ labels: commonLabels(cluster) }, spec.commonMetadata, spec.storage);
+}
+
 /** Returns the labels and annotations with which a claim is created. */
-export function newClaimMetadata(
-  cluster: string,
-  storage: CustomMetadata & { readonly storageClassName?: string | undefined },
-): Metadata {
-  const metadata = claimMetadata(cluster, storage);
-  const { storageClassName } = storage;
+export function newClaimMetadata(cluster: string, spec: ClaimSettings): Metadata {
+  const metadata = claimMetadata(cluster, spec);
+  const { storageClassName } = spec.storage;
   if (storageClassName === undefined) return metadata;
   const annotations = { ...metadata.annotations, [ANNOTATIONS.storageClass]: storageClassName };
   return { ...metadata, annotations };
@@ -63,15 +73,13 @@ export function ownClaimAnnotations(
 }
 
 /**
- * Returns the merge patch of `metadata` that gives a claim the custom labels and annotations, and
- * removes former ones. Returns undefined if the claim is up to date.
+ * Returns the merge patch of `metadata` that gives an object the desired labels and annotations, and
+ * removes former custom ones. Returns undefined if the object is up to date.
  */
-export function claimMetadataPatch(
-  cluster: string,
-  custom: CustomMetadata,
+export function metadataPatch(
+  desired: Metadata,
   live: Metadata,
 ): Readonly<Record<string, Readonly<Record<string, string | null>>>> | undefined {
-  const desired = claimMetadata(cluster, custom);
   const recorded = live.annotations?.[ANNOTATIONS.customKeys]?.split(',') ?? [];
   const changes = (['labels', 'annotations'] as const).flatMap((field) => {
     const former = Object.keys(live[field] ?? {}).filter(
@@ -84,21 +92,18 @@ export function claimMetadataPatch(
   return changes.length === 0 ? undefined : Object.fromEntries(changes);
 }
 
-/** Omits the entries that the operator rejects. The status reports them. */
-function allowedOf({ labels, annotations }: CustomMetadata) {
+/** Merges the layers without the entries that the operator rejects. The status reports those. */
+function allowedOf(...layers: readonly (CustomMetadata | undefined)[]) {
+  const allowed = (field: keyof CustomMetadata, rejection: typeof labelRejection): StringMap =>
+    Object.fromEntries(
+      layers
+        .flatMap((layer) => Object.entries(layer?.[field] ?? {}))
+        .filter(([key, value]) => rejection(key, value) === undefined),
+    );
   return {
-    labels: allowed(labels, labelRejection),
-    annotations: allowed(annotations, annotationRejection),
+    labels: allowed('labels', labelRejection),
+    annotations: allowed('annotations', annotationRejection),
   };
-}
-
-function allowed(
-  map: StringMap | undefined,
-  rejection: (key: string, value: string) => string | undefined,
-): StringMap {
-  return Object.fromEntries(
-    Object.entries(map ?? {}).filter(([key, value]) => rejection(key, value) === undefined),
-  );
 }
 
 function keysOf(field: keyof CustomMetadata, map: StringMap): readonly string[] {

@@ -2,8 +2,10 @@
 // whatever admission policies and the scheduler may require of a pod.
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { bytesOf, quantityBytes } from '../api/quantity.ts';
-import { CONTAINERS, type ClusterName } from '../api/names.ts';
+import { clientAddress, CONTAINERS, leaderServiceName, type ClusterName } from '../api/names.ts';
 import { labelRejection } from '../api/pod-template/metadata.ts';
+import type { ObjectMeta } from '../controller/kubernetes-object.ts';
+import { withCustomMetadata } from './custom-metadata.ts';
 import { RESTRICTED_CONTAINER } from './pod-security.ts';
 
 /** Small requests, so that a reader can be scheduled even where the server's pod does not fit. */
@@ -53,7 +55,7 @@ export type MemberPodSpec = {
 
 /** The cluster that a Job works for, with the pod template of its members. */
 export type JobSource = ClusterName & {
-  readonly spec: Pick<AtomicClusterSpec, 'image' | 'pod' | 'backup'>;
+  readonly spec: Pick<AtomicClusterSpec, 'image' | 'pod' | 'backup' | 'commonMetadata' | 'service'>;
   readonly template: {
     readonly metadata: { readonly labels?: StringMap; readonly annotations?: StringMap };
     readonly spec: MemberPodSpec;
@@ -93,6 +95,17 @@ export type JobTask = {
   readonly access: readonly PodAccess[];
 };
 
+/** Completes the metadata of a Job. */
+export function jobMetadata({ namespace, spec }: JobSource, own: ObjectMeta): ObjectMeta {
+  return withCustomMetadata({ namespace, ...own }, spec.commonMetadata);
+}
+
+/** Returns `host:port` at which a Job reaches the members, even from a node that has none. */
+export function jobAddress({ namespace, name, spec }: JobSource): string {
+  const isLocal = spec.service.internalTrafficPolicy === 'Local';
+  return clientAddress({ namespace, name: isLocal ? leaderServiceName(name) : name });
+}
+
 type JobPodTemplate = {
   readonly metadata: { readonly labels: StringMap; readonly annotations: StringMap };
   readonly spec: Readonly<Record<string, unknown>>;
@@ -106,13 +119,14 @@ type JobPodTemplate = {
 export function jobPodTemplate(source: JobSource, task: JobTask): JobPodTemplate {
   const { metadata, spec } = source.template;
   const labels = entriesWhere(metadata.labels, (key) => labelRejection(key, '') === undefined);
+  const annotations = entriesWhere(metadata.annotations, (key) => !SERVER_ANNOTATION.test(key));
   // Pod affinity is omitted: "one member per node" would keep a Job off every member's node.
   const nodeAffinity = spec.affinity?.nodeAffinity;
   return {
-    metadata: {
-      labels: { ...labels, ...task.labels },
-      annotations: entriesWhere(metadata.annotations, (key) => !SERVER_ANNOTATION.test(key)),
-    },
+    metadata: withCustomMetadata(
+      { labels: { ...labels, ...task.labels }, annotations },
+      source.spec.commonMetadata,
+    ),
     spec: {
       ...entriesWhere<unknown>(spec, (field) => INHERITED_FIELDS.has(field)),
       ...(nodeAffinity !== undefined && { affinity: { nodeAffinity } }),

@@ -3,7 +3,7 @@ import { ANNOTATIONS, CONTAINERS, jobLabels } from '../api/names.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 import type { BackupTask } from './backup-job.ts';
 import { destinationAccess, locationText } from './backup-location.ts';
-import { jobPodTemplate, type JobSource } from './job-pod.ts';
+import { jobAddress, jobMetadata, jobPodTemplate, type JobSource } from './job-pod.ts';
 import { clientAccess } from './stateful-set.ts';
 
 /** The operator ends and deletes a Job much sooner. These apply while it is down or paused. */
@@ -26,15 +26,14 @@ export function rangeJob(
   source: JobSource,
   { job, owner, image, tls, clusterId, destination }: RangeTask,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
-  const { namespace, name } = source;
-  const labels = jobLabels(name, 'ranges', job);
+  const labels = jobLabels(source.name, 'ranges', job);
   const annotations = { [ANNOTATIONS.destination]: destinationText(destination) };
   const storage = destinationAccess(source, destination);
   const command = ['take_ranges', `--into=${storage.argument}`, `--cluster-id=${clusterId}`];
-  const access = [clientAccess(source, tls), storage];
+  const access = [clientAccess(source, tls, jobAddress(source)), storage];
   const task = { labels, container: CONTAINERS.job, image, command, access };
   return {
-    metadata: { namespace, name: job, labels, annotations, ownerReferences: [owner] },
+    metadata: jobMetadata(source, { name: job, labels, annotations, ownerReferences: [owner] }),
     spec: {
       backoffLimit: 0,
       activeDeadlineSeconds: DEADLINE_SECONDS,

@@ -1,5 +1,5 @@
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { jobPodTemplate, type JobSource, type MemberPodSpec } from './job-pod.ts';
+import { jobMetadata, jobPodTemplate, type JobSource, type MemberPodSpec } from './job-pod.ts';
 import { claimName, CONTAINERS, readerLabels } from '../api/names.ts';
 
 /** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
@@ -29,7 +29,7 @@ export function readerJob(
   },
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   const { job, ordinal, image, owner, onAnyNode = false } = reader;
-  const { namespace, name, template } = source;
+  const { name, template } = source;
   const labels = readerLabels(name, job);
   const claim = { claimName: claimName(name, ordinal), readOnly: true };
   const data = {
@@ -44,7 +44,7 @@ export function readerJob(
     access: [data],
   });
   return {
-    metadata: { namespace, name: job, labels, ownerReferences: [owner] },
+    metadata: jobMetadata(source, { name: job, labels, ownerReferences: [owner] }),
     spec: {
       backoffLimit: 0,
       activeDeadlineSeconds: DEADLINE_SECONDS,

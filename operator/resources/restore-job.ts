@@ -7,7 +7,13 @@ import {
   locationAccess,
   type LocationAccess,
 } from './backup-location.ts';
-import { jobPodTemplate, type JobSource, type JobTask, type PodAccess } from './job-pod.ts';
+import {
+  jobMetadata,
+  jobPodTemplate,
+  type JobSource,
+  type JobTask,
+  type PodAccess,
+} from './job-pod.ts';
 import { claimName, CONTAINERS, GROUP, jobLabels, peerAddress } from '../api/names.ts';
 
 /** The value of the label app.kubernetes.io/component. */
@@ -63,7 +69,7 @@ export function restoreJob(
   const container = { container: CONTAINERS.job, image, ...commandOf(cluster, task, id) };
   const template = jobPodTemplate(cluster, { labels, ...container });
   return {
-    metadata: { namespace: cluster.namespace, name: job, labels, ownerReferences: [owner] },
+    metadata: jobMetadata(cluster, { name: job, labels, ownerReferences: [owner] }),
     spec: { backoffLimit: 0, template },
   };
 }

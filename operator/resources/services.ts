@@ -56,7 +56,7 @@ export function services(
   },
 ): readonly Service[] {
   const { name, spec, exposesResp = false } = cluster;
-  const { ipFamilyPolicy } = spec.service;
+  const { ipFamilyPolicy, annotations: clientAnnotations, ...exposure } = spec.service;
   const grpcPort = servicePort('grpc', APP_PROTOCOLS[transport]);
   const respPort = servicePort('resp', RESP_APP_PROTOCOLS[transport]);
   const ports = exposesResp ? [grpcPort, respPort] : [grpcPort];
@@ -87,7 +87,7 @@ export function services(
       publishNotReadyAddresses: true,
       ports: [grpcPort, servicePort('http', 'http')],
     }),
-    service(name, { selector: served, ports, type: spec.service.type }, spec.service.annotations),
+    service(name, { selector: served, ports, ...exposure }, clientAnnotations),
     service(leaderServiceName(name), { selector: { ...served, [LABELS.role]: 'leader' }, ports }),
     service(readServiceName(name), { selector: { ...served, [LABELS.role]: 'follower' } }),
   ];

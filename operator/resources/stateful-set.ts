@@ -17,7 +17,7 @@ import {
   type ClusterName,
 } from '../api/names.ts';
 import { ruleName } from '../api/sequences.ts';
-import { newClaimMetadata } from './custom-metadata.ts';
+import { newClaimMetadata, withCustomMetadata } from './custom-metadata.ts';
 import { literal, type EnvironmentVariable, type PodAccess } from './job-pod.ts';
 import { RESTRICTED_CONTAINER, restrictedPod, SECRET_FILE_MODE } from './pod-security.ts';
 import { affinityOf, spreadConstraints } from './spread.ts';
@@ -70,16 +70,15 @@ function baseTemplate(source: PodSource): PodTemplate {
   const { name, spec, tls } = source;
   const { pod } = spec;
   const affinity = affinityOf(name, spec);
+  const labels = { ...pod.labels, ...commonLabels(name) };
+  const annotations = {
+    'kubectl.kubernetes.io/default-container': 'server',
+    'prometheus.io/scrape': 'true',
+    'prometheus.io/port': String(PORTS.http),
+    ...pod.annotations,
+  };
   return {
-    metadata: {
-      labels: { ...pod.labels, ...commonLabels(name) },
-      annotations: {
-        'kubectl.kubernetes.io/default-container': 'server',
-        'prometheus.io/scrape': 'true',
-        'prometheus.io/port': String(PORTS.http),
-        ...pod.annotations,
-      },
-    },
+    metadata: withCustomMetadata({ labels, annotations }, spec.commonMetadata),
     spec: {
       serviceAccountName: name,
       automountServiceAccountToken: false,
@@ -146,7 +145,7 @@ export function statefulSet(
         {
           apiVersion: 'v1',
           kind: 'PersistentVolumeClaim',
-          metadata: { name: 'data', ...newClaimMetadata(name, storage) },
+          metadata: { name: 'data', ...newClaimMetadata(name, spec) },
           spec: claimSpec(storage, claimSize),
         },
       ],
@@ -222,10 +221,11 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
 export function clientAccess(
   cluster: ClusterName,
   tls: PodTls | undefined,
+  address = clientAddress(cluster),
 ): Required<Omit<PodAccess, 'flags'>> {
   return {
     env: [
-      { name: 'ATOMIC_CONF', value: clientAddress(cluster) },
+      { name: 'ATOMIC_CONF', value: address },
       { name: 'ATOMIC_AUTH_SECRET_FILE', value: '/etc/atomicraft/auth/secret' },
       ...(tls ? tlsEnvironment(tls, memberCertificateName(cluster)) : []),
     ],

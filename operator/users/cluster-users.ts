@@ -14,7 +14,7 @@ const RECHECK_MS = {
 };
 
 type LastSync = {
-  /** Identifies the spec and the endpoint that it was for. */
+  /** Identifies the spec, the endpoint and the claims that it was for. */
   readonly goal: string;
   readonly authority: string;
   readonly atMs: number;
@@ -46,26 +46,31 @@ export class ClusterUsers {
   async reconcile(
     observed: Observed,
     { authority, nowMs }: { readonly authority: string; readonly nowMs: number },
-    deps: Omit<SyncDependencies, 'cluster' | 'isAccepted' | 'reported'>,
+    deps: Omit<SyncDependencies, 'isAccepted' | 'reported'>,
   ): Promise<void> {
     const { namespace, name, spec, offersTls: hasTls = false, pods } = observed;
     const budgets = [observed, ...pods.map(({ report }) => report)];
     const memoryBudgetBytes = Math.min(...budgets.map((one) => one?.memoryBudgetBytes ?? Infinity));
-    const cluster = { namespace, name };
-    const endpoint = { ...cluster, hasResp: spec.resp.enabled, hasTls, authority };
+    const endpoint = { namespace, name, hasResp: spec.resp.enabled, hasTls, authority };
     const goal = {
       users: spec.users,
       allowAnonymous: spec.allowAnonymous,
       endpoint,
       memoryBudgetBytes,
     };
-    const goalText = JSON.stringify(goal);
+    const goalText = JSON.stringify([goal, deps.claims, deps.commonMetadata]);
     if (this.#last?.goal === goalText && !isDue(this.#last, observed, nowMs)) return;
     this.#last = undefined;
     const isAccepted = (revision: string) => membersWithout(observed, revision).length === 0;
     const reported = observed.status.users ?? [];
-    const result = await syncUsers(goal, { ...deps, cluster, isAccepted, reported });
-    this.#last = { goal: goalText, authority, atMs: nowMs, wasAccepted: isAccepted(result.revision), result };
+    const result = await syncUsers(goal, { ...deps, isAccepted, reported });
+    this.#last = {
+      goal: goalText,
+      authority,
+      atMs: nowMs,
+      wasAccepted: isAccepted(result.revision),
+      result,
+    };
   }
 }
 

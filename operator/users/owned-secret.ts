@@ -5,19 +5,55 @@ import {
   ForeignObject,
   isControlledBy,
   ownershipOf,
+  TerminatingObject,
   type OwnerDependencies,
 } from '../cluster/objects/ownership.ts';
+import { referenceTo, type OwnerReference } from '../controller/kubernetes-object.ts';
 import { replacementPatch } from '../controller/merge-patch.ts';
-import { ownedMetadata } from '../resources/custom-metadata.ts';
-import { SECRETS } from '../resources/resource-types.ts';
+import { isForeignClaim } from '../observation/group/membership.ts';
+import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
+import { claimView } from '../observation/kubernetes-view.ts';
+import {
+  metadataPatch,
+  ownedMetadata,
+  withCustomMetadata,
+  type CustomMetadata,
+} from '../resources/custom-metadata.ts';
+import { CLAIMS, SECRETS } from '../resources/resource-types.ts';
 import { textIn, type SecretObject } from '../resources/secret-content.ts';
 
-export type SecretDependencies = OwnerDependencies & { readonly cluster: ClusterName };
+export type SecretDependencies = OwnerDependencies & {
+  readonly cluster: ClusterName;
+  /** The claims that are to own the Secrets together with the cluster. */
+  readonly claims: readonly OwnerReference[];
+  readonly commonMetadata: CustomMetadata | undefined;
+};
+
+/** Returns the dependencies of a cluster's Secrets. `write` applies a change of them. */
+export function secretDependencies(
+  objects: ClusterObjects,
+  deps: OwnerDependencies,
+): SecretDependencies {
+  const { metadata, spec, status } = objects.cluster;
+  const claims = objects.claims.flatMap((claim) => {
+    const view = claimView(objects, claim);
+    if (view === undefined || view.deleting) return [];
+    // Copies need no adoption for a restore, and a StatefulSet is already using its claims.
+    const needsAdoption = view.isOriginal === true && objects.statefulSet === undefined;
+    if (needsAdoption && isForeignClaim(view, status?.clusterID)) return [];
+    return [referenceTo(CLAIMS, claim.metadata)];
+  });
+  const cluster = { namespace: metadata.namespace ?? '', name: metadata.name };
+  return { ...deps, cluster, claims, commonMetadata: spec?.commonMetadata };
+}
 
 /**
  * A Secret that the operator writes, as it was last read or written. Every change carries that
  * version as a precondition. An existing Secret must have the operator's own type, which is
  * immutable, so no label or owner reference makes the operator take over another one.
+ *
+ * The cluster and each of its claims own the Secret, so Kubernetes deletes it with the last of them.
+ * A later cluster of the same name gets it only together with those claims.
  */
 export class OwnedSecret {
   readonly #name: string;
@@ -42,30 +78,39 @@ export class OwnedSecret {
   }
 
   /**
-   * Gives the Secret exactly these values, unless it has them.
+   * Gives the Secret exactly these values, and its owners and metadata, unless it has them.
    *
    * @throws ForeignObject, TerminatingObject, ApiError (a conflict if it changed after the read).
    */
-  async write(values: Readonly<Record<string, string>>): Promise<void> {
-    const { api, cluster, owner } = this.#deps;
+  async write(values: Readonly<Record<string, string>>, custom?: CustomMetadata): Promise<void> {
+    const { api, cluster, owner, claims, commonMetadata } = this.#deps;
     const live = this.#live;
-    const metadata = ownedMetadata(cluster, owner, this.#name);
+    const own = ownedMetadata(cluster, owner, this.#name);
+    const metadata = withCustomMetadata(own, commonMetadata, custom);
     const data = Object.fromEntries(
       Object.entries(values).map(([key, text]) => [key, Buffer.from(text).toString('base64')]),
     );
     if (live === undefined) {
-      this.#live = await api.create(SECRETS, { metadata, type: USERS_SECRET_TYPE, data });
+      const owned = { ...metadata, ownerReferences: [owner, ...claims] };
+      this.#live = await api.create(SECRETS, { metadata: owned, type: USERS_SECRET_TYPE, data });
       return;
     }
     checkWritable(SECRETS, live, owner);
     if (live.type !== USERS_SECRET_TYPE) {
       throw new ForeignObject(SECRETS, live, 'the operator did not create it');
     }
-    if (isControlledBy(live, owner.uid) && isDeepStrictEqual(data, { ...live.data })) return;
+    if (this.#isLeftToOtherClaims(live)) {
+      throw new TerminatingObject(SECRETS, live, 'the adoption or deletion of the volumes');
+    }
     const { uid, resourceVersion, ownerReferences = [] } = live.metadata;
-    const owners = [...ownerReferences.filter((one) => one.uid !== owner.uid), owner];
+    // The garbage collector removes deleted claims. Doing that here too would conflict with it.
+    const added = claims.filter((claim) => !ownerReferences.some((one) => one.uid === claim.uid));
+    const changes = metadataPatch(metadata, live.metadata);
+    const isOwned = isControlledBy(live, owner.uid) && added.length === 0;
+    if (isOwned && changes === undefined && isDeepStrictEqual(data, { ...live.data })) return;
+    const owners = [owner, ...ownerReferences.filter((one) => one.uid !== owner.uid), ...added];
     const body = {
-      metadata: { uid, resourceVersion, ownerReferences: owners },
+      metadata: { ...changes, uid, resourceVersion, ownerReferences: owners },
       data: replacementPatch(data, live.data),
     };
     this.#live = await api.patch<SecretObject>(SECRETS, metadata, { body });
@@ -82,8 +127,15 @@ export class OwnedSecret {
 
   #own(): SecretObject | undefined {
     const live = this.#live;
-    if (live?.type !== USERS_SECRET_TYPE) return undefined;
+    if (live?.type !== USERS_SECRET_TYPE || this.#isLeftToOtherClaims(live)) return undefined;
     const ownership = ownershipOf(live, this.#deps.owner);
     return ownership === 'ours' || ownership === 'adoptable' ? live : undefined;
+  }
+
+  /** Returns whether only the claims of a former cluster, which may be gone, keep the Secret. */
+  #isLeftToOtherClaims({ metadata: { ownerReferences = [] } }: SecretObject): boolean {
+    const ours = [this.#deps.owner, ...this.#deps.claims].map(({ uid }) => uid);
+    const isOurs = ownerReferences.some(({ uid }) => ours.includes(uid));
+    return !isOurs && ownerReferences.some(({ kind }) => kind === CLAIMS.kind);
   }
 }

@@ -118,7 +118,7 @@ export class UserCredentials {
       const kept = endpoint.hasTls ? secret.text(USER_SECRET_KEYS.authority) : '';
       const authority = endpoint.authority || kept;
       const values = userSecretValues(this.user.name, next, { ...endpoint, authority });
-      await this.#attempt(() => secret.write(values));
+      await this.#attempt(() => secret.write(values, this.user.secretMetadata));
     } else if (this.user.passwordKeys.length === 0) {
       await this.#attempt(() => secret.delete());
     }

@@ -145,7 +145,11 @@ it('the cluster chart passes a pod template on, and its test pod runs as the sam
   const rendered = await helm(['template', 'release', CLUSTER_CHART], ALLOWED_OVERRIDES);
   const objects = parseAllDocuments(rendered).map((document) => document.toJS() as unknown);
   const { securityContext } = ALLOWED_OVERRIDES.podTemplate.spec;
-  expect(objects).toMatchObject([{ spec: ALLOWED_OVERRIDES }, { spec: { securityContext } }]);
+  const { commonMetadata: metadata } = ALLOWED_OVERRIDES;
+  expect(objects).toMatchObject([
+    { metadata: { labels: metadata.labels }, spec: ALLOWED_OVERRIDES },
+    { metadata, spec: { securityContext } },
+  ]);
 });
 
 it('labels every monitoring object, and keeps the labels by which the Service is selected', async () => {

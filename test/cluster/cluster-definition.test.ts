@@ -97,6 +97,24 @@ async function verdictsOn(spec: object): Promise<object> {
 
 const unanimous = (verdict: boolean) => ({ crd: verdict, operator: verdict, chart: verdict });
 
+describe('spec.service', () => {
+  const balancer = { type: 'LoadBalancer' };
+
+  it.each([
+    [true, { ...balancer, loadBalancerSourceRanges: ['10.0.0.0/8', 'fd00::/8'] }],
+    [true, { ...balancer, loadBalancerClass: 'example.com/inner' }],
+    [true, { type: 'NodePort', externalTrafficPolicy: 'Local' }],
+    [true, { internalTrafficPolicy: 'Local' }],
+    [false, { ...balancer, loadBalancerSourceRanges: [] }],
+    [false, { ...balancer, loadBalancerSourceRanges: ['10.0.0.1'] }],
+    [false, { type: 'NodePort', loadBalancerSourceRanges: ['10.0.0.0/8'] }],
+    [false, { loadBalancerClass: 'example.com/inner' }],
+    [false, { externalTrafficPolicy: 'Local' }],
+  ])('is accepted (%s) as %j', async (verdict, service) => {
+    expect(await isAccepted(admit({ service }))).toBe(verdict);
+  });
+});
+
 function createPodTemplate(resources: object): Promise<unknown> {
   const containers = [{ name: 'server', image: 'server', resources }];
   return create(POD_TEMPLATES, { template: { spec: { containers } } });

@@ -286,6 +286,29 @@ describe('a Secret', () => {
     await server.admin.patch(SECRETS, key, edit);
     await server.admin.delete(SECRETS, key);
   });
+
+  it("of another type can be labelled by the operator only if it is a cluster's shared secret", async () => {
+    const name = newName();
+    const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name, uid: '1' };
+    const create = async (secret: string, ownerReferences: readonly (typeof owner)[]) => {
+      const metadata = { namespace: NAMESPACE, name: secret, ownerReferences };
+      return keyOf(await server.admin.create(SECRETS, { metadata, stringData: { secret } }));
+    };
+    const label = { body: { metadata: { labels: { team: 'a' } } } };
+    const key = await create(`${name}-auth`, [owner]);
+    await server.operator.patch(SECRETS, key, label);
+    const orphan = { body: { metadata: { ownerReferences: [] } } };
+    const [other, unowned] = [await create(name, [owner]), await create(`${newName()}-auth`, [])];
+    for (const request of [
+      () => server.operator.patch(SECRETS, key, edit),
+      () => server.operator.patch(SECRETS, key, orphan),
+      () => server.operator.delete(SECRETS, key),
+      () => server.operator.patch(SECRETS, other, label),
+      () => server.operator.patch(SECRETS, unowned, label),
+    ]) {
+      await expect(request()).rejects.toThrow('only Secrets of the type');
+    }
+  });
 });
 
 /** Creates a cluster's StatefulSet as the operator does. */

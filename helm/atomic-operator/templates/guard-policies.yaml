@@ -276,7 +276,7 @@ spec:
     - name: is-the-operator
       expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':{{ .Release.Name }}') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
-    - expression: oldObject.type == 'atomicraft.dev/users'
+    - expression: oldObject.type == 'atomicraft.dev/users' || (request.operation == 'UPDATE' && oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.kind == 'AtomicCluster' && oldObject.metadata.name == o.name + '-auth') && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences && object.?data == oldObject.?data)
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
       reason: Forbidden
 ---

@@ -261,6 +261,8 @@ const podSpec = only(['priorityClassName', 'runtimeClassName', 'schedulerName', 
 });
 
 const overrides = z.object({
+  commonMetadata: z.object(metadataFields).optional(),
+  users: z.array(z.object({ secretMetadata: z.object(metadataFields).optional() })),
   pod: z.object(metadataFields),
   storage: z.object(metadataFields),
   serviceAccount: z.object(metadataFields).optional(),

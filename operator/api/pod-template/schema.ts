@@ -71,6 +71,17 @@ export function customAnnotations(description: string) {
   return keysOutside(RESERVED_ANNOTATION, REASONS.annotation, description);
 }
 
+/** Returns the schema of the labels and annotations of `subject`, such as "the Secret". */
+export function customMetadata(subject: string, description: string) {
+  return z
+    .object({
+      labels: customLabels(`Additional labels of ${subject}.`),
+      annotations: customAnnotations(`Additional annotations of ${subject}.`),
+    })
+    .optional()
+    .meta({ description });
+}
+
 const confinedProfile = () =>
   open(
     { type: forbidden(text(32), REASONS.privileged, "self != 'Unconfined'") },

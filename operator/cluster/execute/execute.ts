@@ -45,7 +45,11 @@ import {
   type OwnerDependencies,
 } from '../objects/ownership.ts';
 import type { ReplicaActions, Replicas } from '../../observation/group/replicas.ts';
-import { ownClaimAnnotations, newClaimMetadata } from '../../resources/custom-metadata.ts';
+import {
+  ownClaimAnnotations,
+  newClaimMetadata,
+  withCustomMetadata,
+} from '../../resources/custom-metadata.ts';
 import { limiterFor } from '../../api/limits.ts';
 import { restoreStatusSchema } from '../../api/backup-spec.ts';
 import { restoreJob } from '../../resources/restore-job.ts';
@@ -142,9 +146,11 @@ const EXECUTORS: Executors = {
     return api.patch(ATOMIC_CLUSTER, keyOf(observation), { body, subresource: 'status' });
   },
   createStatefulSet: async ({ replicas }, { api, observation, owner }) => {
-    await ensureSecret({ api, owner }, observation);
+    const { commonMetadata } = observation.spec;
+    await ensureSecret({ api, owner, commonMetadata }, observation);
     const object = desiredStatefulSet(observation, owner);
-    await api.create(STATEFUL_SETS, { ...object, spec: { ...object.spec, replicas } });
+    const metadata = withCustomMetadata(object.metadata, commonMetadata);
+    await api.create(STATEFUL_SETS, { metadata, spec: { ...object.spec, replicas } });
   },
   setReplicas: ({ replicas }, { api, observation, resourceVersions }) => {
     const { uid } = observation.statefulSet ?? {};
@@ -202,7 +208,7 @@ const EXECUTORS: Executors = {
 
   createClaim: ({ ordinal, staging }, { api, observation }) => {
     const { name, spec } = observation;
-    const custom = newClaimMetadata(name, spec.storage);
+    const custom = newClaimMetadata(name, spec);
     const annotations = { ...custom.annotations, [ANNOTATIONS.staging]: staging };
     const metadata = { ...claimKey(observation, ordinal), ...custom, annotations };
     return api.create(CLAIMS, { metadata, spec: claimSpec(spec.storage, spec.storage.size) });

@@ -5,11 +5,17 @@ import { secretToSend, type SecretObject } from '../../resources/secret-content.
 import { authSecretName, type ClusterName } from '../../api/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
 import type { OwnerDependencies } from './ownership.ts';
-import { ownedMetadata } from '../../resources/custom-metadata.ts';
+import {
+  ownedMetadata,
+  withCustomMetadata,
+  type CustomMetadata,
+} from '../../resources/custom-metadata.ts';
 
 const SECRET_BYTES = 32;
 /** Minimum interval between reads of the Secret. */
 const READ_INTERVAL_MS = 10_000;
+
+type Dependencies = OwnerDependencies & { readonly commonMetadata: CustomMetadata | undefined };
 
 /**
  * Caches the shared secret that authenticates the peers and administrators of one cluster. The
@@ -54,12 +60,12 @@ export class AuthSecret {
 
   /**
    * Recreates the Secret if it was found missing. An existing Secret, created by a user or left by
-   * a former cluster, is used but not adopted, because the operator never updates it.
+   * a former cluster, is used but not adopted, because the operator never changes its value.
    *
    * @returns whether the recreated Secret has the same or another value; undefined if none was
    * created.
    */
-  async recreateIfMissing(deps: OwnerDependencies): Promise<'same' | 'another' | undefined> {
+  async recreateIfMissing(deps: Dependencies): Promise<'same' | 'another' | undefined> {
     if (!this.#isMissing) return undefined;
     this.#isMissing = false;
     const outcome = this.#text === '' ? 'another' : 'same';
@@ -71,7 +77,7 @@ export class AuthSecret {
 }
 
 /** Creates the Secret of a new cluster with a random value. An existing Secret is kept. */
-export async function ensureSecret(deps: OwnerDependencies, cluster: ClusterName): Promise<void> {
+export async function ensureSecret(deps: Dependencies, cluster: ClusterName): Promise<void> {
   await createSecret(deps, cluster, freshSecret());
 }
 
@@ -81,11 +87,12 @@ function freshSecret(): string {
 
 /** Creates the Secret. Returns false if it already exists. */
 async function createSecret(
-  { api, owner }: OwnerDependencies,
+  { api, owner, commonMetadata }: Dependencies,
   cluster: ClusterName,
   secret: string,
 ): Promise<boolean> {
-  const metadata = ownedMetadata(cluster, owner, authSecretName(cluster.name));
+  const own = ownedMetadata(cluster, owner, authSecretName(cluster.name));
+  const metadata = withCustomMetadata(own, commonMetadata);
   try {
     await api.create(SECRETS, { metadata, stringData: { secret } });
     return true;

@@ -5,6 +5,7 @@ import type {
   ResourceType,
 } from '../../controller/kubernetes-object.ts';
 import { connection } from '../../resources/connection.ts';
+import { withCustomMetadata } from '../../resources/custom-metadata.ts';
 import { LABELS } from '../../api/names.ts';
 import { disruptionBudget, networkPolicy, serviceAccount } from '../../resources/protection.ts';
 import {
@@ -32,7 +33,7 @@ export function desiredObjects(
   const voters = group?.voters.length ?? observed.status.voters ?? 0;
   const sizes = { voters, replicas: spec.replicas };
   const { podDisruptionBudget } = spec.disruption;
-  return [
+  const desired = [
     { type: SERVICE_ACCOUNTS, object: serviceAccount(observed, owner) },
     { type: CONFIG_MAPS, object: connection(observed, originOf(observed), owner) },
     ...services(observed, {
@@ -48,6 +49,10 @@ export function desiredObjects(
       ? [{ type: NETWORK_POLICIES, object: networkPolicy(observed, owner, operatorNamespace) }]
       : []),
   ];
+  return desired.map(({ type, object }) => ({
+    type,
+    object: { ...object, metadata: withCustomMetadata(object.metadata, spec.commonMetadata) },
+  }));
 }
 
 /** Returns the cluster ID and lineage for new clients; never a lineage that may be rolled back. */

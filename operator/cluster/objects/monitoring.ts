@@ -12,7 +12,7 @@ import {
   TerminatingObject,
   type OwnerDependencies,
 } from './ownership.ts';
-import { ownedMetadata } from '../../resources/custom-metadata.ts';
+import { ownedMetadata, withCustomMetadata } from '../../resources/custom-metadata.ts';
 
 /** ServiceMonitors are not watched, so poll: the CRD may be installed or the object deleted. */
 const RECHECK_MS = 300_000;
@@ -116,8 +116,9 @@ function serviceMonitor(
   owner: OwnerReference,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   const metadata = ownedMetadata({ namespace, name }, owner);
+  const labels = { ...spec.monitoring.labels, ...metadata.labels };
   return {
-    metadata: { ...metadata, labels: { ...spec.monitoring.labels, ...metadata.labels } },
+    metadata: withCustomMetadata({ ...metadata, labels }, spec.commonMetadata),
     spec: {
       selector: { matchLabels: selectorLabels(name) },
       targetLabels: [LABELS.cluster],

@@ -71,8 +71,8 @@ function ownerText(object: KubernetesObject): string {
 export class TerminatingObject extends Error {
   override readonly name = 'TerminatingObject';
 
-  constructor({ kind }: ResourceType, { metadata }: KubernetesObject) {
-    super(`waiting for the deletion of a former ${kind} ${keyText(metadata)}`);
+  constructor({ kind }: ResourceType, { metadata }: KubernetesObject, awaited = 'the deletion') {
+    super(`waiting for ${awaited} of a former ${kind} ${keyText(metadata)}`);
   }
 }
 

@@ -2,6 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { ATOMIC_BACKUP, type AtomicBackupObject } from '../../api/atomic-backup.ts';
 import type { BackupLocation } from '../../api/backup-spec.ts';
 import { ApiError } from '../../controller/api-error.ts';
+import type { ObjectMeta } from '../../controller/kubernetes-object.ts';
+import { withCustomMetadata, type CustomMetadata } from '../../resources/custom-metadata.ts';
 import type { CommandContext, PluginDependencies } from '../io/dependencies.ts';
 import { PluginError } from '../io/failure.ts';
 import { findActive } from '../kube/clusters.ts';
@@ -30,7 +32,7 @@ export async function takeBackup(
       `${cluster} has no backup destination; set spec.backup.destination, or pass --to or --claim`,
     );
   }
-  const created = await createBackup(cluster, destination, deps);
+  const created = await createBackup(cluster, { destination, custom: spec?.commonMetadata }, deps);
   const { name } = created.metadata;
   // With JSON output, standard output holds only the object.
   const progress = output === 'json' ? { ...terminal, print: terminal.warn } : terminal;
@@ -51,13 +53,16 @@ export async function takeBackup(
 
 async function createBackup(
   clusterName: string,
-  destination: BackupLocation | undefined,
+  {
+    destination,
+    custom,
+  }: Pick<BackupRequest, 'destination'> & { readonly custom: CustomMetadata | undefined },
   { api, namespace, clock }: PluginDependencies,
 ): Promise<AtomicBackupObject> {
   const time = clock.wallTime().toISOString().slice(0, 16).replaceAll(/\D/g, '');
   const name = `${clusterName}-${time}-${randomBytes(3).toString('hex')}`;
   const backup: AtomicBackupObject = {
-    metadata: { namespace, name },
+    metadata: withCustomMetadata<ObjectMeta>({ namespace, name }, custom),
     spec: { clusterName, ...omitUndefined({ destination }) },
   };
   try {

@@ -156,17 +156,17 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # The operator creates the scheduled backups and deletes their old objects.
+  # The operator creates and labels the scheduled backups, and deletes their old objects.
   - apiGroups: [atomicraft.dev]
     resources: [atomicbackups]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [atomicraft.dev]
     resources: [atomicbackups/status]
     verbs: [patch]
   # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [get, list, create, delete]
+    verbs: [get, list, create, patch, delete]
   # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
@@ -572,7 +572,7 @@ spec:
     - name: is-the-operator
       expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
-    - expression: oldObject.type == 'atomicraft.dev/users'
+    - expression: oldObject.type == 'atomicraft.dev/users' || (request.operation == 'UPDATE' && oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.kind == 'AtomicCluster' && oldObject.metadata.name == o.name + '-auth') && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences && object.?data == oldObject.?data)
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
       reason: Forbidden
 ---

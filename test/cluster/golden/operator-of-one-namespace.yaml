@@ -86,17 +86,17 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # The operator creates the scheduled backups and deletes their old objects.
+  # The operator creates and labels the scheduled backups, and deletes their old objects.
   - apiGroups: [atomicraft.dev]
     resources: [atomicbackups]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [atomicraft.dev]
     resources: [atomicbackups/status]
     verbs: [patch]
   # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [get, list, create, delete]
+    verbs: [get, list, create, patch, delete]
   # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]

@@ -1536,7 +1536,7 @@ data:
           "gridPos": {
             "x": 0,
             "y": 58,
-            "w": 12,
+            "w": 8,
             "h": 8
           },
           "fieldConfig": {
@@ -1578,9 +1578,9 @@ data:
             "uid": "${datasource}"
           },
           "gridPos": {
-            "x": 12,
+            "x": 8,
             "y": 58,
-            "w": 12,
+            "w": 8,
             "h": 8
           },
           "fieldConfig": {
@@ -1609,6 +1609,49 @@ data:
               "refId": "A",
               "expr": "max by (pod, kind) (atomic_problems{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\",state=\"resolved\"}) > 0",
               "legendFormat": "{{pod}} {{kind}}"
+            }
+          ]
+        },
+        {
+          "id": 42,
+          "title": "Certificate expiry",
+          "description": "Time until the first of the certificates that the members have loaded expires, and until their CA does. A renewal raises the line. Empty without TLS.",
+          "type": "timeseries",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 58,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "custom": {
+                "showPoints": "never"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "displayMode": "list",
+              "placement": "bottom",
+              "showLegend": true
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "asc"
+            }
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "min by (certificate) (atomic_tls_expiry_timestamp_seconds{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) - time()",
+              "legendFormat": "{{certificate}}"
             }
           ]
         }
@@ -2688,17 +2731,17 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # The operator creates the scheduled backups and deletes their old objects.
+  # The operator creates and labels the scheduled backups, and deletes their old objects.
   - apiGroups: [atomicraft.dev]
     resources: [atomicbackups]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [atomicraft.dev]
     resources: [atomicbackups/status]
     verbs: [patch]
   # Jobs take and restore backups, and inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [get, list, create, delete]
+    verbs: [get, list, create, patch, delete]
   # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
@@ -3767,7 +3810,7 @@ spec:
     - name: is-the-operator
       expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':release') && authorizer.group('atomicraft.dev').resource('atomicclusters').subresource('status').namespace(request.namespace).check('patch').allowed()
   validations:
-    - expression: oldObject.type == 'atomicraft.dev/users'
+    - expression: oldObject.type == 'atomicraft.dev/users' || (request.operation == 'UPDATE' && oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.kind == 'AtomicCluster' && oldObject.metadata.name == o.name + '-auth') && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences && object.?data == oldObject.?data)
       message: the operator may update and delete only Secrets of the type atomicraft.dev/users
       reason: Forbidden
 ---

@@ -45,7 +45,13 @@ export class IssuerRig {
     this.nowMs += afterMs;
     const tls = tlsSchema.unwrap().parse(this.tls);
     const objects = { statefulSet: undefined, pods: this.mounts.map((name) => this.#pod(name)) };
-    const deps = { api: this.kubernetes.api, owner: OWNER, cluster: CLUSTER };
+    const deps = {
+      api: this.kubernetes.api,
+      owner: OWNER,
+      cluster: CLUSTER,
+      claims: [],
+      commonMetadata: undefined,
+    };
     try {
       await this.issuer.reconcile(
         { tls, objects, usersBundle: this.usersBundle },

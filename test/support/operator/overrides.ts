@@ -13,6 +13,7 @@ const INIT = `${POD}.initContainers[0]`;
 
 /** A spec that uses every kind of allowed override. */
 export const ALLOWED_OVERRIDES = {
+  commonMetadata: { labels: { unit: 'shop' }, annotations: { 'example.com/unit': 'the shop' } },
   storage: { labels: { backup: 'daily' }, annotations: { 'example.com/owner': 'team a' } },
   serviceAccount: { labels: { team: 'a' }, annotations: { 'example.com/role': 'counters' } },
   podTemplate: {
@@ -175,6 +176,11 @@ export const REJECTED_AT_ADMISSION: readonly Rejected[] = [
     'spec.storage.annotations',
     { storage: { annotations: { 'volume.beta.kubernetes.io/storage-class': 'other' } } },
   ],
+  ['spec.commonMetadata.labels', { commonMetadata: { labels: { 'atomicraft.dev/role': 'a' } } }],
+  [
+    'spec.users[0].secretMetadata.annotations',
+    { users: [{ name: 'a', secretMetadata: { annotations: { 'atomicraft.dev/applied': 'a' } } }] },
+  ],
   [
     'spec.serviceAccount.labels',
     { serviceAccount: { labels: { 'app.kubernetes.io/managed-by': 'other' } } },
@@ -215,5 +221,6 @@ export const REJECTED_BY_OPERATOR: readonly Rejected[] = [
     sidecar({ livenessProbe: { httpGet: { host: 'localhost', port: 9090 } } }),
   ],
   [`${INIT}.name`, init({ name: 'server' })],
+  ['spec.commonMetadata.labels.team', { commonMetadata: { labels: { team: 'not a value' } } }],
   ['spec.storage.labels.team', { storage: { labels: { team: 'not a value' } } }],
 ];

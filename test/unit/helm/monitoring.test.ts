@@ -99,6 +99,10 @@ describe('alerts and dashboards', () => {
   });
 });
 
+it("the cluster's dashboard shows when the certificates expire", () => {
+  expect(JSON.stringify(dashboard('cluster').panels)).toContain('atomic_tls_expiry_timestamp');
+});
+
 describe.each(DASHBOARDS)('the dashboard of the %s', (name) => {
   const { panels, templating } = dashboard(name);
 

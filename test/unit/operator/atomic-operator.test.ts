@@ -95,8 +95,9 @@ describe('an operator with many clusters', () => {
 
   it('makes few API calls per reconciliation', () => {
     const [first = 0, ...others] = calls;
-    // The first reconciliation creates fourteen objects in addition to the pods.
-    expect(first).toBeLessThanOrEqual(23);
+    // The first reconciliation creates fourteen objects in addition to the pods, and reads the
+    // Jobs and the shared secret for their labels.
+    expect(first).toBeLessThanOrEqual(25);
     expect(Math.max(...others)).toBeLessThanOrEqual(7);
   });
 

@@ -44,6 +44,14 @@ function templateOf(task: Partial<BackupTask> = {}, clusterSpec: object = {}): T
 }
 
 describe('the pod of a backup Job', () => {
+  it.each([
+    ['Cluster', 'c.demo.svc:8100'],
+    ['Local', 'c-leader.demo.svc:8100'],
+  ])('reaches the members from any node with internalTrafficPolicy %s', (policy, value) => {
+    const { spec } = templateOf({}, { service: { internalTrafficPolicy: policy } });
+    expect(spec.containers[0].env).toContainEqual({ name: 'ATOMIC_CONF', value });
+  });
+
   it('runs the backup command as restricted as a member, but is not selected as one', () => {
     const { metadata, spec } = templateOf();
     expect(spec.containers[0].args.join(' ')).toBe(

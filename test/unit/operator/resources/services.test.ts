@@ -92,6 +92,19 @@ describe('the Services of a cluster', () => {
     },
   );
 
+  it('apply the source ranges, class and traffic policies only to the client Service', () => {
+    const service = {
+      type: 'LoadBalancer',
+      loadBalancerSourceRanges: ['10.0.0.0/8', 'fd00::/8'],
+      loadBalancerClass: 'example.com/inner',
+      externalTrafficPolicy: 'Local',
+      internalTrafficPolicy: 'Local',
+    };
+    expect(servicesOf({ service }).get('c')?.spec).toMatchObject(service);
+    const others = (input: object) => [...servicesOf(input)].filter(([name]) => name !== 'c');
+    expect(others({ service })).toEqual(others({}));
+  });
+
   it('all have the IP family policy of the spec', () => {
     const all = servicesOf({ service: { ipFamilyPolicy: 'PreferDualStack' } });
     for (const service of all.values())

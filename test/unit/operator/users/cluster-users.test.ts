@@ -413,6 +413,4 @@ it('keeps the passwords of a cluster that is recreated after it orphaned its obj
   kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER, 'Orphan');
   await rig.apply({});
   expectToWork('default', password);
-  kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
-  expect(kubernetes.secret('c0-user-default')).toBeUndefined();
 });

@@ -275,12 +275,15 @@ describe('objects left by a deleted cluster', () => {
     expect(owners?.map(({ uid }) => uid)).toEqual([kubernetes.cluster(0)?.metadata.uid]);
   });
 
-  it('are deleted with the new cluster, except the shared secret, which the operator may not update', async () => {
+  it('are deleted with the new cluster and its claims, except the shared secret, which is not adopted', async () => {
     await recreateCluster();
     kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
     await clock.advance(10 * SECOND_MS);
     for (const type of [STATEFUL_SETS, SERVICES, SERVICE_ACCOUNTS]) {
       expect(kubernetes.api.peekAll(type)).toEqual([]);
+    }
+    for (const { metadata } of kubernetes.api.peekAll(CLAIMS)) {
+      kubernetes.api.remove(CLAIMS, metadata);
     }
     expect(kubernetes.api.peekAll(SECRETS)).toHaveLength(1);
   });

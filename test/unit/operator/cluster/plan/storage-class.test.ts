@@ -90,7 +90,10 @@ it.each(['fast', undefined])(
   'nothing is replaced if a policy substitutes its own class for %s',
   (storageClassName) => {
     const substituted = {
-      metadata: { name: 'data-c-0', ...newClaimMetadata('c', { storageClassName }) },
+      metadata: {
+        name: 'data-c-0',
+        ...newClaimMetadata('c', spec({ storage: { storageClassName } })),
+      },
       spec: { storageClassName: 'approved' },
     };
     const cluster = { metadata: { name: 'c' } };
