@@ -61,6 +61,8 @@ function authorizationOf(userInfo: string): string {
 function serversOf(hosts: string): string {
   const parsed = parsePeers(hosts);
   if (parsed.ok && parsed.peers.size > 0) return hosts;
+  if (/\/\d+$/.test(hosts))
+    throw new Error('it names a database, but this client sees only database 0; remove it');
   const rule = 'give each host once, with its port, and put an IPv6 address in brackets';
   throw new Error(`the hosts are not valid; ${rule}: ${FORM}`);
 }

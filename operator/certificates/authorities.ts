@@ -20,7 +20,7 @@ export type Authorities = {
   /** Undefined while the members keep a certificate from another CA. */
   readonly signer?: Authority | undefined;
   readonly successor?: Authority | undefined;
-  /** When the successor replaces the signer. It is set once everybody trusts the successor. */
+  /** When the successor replaces the signer. It is set once members and users trust the successor. */
   readonly successionMs?: number | undefined;
 };
 
@@ -71,7 +71,10 @@ export function following(stored: Authorities, bundle: string): Authorities {
  *
  * @param membersBundle - replaces a lost list of the trusted CAs.
  */
-export function parseAuthorities(text: (key: string) => string, membersBundle: string): Authorities {
+export function parseAuthorities(
+  text: (key: string) => string,
+  membersBundle: string,
+): Authorities {
   const successionMs = Date.parse(text('successor-signs-from'));
   return {
     trusted: certificatesOf(text('ca.crt') || membersBundle),
@@ -88,7 +91,9 @@ export function authorityValues(authorities: Authorities): Readonly<Record<strin
     'ca.crt': bundleOf(authorities),
     ...(signer && { 'tls.crt': signer.cert, 'tls.key': signer.key }),
     ...(successor && { 'successor.crt': successor.cert, 'successor.key': successor.key }),
-    ...(successionMs !== undefined && { 'successor-signs-from': new Date(successionMs).toISOString() }),
+    ...(successionMs !== undefined && {
+      'successor-signs-from': new Date(successionMs).toISOString(),
+    }),
   };
 }
 

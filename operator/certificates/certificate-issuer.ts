@@ -50,8 +50,8 @@ type Mounts = {
 type Usable = TlsParts & { readonly untilMs: number };
 
 /**
- * Issues and renews the CA and the members' certificate of one cluster. It stores a CA before anybody
- * learns of it, and derives each step from the two Secrets, so it can be interrupted at any point.
+ * Issues and renews the CA and the members' certificate of one cluster. It stores a CA before it
+ * publishes it, and derives each step from the two Secrets, so it can be interrupted at any point.
  */
 export class CertificateIssuer {
   #last: { readonly goal: string; readonly atMs: number } | undefined;

@@ -115,6 +115,8 @@ export type Leader = CommandContext & {
   execute(): ResultReader;
   /** Returns a word that changes when a key of the selected database is written or expires, or another member leads. */
   versionOf(key: string): string;
+  /** Whether reservations hold amounts in a key of the selected database. */
+  isHeld(key: string): boolean;
   /** @throws CommandError if the script does not compile. */
   compile(script: Script): void;
   /** @throws AbortError if the script exceeds a limit. */

@@ -17,6 +17,10 @@ type Decimal = { readonly digits: bigint; readonly exponent: number };
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const FIELD = exchange.layout.field;
 
+/** The new value would replace the counter, and its reservations could no longer correct it. */
+const HELD =
+  'ERR reservations hold amounts in this key, so it must stay an int64; count in a smaller unit';
+
 const INCREMENT: LeaderPart = { type: 'leader', run: increment };
 
 export const DECIMAL_COMMANDS: DataCommands = {
@@ -36,6 +40,7 @@ function increment(request: Request, leader: Leader): Reply {
   }
   beginRow(rows, get.layout, request);
   const before = leader.execute();
+  if (leader.isHeld(request.text(1))) throw new CommandError(HELD);
   const modifiers = before.exists() ? IF_EXISTS : 0;
   const sum = textOf(sumOf(decimalOf(before.text()), amount));
   if (sum.length > TEXT_BYTES_MAX) throw textTooLong(sum.length);

@@ -3,7 +3,7 @@ import { ResultReader } from '../../../../proto/counters/result-reader.ts';
 import { RowWriter } from '../../../../proto/counters/row-writer.ts';
 import type { Draft } from '../../../atomic/service/draft.ts';
 import { permits } from '../../access/identity.ts';
-import { UPGRADE_PENDING } from '../commands/arguments.ts';
+import { keyOf, UPGRADE_PENDING } from '../commands/arguments.ts';
 import {
   hasArity,
   needsUpgrade,
@@ -107,6 +107,10 @@ export class StepRun implements Leader {
   versionOf(key: string): string {
     this.rows.truncate(0);
     return this.#deps.draft.versionOf(this.rows.begin(get.layout, key), this.#deps.watchedKeysMax);
+  }
+
+  isHeld(key: string): boolean {
+    return this.#deps.draft.isHeld(keyOf(key), this.rows.database);
   }
 
   compile(script: Script): void {

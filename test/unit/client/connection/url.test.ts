@@ -53,7 +53,7 @@ describe('a password', () => {
     ['atomicraft://shop:hunter2@', 'hosts are not valid'],
     ['atomicraft://shop:hunter2@a', 'hosts are not valid'],
     ['atomicraft://shop:hunter2@::1:1', 'hosts are not valid'],
-    ['atomicraft://shop:hunter2@a:1/0', 'hosts are not valid'],
+    ['atomicraft://shop:hunter2@a:1/0', 'names a database'],
     ['atomicraft://hunter2@a:1', 'no password'],
     ['atomicraft://Hunter2:shop@a:1', 'the user is not a valid name'],
     ['atomicraft://shop:hunter2/x@a:1', 'percent-encode'],

@@ -169,6 +169,15 @@ describe('INCRBYFLOAT', () => {
     run('ATOMIC.RESERVE r 1000 RELEASE k 3 9', 'INCRBYFLOAT k 2.0');
     expect(run('ATOMIC.SETTLE r 0', 'GET k')).toBe(bulk('2'));
   });
+
+  it.each(['0', '3'])(
+    'rejects a fraction while a reservation holds an amount, in database %s',
+    (database) => {
+      run(`SELECT ${database}`, 'ATOMIC.RESERVE r 1000 RELEASE 7 5 9');
+      expect(run('INCRBYFLOAT 7 0.25')).toContain('-ERR reservations hold amounts');
+      expect(run('ATOMIC.SETTLE r 1', 'INCRBYFLOAT 7 0.25')).toBe(bulk('1.25'));
+    },
+  );
 });
 
 describe('a database', () => {
