@@ -40,7 +40,7 @@ export class Sequence {
   readonly #key: Key;
   readonly #fixedSize: number | undefined;
   readonly #size = new BlockSize(BLOCK_SIZE_MIN);
-  /** Falls if the rule of a sequence rejects a block as too large. */
+  /** Falls if the rule of a sequence rejects a block, and then accepts a smaller one. */
   #sizeMax = BLOCK_SIZE_MAX;
   #block: Block = { last: 0n, end: 0n };
   #nextBlock: Block | undefined;
@@ -93,7 +93,7 @@ export class Sequence {
     if (this.#isReserving) return;
     this.#isReserving = true;
     do {
-      // One write serves all callers, so that none waits for more than two reservations.
+      // One write serves all callers that wait, unless their number exceeds the largest block.
       const callers = this.#waiting.length;
       try {
         this.#nextBlock = await this.#reserve(callers);
@@ -116,13 +116,16 @@ export class Sequence {
   /** Reserves a block. A default one shrinks until the rule of a sequence, and its range, allow it. */
   async #reserve(callers: number): Promise<Block> {
     if (this.#fixedSize !== undefined) return this.#add(Math.max(this.#fixedSize, callers));
-    const desired = Math.max(this.#size.next(this.#sizeMax), Math.min(callers, this.#sizeMax));
+    let sizeMax = this.#sizeMax;
+    const desired = Math.max(this.#size.next(sizeMax), Math.min(callers, sizeMax));
     for (let count = desired; ; count = Math.ceil(count / 2)) {
       try {
-        return await this.#add(count);
+        const block = await this.#add(count);
+        this.#sizeMax = sizeMax;
+        return block;
       } catch (error) {
         const { reason } = error instanceof AtomicError && count > 1 ? error : {};
-        if (reason === 'NOT_FOR_SEQUENCE') this.#sizeMax = Math.ceil(count / 2);
+        if (reason === 'NOT_FOR_SEQUENCE') sizeMax = Math.ceil(count / 2);
         else if (reason !== 'RANGE_EXHAUSTED') throw error;
       }
     }

@@ -181,6 +181,15 @@ describe('the blocks of a default sequence', () => {
     expect(counter.deltas.filter((delta) => delta > deltaMax).length).toBeLessThan(8);
   });
 
+  it('do not stay small after the key has rejected adds of every size', async () => {
+    const counter = new FaultyCounter();
+    const sequence = new Sequence(counter, 'orders');
+    counter.deltaMax = 0n;
+    await expect(sequence.next()).rejects.toMatchObject({ reason: 'NOT_FOR_SEQUENCE' });
+    counter.deltaMax = INT64_MAX;
+    expect([await sequence.next(), counter.value]).toEqual([1n, 100n]);
+  });
+
   it('use up a range to its last number, and continue in the next', async () => {
     const counter = new FaultyCounter();
     counter.ceiling = 1_234n;
