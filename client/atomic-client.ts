@@ -158,7 +158,14 @@ export class AtomicClient implements AsyncDisposable {
           resultAt(results, at + 1);
         return this.#submit(() => ({ operations, path: 'write' }), NO_OPTIONS, resultOfHold);
       },
-      settle: this.settle.bind(this),
+      // A full queue must not waste the rest of a slice. The slices bound the number of these calls.
+      settle: (id, amount, timeoutMs) =>
+        new Promise((done) => {
+          const rows = encodeRows(settleOperations(id, [amount], DIALECT));
+          const deadline = performance.now() + timeoutMs;
+          const call = { path: 'write', rows, deadline, succeeded: done, failed: done } as const;
+          this.#dispatcher.sender.enqueue(call);
+        }),
     });
   }
 

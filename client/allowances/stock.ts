@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Hold } from '../../proto/counters/reservations.ts';
 import { DONE, type Result } from '../../proto/counters/results.ts';
-import type { CallOptions, Key } from '../api/call-types.ts';
+import type { Key } from '../api/call-types.ts';
 import { BlockSize } from '../block-size.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { trustedEnd } from '../reservation.ts';
@@ -13,13 +13,14 @@ export type Terms = {
   readonly ttlMs?: number | undefined;
 };
 
-/** The calls that a stock makes. They reject with an `AtomicError`. */
+/** The calls that a stock makes. */
 export type Group = {
   /** How many callers may wait for the slices of one stock. */
   readonly waitingMax: number;
   /** Makes a reservation that keeps its amount at expiry, and returns the result for its key. */
   reserve(id: string, ttlMs: number, hold: Hold): Promise<Result>;
-  settle(id: string, amount: number, options: CallOptions): Promise<unknown>;
+  /** Never rejects. If it fails, the reservation expires and its whole amount stays counted. */
+  settle(id: string, amount: number, timeoutMs: number): Promise<unknown>;
 };
 
 /** A reservation whose amount this process hands out. */
@@ -227,13 +228,10 @@ export class Stock {
     this.#endsAt = Math.min(...kept.map(({ endsAt }) => endsAt));
   }
 
-  /** If the call fails, the reservation expires and its whole amount stays counted. */
   #settle(id: string, used: number): void {
-    const settled: Promise<unknown> = this.#group
-      .settle(id, used, { timeoutMs: RESERVATION_MS })
-      .catch(() => undefined)
-      .then(() => this.#settling.delete(settled));
+    const settled = this.#group.settle(id, used, RESERVATION_MS);
     this.#settling.add(settled);
+    void settled.then(() => this.#settling.delete(settled));
   }
 }
 

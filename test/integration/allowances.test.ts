@@ -82,6 +82,20 @@ it('returns the rest when the client is closed', async () => {
   await expect(quota.take()).rejects.toMatchObject({ code: 'closed' });
 });
 
+it("returns the rest while the client's queue is full", async () => {
+  const operationsWaitingMax = 100;
+  await using busy = connect({ ...options, operationsWaitingMax });
+  const quota = busy.allowance('queued', { max: 1_000_000 });
+  for (let call = 0; call < 1_000; call++) await quota.take();
+  // A write follows those of the allowance.
+  const counted = async () => (await busy.add('queued', 0)).value;
+  expect(await counted()).toBeGreaterThan(1_000n);
+  const calls = Array.from({ length: operationsWaitingMax + 1 }, () => busy.add('other'));
+  const [results] = await Promise.all([Promise.allSettled(calls), quota.close()]);
+  expect(results.at(-1)).toMatchObject({ reason: { code: 'busy' } });
+  expect(await counted()).toBe(1_000n);
+});
+
 it('fails with the usual errors if no server responds', async () => {
   await using alone = connect({ servers: '127.0.0.1:1', timeoutMs: 50, operationsWaitingMax: 2 });
   const quota = alone.allowance('unreachable', { max: 10 });
