@@ -43,6 +43,10 @@ export class Rate {
     return this.#capacityTicks <= FILL_MS_MAX * this.#ticksPerMs;
   }
 
+  isFasterThan([perMs, perToken]: Ticks): boolean {
+    return this.#ticksPerMs * perToken > perMs * this.#ticksPerToken;
+  }
+
   /** Returns the debt at this rate for the tokens that `debtNs` stands for at another, rounded up. */
   converted(debtNs: bigint, [perMs, perToken]: Ticks): bigint {
     if (perMs === this.#ticksPerMs && perToken === this.#ticksPerToken) return debtNs;

@@ -28,6 +28,7 @@ export const NOT_A_BUCKET_TEXT =
  *
  * If the rate differs from that of the bucket's last change, the used tokens stay used. The bucket
  * refills at the earlier rate until a call changes it, so the key's TTL can differ from that value.
+ * A call with a higher rate changes it even if it gets no tokens.
  */
 export const throttle = defineOperation({
   type: 'throttle',

@@ -422,7 +422,6 @@ export class Counters<Table extends RecordTable = KeyTable> {
   /** The counter is the group time at which the bucket is full, in nanoseconds, and expires then. */
   #throttle(row: RowReader): number {
     const current = this.#current;
-    const { timeMs } = this.#environment;
     const cost = readInt64(row.bytes, row.offsetOf(THROTTLE.cost));
     const rate = rateOf(row);
     const isBucket = this.#isBucket();
@@ -430,8 +429,19 @@ export class Counters<Table extends RecordTable = KeyTable> {
     if (current.exists && !isBucket) return MISMATCH;
     if (!rate.fillsInTime) return OVERFLOW;
     if (cost === 0n) return DONE;
-    if (!row.hasField(THROTTLE.allowDebt) && !rate.covers(debtNs, cost)) return NOT_APPLIED;
-    const nextDebtNs = rate.take(debtNs, cost);
+    if (row.hasField(THROTTLE.allowDebt) || rate.covers(debtNs, cost)) {
+      return this.#storeDebt(rate, rate.take(debtNs, cost));
+    }
+    // Otherwise a caller whose rate was raised would have to wait for a token at the old one.
+    if (rate.isFasterThan(current.ticks ?? rate.ticks)) this.#storeDebt(rate, debtNs);
+    return NOT_APPLIED;
+  }
+
+  /** Replaces the debt that the current key reports, and stores it with its rate. */
+  #storeDebt(rate: Rate, nextDebtNs: bigint): number {
+    const current = this.#current;
+    const { timeMs } = this.#environment;
+    const debtNs = current.value;
     const expiresAt = nextDebtNs === 0n ? PAST : timeMs + Rate.millisecondsOf(nextDebtNs);
     current.value = BigInt(timeMs) * NANOS_PER_MS + nextDebtNs;
     const isStored = current.storeBucket(rate.ticks, expiresAt);

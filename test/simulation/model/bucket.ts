@@ -51,6 +51,17 @@ export function taken(
   return bucketOf(units, call, timeMs);
 }
 
+/** Returns the key after a rejected call, or undefined unless that call raises its rate. */
+export function atFasterRate(
+  bucket: Bucket | undefined,
+  call: Rate,
+  timeMs: number,
+): Bucket | undefined {
+  const old = bucket?.rate ?? call;
+  const isFaster = call.count * BigInt(old.periodMs) > old.count * BigInt(call.periodMs);
+  return isFaster ? atRate(bucket, call, timeMs) : undefined;
+}
+
 /** Returns a bucket with as many used tokens at another rate, which rounds them up to its step. */
 function atRate(bucket: Bucket | undefined, rate: Rate, timeMs: number): Bucket | undefined {
   const old = bucket?.expiresAt === Infinity ? undefined : bucket?.rate;

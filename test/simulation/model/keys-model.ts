@@ -15,7 +15,7 @@ import {
 } from '../../../proto/counters/results.ts';
 import { LINKED } from '../../../proto/counters/rows.ts';
 import type { Write } from '../clients/write-identity.ts';
-import { debtOf, isBucket, taken, type Bucket } from './bucket.ts';
+import { atFasterRate, debtOf, isBucket, taken, type Bucket } from './bucket.ts';
 import { withHold, withoutHold, written, type HeldCounter } from './held-counter.ts';
 import {
   GENERATION_BYTES,
@@ -238,7 +238,11 @@ export class KeysModel {
     if (before !== undefined && (before.holds.length > 0 || !isBucket(before))) return MISMATCH;
     if (row.cost === 0n) return DONE;
     const after = taken(before, row, this.#timeMs);
-    if (after === undefined) return NOT_APPLIED;
+    if (after === undefined) {
+      const faster = atFasterRate(before, row, this.#timeMs);
+      if (faster !== undefined) this.#storeBucket(place, faster);
+      return NOT_APPLIED;
+    }
     if (after.expiresAt > this.#timeMs) return this.#storeBucket(place, after);
     if (before !== undefined) this.#stored.delete(place);
     return DONE;

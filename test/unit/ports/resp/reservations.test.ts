@@ -69,8 +69,10 @@ it('refunds, charges debt and follows a changed rate, also in a script and in MU
   expect(run('CL.THROTTLE d 999 1000 60 1200 debt')).toBe('0 1000 0 -1 72');
   expect(run('CL.THROTTLE d 999 1000 60')).toBe('1 1000 0 13 72');
   run(...Array.from({ length: 5 }, () => 'CL.THROTTLE r 4 5 86400'));
-  // A rejected call stores nothing, so the bucket still refills at the first rate.
-  expect(run('CL.THROTTLE r 4 1000 86400')).toBe('1 5 0 17280 86400');
+  // A rejected call can raise the rate at which the bucket refills, but cannot lower it.
+  expect(run('CL.THROTTLE r 4 1 86400')).toBe('1 5 0 17280 86400');
+  expect(run('CL.THROTTLE r 4 1000 86400')).toBe('1 5 0 87 432');
+  expect(run('PTTL r')).toBe('432000');
   expect(run('CL.THROTTLE r 999 1000 86400')).toBe('0 1000 994 -1 519');
 });
 
