@@ -127,7 +127,7 @@ export class AtomicClient implements AsyncDisposable {
     const { url, servers, authSecretFile, keyspace, tls, ...settings } = settingsOf(options);
     const { group, lineage, clusterId, position, ...rest } = settings;
     this.advancePosition(position);
-    const access = checkedAccess({ url, authSecretFile, keyspace, tls });
+    const access = checkedAccess({ url, authSecretFile, keyspace, tls }, servers);
     const { pool, credentials } = access;
     const addresses = addressBookOf(servers ?? access.servers ?? '', rest.direct);
     const guard = new LineageGuard({
@@ -601,9 +601,9 @@ function addressBookOf(servers: string, direct: boolean): AddressBook {
   return new AddressBook(parsed.peers, { direct });
 }
 
-function checkedAccess(options: AccessOptions): Access {
+function checkedAccess(options: AccessOptions, servers: string | undefined): Access {
   try {
-    return accessOf(options);
+    return accessOf(options, servers);
   } catch (cause) {
     throw new AtomicError('invalidArgument', messageOf(cause), { cause });
   }

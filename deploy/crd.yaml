@@ -68,7 +68,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 8
+          title: Schema revision 9
           type: object
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
@@ -1200,6 +1200,11 @@ spec:
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
+                    publicSecretName:
+                      description: Name of a Secret with tls.crt and tls.key, for example from a public CA. Clients that dial one of its DNS names get this certificate, as do Redis clients that send no name (SNI). It grants no role. Changing this field causes a rolling restart.
+                      type: string
+                      minLength: 1
+                      maxLength: 253
                     mode:
                       default: Require
                       description: "Require: every connection must use TLS. Prefer: plaintext is accepted too, for use while clients migrate."
@@ -2589,7 +2594,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 8
+          title: Schema revision 9
           type: object
           description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
@@ -3036,7 +3041,7 @@ spec:
           priority: 1
       schema:
         openAPIV3Schema:
-          title: Schema revision 8
+          title: Schema revision 9
           type: object
           description: One backup of an AtomicCluster. Deleting it does not delete the stored backup.
           required:

@@ -39,6 +39,14 @@ install_s3_server() {
     micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge seaweedfs=4.18
 }
 
+# Names a Python that verifies certificates strictly in STRICT_PYTHON, from conda-forge.
+install_strict_python() {
+  local prefix=$PWD/.cache/python-3.13
+  export STRICT_PYTHON=${STRICT_PYTHON:-$prefix/bin/python3}
+  command -v "$STRICT_PYTHON" >/dev/null ||
+    micromamba create --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge python=3.13
+}
+
 # Puts Go, Python and grpcurl on the PATH, from conda-forge if the machine lacks them.
 install_language_tools() {
   local prefix=$PWD/.cache/language-tools packages=()

@@ -38,9 +38,8 @@ import type { RespPort } from './ports/resp/resp-port.ts';
 import { newRespStats } from './ports/resp/stats.ts';
 import { CallerMemory } from './ports/resources/caller-memory.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
-import type { ServerTls } from './ports/tls/tls-acceptor.ts';
 import { dialingTls } from './config/credentials.ts';
-import { serverTls } from './config/tls.ts';
+import { serverTls, type OpenTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const USERS_INTERVAL_MS = 250;
@@ -80,7 +79,7 @@ export class AtomicServer {
   readonly #transport: NetworkTransport;
   readonly #port: GrpcPort;
   readonly #relay: AdminRelay;
-  readonly #tls: ServerTls | undefined;
+  readonly #tls: OpenTls | undefined;
   readonly #users: ServerUsers;
   readonly #memory = new CallerMemory();
   readonly #respStats = newRespStats();
@@ -194,6 +193,7 @@ export class AtomicServer {
       this.#resp?.close(Math.min(graceMs, RESP_CLOSE_MAX_MS)),
     ]);
     this.#relay.close();
+    this.#tls?.identity[Symbol.dispose]();
     await this.#http?.close();
     await this.#healthPort?.close();
     this.#loopDelay.disable();

@@ -26,7 +26,7 @@ import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
 import { openSecret } from './config/secrets.ts';
 import { CallerMemory } from './ports/resources/caller-memory.ts';
 import { METHOD_RULES } from './ports/grpc/listener/method-rules.ts';
-import { serverTls } from './config/tls.ts';
+import { serverTls, type OpenTls } from './config/tls.ts';
 
 /**
  * Runs in place of a server that cannot start from its disk. It is live but never ready, and serves
@@ -42,6 +42,7 @@ export class InspectServer {
   readonly #groups: ReadonlyMap<string, InspectedDirectory>;
   readonly #memory = new CallerMemory();
   readonly #port: GrpcPort;
+  readonly #tls: OpenTls | undefined;
   readonly #logger: Logger;
   readonly #requestStop: (reason: string) => void;
   #healthPort: HealthPort | undefined;
@@ -56,6 +57,7 @@ export class InspectServer {
     this.#groups = groups;
     this.#logger = logger;
     const tls = serverTls(options.tls, logger);
+    this.#tls = tls;
     const secret = openSecret(options, logger);
     const limits = { connectionsMax: options.connectionsMax };
     const memory = this.#memory;
@@ -87,6 +89,7 @@ export class InspectServer {
   }
 
   async stop(graceMs: number): Promise<void> {
+    this.#tls?.identity[Symbol.dispose]();
     await this.#port.close(graceMs);
     await this.#http?.close();
     await this.#healthPort?.close();

@@ -15,7 +15,7 @@ import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import type { TlsIdentity } from '../../proto/security/tls-identity.ts';
-import { presentedCertificate } from '../connection/peer-certificate.ts';
+import { handshakeFailure, presentedCertificate } from '../connection/peer-certificate.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
 import { listedRules, reopeningRequest, type Reopening } from './sequence-messages.ts';
 
@@ -83,6 +83,11 @@ export class ReplicaClient implements Disposable {
     timeoutMs: number,
   ): Promise<X509Certificate | undefined> {
     return presentedCertificate(this.#options.address, identity, timeoutMs);
+  }
+
+  /** Returns why a member with `tls` could not connect to the server, or undefined if it could. */
+  handshakeFailure(tls: ReplicaTls, timeoutMs: number): Promise<string | undefined> {
+    return handshakeFailure(this.#options.address, tls, timeoutMs);
   }
 
   /**

@@ -1,4 +1,5 @@
 import { messageOf } from '../../proto/model/error.ts';
+import { parsePeers, peerFields } from '../../proto/model/peer-id.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import { Credentials } from './credentials.ts';
 import { dialingFrom, type ClientTls } from './tls.ts';
@@ -34,17 +35,21 @@ export type Access = {
 /**
  * Parses the URL and loads the files. Opens no connection.
  *
+ * @param servers - addresses that replace those of the URL.
  * @throws Error that names the invalid option, and never quotes the URL.
  */
 export function accessOf(
   options: AccessOptions & { readonly authSecret?: (() => string) | undefined },
+  servers?: string,
 ): Access {
   const { url: text, authSecret, authSecretFile, keyspace } = options;
   const url = text === undefined ? undefined : inOption('url', () => parseUrl(text));
   const authorization = url?.authorization;
   const credentials = new Credentials({ authorization, authSecret, authSecretFile, keyspace });
   const tls = mergedTls(url, options.tls);
-  const pool = inOption('tls', () => new ConnectionPool(tls && dialingFrom(tls)));
+  const given = parsePeers(servers ?? url?.servers ?? '');
+  const hosts = given.ok ? Array.from(given.peers, (peer) => peerFields(peer).host) : [];
+  const pool = inOption('tls', () => new ConnectionPool(tls && dialingFrom(tls, hosts)));
   return { servers: url?.servers, credentials, pool };
 }
 

@@ -1,7 +1,11 @@
 import type { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { connect as connectTcp } from 'node:net';
 import { connect } from 'node:tls';
+import { messageOf } from '../../proto/model/error.ts';
 import { splitHostPort } from '../../proto/model/host-port.ts';
-import type { TlsIdentity } from './tls.ts';
+import { secured } from '../../proto/security/tls-dialing.ts';
+import { dialingWith, type ReplicaTls, type TlsIdentity } from './tls.ts';
 
 /**
  * Connects to `host:port` and returns the server's certificate without verifying it, or undefined if
@@ -30,4 +34,23 @@ export function presentedCertificate(
   socket.once('secureConnect', finish);
   socket.on('error', finish);
   return promise;
+}
+
+/** Connects to `host:port` as a member would. Returns why that fails, or undefined if it succeeds. */
+export async function handshakeFailure(
+  address: string,
+  tls: ReplicaTls,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const { host, port } = splitHostPort(address);
+  const socket = connectTcp({ host, port, signal: AbortSignal.timeout(timeoutMs) });
+  try {
+    await once(socket, 'connect');
+    (await secured(dialingWith(tls), { socket, host })).socket.destroy();
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  } finally {
+    socket.destroy();
+  }
 }

@@ -1,4 +1,6 @@
+import { isIP } from 'node:net';
 import { performance } from 'node:perf_hooks';
+import { chainFault } from '../../proto/security/certificate-faults.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import {
@@ -38,7 +40,7 @@ export type ReplicaTls = Pick<ClientTls, 'mode'> & {
 };
 
 /**
- * Builds a TLS identity from PEM texts and checks the certificate's expiry and names.
+ * Builds a TLS identity from PEM texts and checks the certificate's names, dates, chain and usages.
  *
  * @param names - comma-separated names, of which the certificate must match at least one.
  * @throws Error that names the invalid part and the cause.
@@ -46,11 +48,18 @@ export type ReplicaTls = Pick<ClientTls, 'mode'> & {
 export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
   const identity = identityOf(parts);
   validateCertificate(identity, new NameRule(names));
+  const fault = chainFault(identity, 'member');
+  if (fault !== undefined) throw new Error(fault);
   return identity;
 }
 
-/** Loads the TLS files. @throws Error that names the invalid file and the cause. */
-export function dialingFrom(tls: ClientTls): DialingTls {
+/**
+ * Loads the TLS files.
+ *
+ * @param givenHosts - the hosts that the client was given, as opposed to those that members advertise.
+ * @throws Error that names the invalid file and the cause.
+ */
+export function dialingFrom(tls: ClientTls, givenHosts: readonly string[] = []): DialingTls {
   const { folder, caFile, serverNames = '', mode = 'require' } = tls;
   if (folder !== undefined && caFile !== undefined) {
     throw new Error('give either a folder, which has its own ca.crt, or a CA file');
@@ -58,7 +67,9 @@ export function dialingFrom(tls: ClientTls): DialingTls {
   const options = { now: () => performance.now() };
   const identity =
     folder === undefined ? trustFromFile(caFile, options) : tlsFromFolder(folder, options);
-  return { identity, mode, serverNames: new NameRule(serverNames) };
+  const hostNames = givenHosts.filter((host) => isIP(host) === 0);
+  const usesSystemCas = folder === undefined && caFile === undefined;
+  return { identity, mode, serverNames: new NameRule(serverNames), hostNames, usesSystemCas };
 }
 
 export function dialingWith(tls: ReplicaTls): DialingTls {

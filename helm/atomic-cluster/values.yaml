@@ -17,6 +17,12 @@
 #   - name: shop
 #     limits: { memory: 64Mi, connections: 200 }
 #
+# TLS with certificates that the operator issues; see docs/guides/kubernetes-security.md. The optional Secret has
+# tls.crt and tls.key of a certificate that only clients see.
+#
+# tls:
+#   publicSecretName: counters-public
+#
 # Scheduled backups; see docs/guides/backup.md. The Secret has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 #
 # backup:

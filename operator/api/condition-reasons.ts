@@ -112,6 +112,9 @@ export const CONDITIONS = {
         'must decide how to recover.',
       CertificateExpired:
         "The members' certificate has expired, so the operator restarts and replaces no member.",
+      TLSNotReady:
+        'A restarted pod could not rejoin with the certificate in the Secret, so the operator ' +
+        'restarts no working member.',
       OperatorConflict: 'Another operator has claimed this cluster.',
       ForeignObject: 'An object with a name that the cluster needs has another owner.',
       Rejected: 'Kubernetes rejected an object that the spec requires.',
@@ -239,13 +242,20 @@ export const CONDITIONS = {
     },
   },
   TLSReady: {
-    meaning: 'Members use TLS with the certificate that the operator issues, or that of spec.tls.secretName.',
+    meaning:
+      'Members use TLS with the certificate that the operator issues, or that of spec.tls.secretName.',
     reasons: {
       CertificateActive:
         'Every member presents the certificate; the message gives its expiry time.',
       CertificateExpiring:
         'The certificate or its CA has less than 21 days and a quarter of its lifetime left; the ' +
         'status is still True.',
+      ClientsMayReject:
+        'The members accept the certificate, but it lacks the host name of the client Service or ' +
+        'something that strict clients require; the status is still True.',
+      PublicCertificateInvalid:
+        'The Secret in publicSecretName is missing or unusable. Members keep serving, and keep ' +
+        'the public certificate that they have loaded.',
       CertificateExpired:
         "The members' certificate or its CA has expired, and the Secret has no usable one.",
       Disabled: 'spec.tls is not set.',

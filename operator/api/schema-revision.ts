@@ -2,6 +2,6 @@
 
 /** The revision of the CRDs, which rises whenever their SHA-256 hash changes. */
 export const SCHEMA = {
-  revision: 8,
-  hash: '163561e6633b9446237c57d4e7417422f30e7a06f19a5610f4ce3c271e4ddde7',
+  revision: 9,
+  hash: '6f72caf2c2f1a95463cc62ce45c238f883b44f75c605a6429fe8a96166b090d2',
 };

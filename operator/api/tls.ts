@@ -54,17 +54,31 @@ export const tlsSchema = z
           '*.NAME-peer.NAMESPACE.svc, for both server and client authentication. Default: the ' +
           'operator issues and renews a CA and the certificate.',
       }),
-    additionalNames: z
-      .array(z.string().max(253).regex(HOST_NAME))
-      .max(32)
+    additionalNames: z.array(z.string().max(253).regex(HOST_NAME)).max(32).optional().meta({
+      description:
+        "Host names in lower case and IPv4 addresses for the issued certificate, beside the Services' names.",
+      'x-kubernetes-list-type': 'atomic',
+    }),
+    certificateLifetime: lifetime(
+      '5m',
+      `Lifetime of the issued certificate, which is renewed after half of it. Default: ${CERTIFICATE_LIFETIME}.`,
+    ),
+    caLifetime: lifetime(
+      '10m',
+      'Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after ' +
+        `two thirds. Default: ${AUTHORITY_LIFETIME}.`,
+    ),
+    publicSecretName: z
+      .string()
+      .min(1)
+      .max(253)
       .optional()
       .meta({
         description:
-          "Host names in lower case and IPv4 addresses for the issued certificate, beside the Services' names.",
-        'x-kubernetes-list-type': 'atomic',
+          'Name of a Secret with tls.crt and tls.key, for example from a public CA. Clients that ' +
+          'dial one of its DNS names get this certificate, as do Redis clients that send no name ' +
+          '(SNI). It grants no role. Changing this field causes a rolling restart.',
       }),
-    certificateLifetime: lifetime('5m', `Lifetime of the issued certificate, which is renewed after half of it. Default: ${CERTIFICATE_LIFETIME}.`),
-    caLifetime: lifetime('10m', 'Lifetime of the issued CA. Its successor is trusted after a third of it, and signs after ' + `two thirds. Default: ${AUTHORITY_LIFETIME}.`),
     mode: z
       .enum(['Require', 'Prefer'])
       .default('Require')

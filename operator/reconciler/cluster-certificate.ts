@@ -2,14 +2,21 @@ import type { X509Certificate } from 'node:crypto';
 import { identityFrom, type TlsIdentity } from '../../client/index.ts';
 import { messageOf } from '../../proto/model/error.ts';
 import { expiryMs, firstToExpire, lifetimeMs } from '../../proto/security/certificate-expiry.ts';
-import { identityOf } from '../../proto/security/tls-identity.ts';
+import { faultOf, strictFaults } from '../../proto/security/certificate-faults.ts';
+import { identityOf, publicIdentityOf } from '../../proto/security/tls-identity.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { tlsPartsIn, type SecretObject } from '../resources/secret-content.ts';
-import type { ClusterName } from '../api/names.ts';
+import { clientHost, type ClusterName } from '../api/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts';
-import { currentTls, memberPods, type CertificateView } from '../observation/pods/pod-tls.ts';
+import {
+  currentTls,
+  isActive,
+  isUsable,
+  memberPods,
+  type CertificateView,
+} from '../observation/pods/pod-tls.ts';
 import type { Replicas } from '../observation/group/replicas.ts';
 
 /** Minimum interval between checks of the Secret and the members' certificates. */
@@ -17,6 +24,10 @@ const RECHECK_MS = 60_000;
 /** The interval while the certificate is unusable or being changed. */
 const RECHECK_SOON_MS = 10_000;
 const HANDSHAKE_TIMEOUT_MS = 1_000;
+/** Longer, because a failure of this handshake stalls the cluster. */
+const TRIAL_TIMEOUT_MS = 5_000;
+const CANNOT_REJOIN =
+  'Running members keep their certificate, but a restarted pod cannot rejoin, so rolling updates are paused';
 /**
  * A certificate is expiring in the last quarter of its life, but at most this long. cert-manager
  * renews before that. The alert AtomicCertificateExpiring has the same thresholds.
@@ -34,6 +45,12 @@ type Member = { readonly pod: PodObject; readonly shown: X509Certificate | undef
 export class ClusterCertificate {
   readonly #cluster: ClusterName;
   #identity: TlsIdentity | undefined;
+  /** Replaces `#identity` while the members reject that: the last one that they accepted. */
+  #accepted: TlsIdentity | undefined;
+  /** The public certificate, or why it is unusable. */
+  #public: { readonly secretName: string; readonly content: TlsIdentity | string } | undefined;
+  /** True if the last comparison followed a read. */
+  #isFresh = false;
   /** The last certificate that could be parsed, even if it has expired. */
   #parsed: TlsIdentity | undefined;
   #authority = '';
@@ -52,12 +69,14 @@ export class ClusterCertificate {
   current(): TlsIdentity {
     if (this.#identity === undefined)
       throw new Error('cannot connect to members: no usable certificate has been loaded');
-    return this.#identity;
+    return this.#accepted ?? this.#identity;
   }
 
   /** The CA certificates of the last usable certificate, in PEM; empty if there has been none. */
   get authority(): string {
-    return this.#authority;
+    // Clients need both while the members still present the previous CA's certificate.
+    const previous = this.#accepted?.pem.ca ?? this.#authority;
+    return previous === this.#authority ? previous : `${previous}\n${this.#authority}`;
   }
 
   /** Result of the last check; undefined before the first. */
@@ -73,7 +92,7 @@ export class ClusterCertificate {
     const { namespace } = this.#cluster;
     const secret = await api.get<SecretObject>(SECRETS, { namespace, name: secretName });
     this.#secretName = secretName;
-    this.#problem = this.#load(secret);
+    this.#problem = await this.#load(secret);
     this.#isCompared = false;
   }
 
@@ -82,12 +101,39 @@ export class ClusterCertificate {
     this.#readAtMs = -Infinity;
   }
 
+  /** Reads the Secret with the public certificate whenever `read` has read the other one. */
+  async readPublic(api: Pick<KubernetesApi, 'get'>, secretName: string | undefined): Promise<void> {
+    if (this.#isCompared && secretName === this.#public?.secretName) return;
+    this.#isCompared = false;
+    this.#public = undefined;
+    if (secretName === undefined) return;
+    try {
+      const secret = await api.get<SecretObject>(SECRETS, { ...this.#cluster, name: secretName });
+      if (secret === undefined)
+        throw new Error('it does not exist; create it with tls.crt and tls.key');
+      const identity = publicIdentityOf(tlsPartsIn(secret));
+      this.#public = { secretName, content: (await faultOf(identity, 'public')) ?? identity };
+    } catch (error) {
+      this.#public = { secretName, content: messageOf(error) };
+    }
+  }
+
+  /**
+   * Returns whether this reconciliation has read the Secret, and otherwise makes the next one do so.
+   * A restarted pod gets the Secret's present content, which the operator cannot watch.
+   */
+  confirm(): boolean {
+    if (!this.#isFresh) this.invalidate();
+    return this.#isFresh;
+  }
+
   /** Selects TLS or plaintext for each member and, once per read, checks their certificates. */
   async compare(
     pods: readonly PodObject[],
     replicas: Pick<Replicas, 'at' | 'setTlsAddresses'>,
   ): Promise<void> {
     replicas.setTlsAddresses(new Set(pods.flatMap((pod) => (this.#usesTls(pod) ? ipOf(pod) : []))));
+    this.#isFresh = !this.#isCompared;
     if (this.#isCompared) return;
     const members = await Promise.all(
       memberPods({ pods }).map(async (pod) => ({
@@ -95,15 +141,86 @@ export class ClusterCertificate {
         shown: await shownCertificate(pod, this.#identity, replicas),
       })),
     );
-    const view = this.#problem ?? compareCertificates(this.current(), members);
-    this.#view = this.#withExpiry(view, members);
+    const compared = await this.#compareUsable(members, replicas);
+    const view = this.#problem ?? compared;
+    const isMounted = members.some(
+      ({ pod }) => currentTls(pod.spec)?.secretName === this.#secretName,
+    );
+    const message =
+      isMounted && !isUsable(view) ? `${view.message}. ${CANNOT_REJOIN}` : view.message;
+    this.#view = this.#withExpiry({ ...view, message }, members);
     this.#isCompared = true;
   }
 
+  async #compareUsable(
+    members: readonly Member[],
+    replicas: Pick<Replicas, 'at'>,
+  ): Promise<CertificateView> {
+    const identity = this.#identity;
+    if (identity === undefined)
+      return { reason: 'SecretMissing', message: 'the Secret could not be read' };
+    const tls = {
+      identity: { current: () => identity },
+      serverNames: memberCertificateName(this.#cluster),
+    };
+    const failures = await Promise.all(
+      members
+        .filter((member) => this.#mayReject(member))
+        .map(async ({ pod }) => {
+          const failure = await replicas
+            .at(pod.status?.podIP ?? '')
+            .handshakeFailure(tls, TRIAL_TIMEOUT_MS);
+          return failure === undefined ? [] : [`${pod.metadata.name} (${failure})`];
+        }),
+    );
+    const [failure] = failures.flat();
+    if (failure !== undefined) {
+      const remedy =
+        'members change to a new CA in their own Secret within four minutes; to change the Secret too, first put both CAs into both';
+      const message = `a pod with the Secret ${this.#secretName} cannot connect to ${failure}: ${remedy}`;
+      return { reason: 'CertificateInvalid', message };
+    }
+    this.#accepted = identity;
+    return this.#withClients(compareCertificates(identity, members), identity);
+  }
+
+  /** Returns whether a member that requires TLS has another certificate, which is still valid. */
+  #mayReject(member: Member): boolean {
+    const { pod, shown } = member;
+    const limit = this.#limitOf(member);
+    if (shown === undefined || limit === undefined || hasExpired(limit)) return false;
+    const isOther = shown.fingerprint256 !== this.#identity?.certificate.fingerprint256;
+    return isOther && currentTls(pod.spec)?.mode === 'require';
+  }
+
+  /** Adds what affects only clients: the public certificate, the host name and strict checks. */
+  #withClients(view: CertificateView, identity: TlsIdentity): CertificateView {
+    if (!isActive(view)) return view;
+    const { secretName = '', content } = this.#public ?? {};
+    if (typeof content === 'string') {
+      const message = `the Secret ${secretName} cannot be used: ${content}. For the members, ${view.message}`;
+      return { reason: 'PublicCertificateInvalid', message };
+    }
+    const host = clientHost(this.#cluster);
+    const hasHost = [identity, content].some((one) =>
+      one?.certificate.checkHost(host, { subject: 'never' }),
+    );
+    const faults = [
+      ...(hasHost ? [] : [`the certificate lacks the name ${host}`]),
+      ...strictFaults(identity),
+      ...(content ? strictFaults(content) : []).map((fault) => `in ${secretName}, ${fault}`),
+    ];
+    const views = [view, ...(content ? [validityOf(content, 'the public certificate')] : [])];
+    if (faults.length > 0) {
+      const message = `some clients cannot connect, because ${faults.join(', and ')}`;
+      views.push({ reason: 'ClientsMayReject', message });
+    }
+    const { reason } = views.find((one) => one.reason !== 'CertificateActive') ?? view;
+    return { reason, message: views.map(({ message }) => message).join('; ') };
+  }
+
   #isSettled(): boolean {
-    const { reason } = this.#view ?? {};
-    const isActive = reason === 'CertificateActive' || reason === 'CertificateExpiring';
-    return isActive && this.#hasValidIdentity();
+    return isActive(this.#view) && this.#hasValidIdentity();
   }
 
   #hasValidIdentity(): boolean {
@@ -156,7 +273,7 @@ export class ClusterCertificate {
   }
 
   /** Loads the certificate from the Secret. Returns the problem, or undefined if it is usable. */
-  #load(secret: SecretObject | undefined): CertificateView | undefined {
+  async #load(secret: SecretObject | undefined): Promise<CertificateView | undefined> {
     const what = `the Secret ${this.#secretName}`;
     const names = memberCertificateName(this.#cluster);
     if (secret === undefined) {
@@ -166,7 +283,10 @@ export class ClusterCertificate {
     try {
       const parts = tlsPartsIn(secret);
       this.#parsed = identityOf(parts);
-      this.#identity = identityFrom(parts, names);
+      const identity = identityFrom(parts, names);
+      const fault = await faultOf(identity, 'member');
+      if (fault !== undefined) throw new Error(fault);
+      this.#identity = identity;
       this.#authority = parts.ca;
       return undefined;
     } catch (error) {
@@ -190,8 +310,12 @@ function compareCertificates(identity: TlsIdentity, members: readonly Member[]):
     const message = `still using a different certificate: ${namesOf(others)}; members load a new one within two minutes`;
     return { reason: 'Renewing', message };
   }
+  return validityOf(identity, 'the certificate');
+}
+
+function validityOf(identity: TlsIdentity, name: string): CertificateView {
   const limit = firstToExpire(identity);
-  const what = limit === certificate ? 'the certificate' : "the certificate's CA";
+  const what = limit === identity.certificate ? name : `${name}'s CA`;
   const message = `${what} is valid until ${limit.validTo}`;
   const warningMs = Math.min(EXPIRING_MS_MAX, lifetimeMs(limit) * EXPIRING_SHARE);
   if (expiryMs(limit) - Date.now() >= warningMs) return { reason: 'CertificateActive', message };

@@ -35,7 +35,7 @@ import { CertificateIssuer } from '../certificates/certificate-issuer.ts';
 import { memberCertificateName, memberSecretName } from '../resources/tls.ts';
 import { SERVICE_ACCOUNTS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { Action, Plan } from '../cluster/plan/action.ts';
-import { leadsToNewPods } from '../cluster/plan/new-pods.ts';
+import { isRestart, leadsToNewPods } from '../cluster/plan/new-pods.ts';
 import {
   WRITE_RETRY_MS,
   WriteAttempts,
@@ -329,6 +329,7 @@ export class ClusterReconciler {
       await attempts.write(`Secret ${secretName}`, () =>
         certificate.read(api, secretName, clock.now()),
       );
+      await certificate.readPublic(api, tls.publicSecretName);
     }
     await certificate.compare(objects.pods, memory.replicas);
     const { view } = certificate;
@@ -410,6 +411,9 @@ export class ClusterReconciler {
     const { cluster, statefulSet } = objects;
     if (!mayStartPods(reconciliation) && leadsToNewPods(action, observation))
       return { requeueAfterMs: WRITE_RETRY_MS };
+    if (observation.spec.tls !== undefined && isRestart(action) && !memory.certificate.confirm()) {
+      return { ...(next.operation && { operation: next.operation }), requeueAfterMs: RETRY_MS };
+    }
     const { logger } = context;
     logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
     try {

@@ -35,6 +35,9 @@ const STARTUP_PROBES_MAX = 600;
 const CATCH_UP_TIMEOUT_MS = 45_000;
 /** Enough for an idle server. Without requests, the kubelet would evict members first. */
 const DEFAULT_REQUESTS = { cpu: '100m', memory: '128Mi' };
+/** The prefix avoids the volumes that older manifests may add. */
+const PUBLIC_TLS_VOLUME = 'atomicraft-public-tls';
+const PUBLIC_TLS_FOLDER = '/etc/atomicraft/public-tls';
 const USERS_VOLUME = 'users';
 const USERS_FOLDER = '/etc/atomicraft/users';
 
@@ -95,6 +98,7 @@ function baseTemplate(source: PodSource): PodTemplate {
       volumes: [
         ...clientAccess(source, tls).volumes,
         secretVolume(USERS_VOLUME, usersSecretName(name)),
+        ...publicTls(source).volumes,
       ],
     },
   };
@@ -173,7 +177,20 @@ function secretVolume(name: string, secretName: string): object {
   return { name, secret: { secretName, defaultMode: SECRET_FILE_MODE } };
 }
 
-function serverContainer({ namespace, name, spec, image, tls }: PodSource): object {
+/** Returns what a member needs for the public certificate. It also starts without that Secret. */
+function publicTls({ spec, tls }: PodSource): Required<Omit<PodAccess, 'env'>> {
+  const secretName = tls && spec.tls?.publicSecretName;
+  if (secretName === undefined) return { flags: [], volumes: [], mounts: [] };
+  const secret = { secretName, defaultMode: SECRET_FILE_MODE, optional: true };
+  return {
+    flags: [`--tls_public_path=${PUBLIC_TLS_FOLDER}`],
+    volumes: [{ name: PUBLIC_TLS_VOLUME, secret }],
+    mounts: [{ name: PUBLIC_TLS_VOLUME, mountPath: PUBLIC_TLS_FOLDER, readOnly: true }],
+  };
+}
+
+function serverContainer(source: PodSource): object {
+  const { namespace, name, spec, image, tls } = source;
   const names = memberCertificateName({ namespace, name });
   const access = clientAccess({ namespace, name }, tls);
   return {
@@ -184,6 +201,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       'server',
       ...serverFlags(namespace, spec),
       ...(tls ? tlsFlags(tls, names, spec.tls) : ['--tls_mode=off']),
+      ...publicTls(source).flags,
     ],
     env: [
       { name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
@@ -213,6 +231,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       ...access.mounts,
       // The kubelet would not update a file that is mounted with subPath.
       { name: USERS_VOLUME, mountPath: USERS_FOLDER, readOnly: true },
+      ...publicTls(source).mounts,
     ],
   };
 }

@@ -51,7 +51,9 @@ export class ClusterUsers {
     const { namespace, name, spec, offersTls: hasTls = false, pods } = observed;
     const budgets = [observed, ...pods.map(({ report }) => report)];
     const memoryBudgetBytes = Math.min(...budgets.map((one) => one?.memoryBudgetBytes ?? Infinity));
-    const endpoint = { namespace, name, hasResp: spec.resp.enabled, hasTls, authority };
+    const hasPublicCertificate = spec.tls?.publicSecretName !== undefined;
+    const hasResp = spec.resp.enabled;
+    const endpoint = { namespace, name, hasResp, hasTls, hasPublicCertificate, authority };
     const goal = {
       users: spec.users,
       allowAnonymous: spec.allowAnonymous,

@@ -7,6 +7,8 @@ export type Endpoint = ClusterName & {
   readonly hasResp: boolean;
   /** True if every member offers TLS. */
   readonly hasTls: boolean;
+  /** True if clients may get a public certificate, which lacks the members' name. */
+  readonly hasPublicCertificate?: boolean;
   /** The members' CA certificates in PEM; empty if there are none or they are not known. */
   readonly authority: string;
 };
@@ -28,6 +30,7 @@ export function userSecretValues(
   const host = clientHost(endpoint);
   const uri = (scheme: string, port: number): string =>
     `${scheme}${hasTls ? 's' : ''}://${username}:${encodeURIComponent(password)}@${host}:${port}`;
+  const names = [memberCertificateName(endpoint), ...(endpoint.hasPublicCertificate ? [host] : [])];
   return {
     username,
     [USER_SECRET_KEYS.password]: password,
@@ -35,9 +38,7 @@ export function userSecretValues(
     host,
     ...(hasResp && { port: String(PORTS.resp), uri: uri('redis', PORTS.resp) }),
     // The client also connects to single members, whose host names are not in the certificate.
-    'grpc-uri':
-      uri('atomicraft', PORTS.grpc) +
-      (hasTls ? `?serverNames=${memberCertificateName(endpoint)}` : ''),
+    'grpc-uri': uri('atomicraft', PORTS.grpc) + (hasTls ? `?serverNames=${names.join(',')}` : ''),
     ...(authority !== '' && { [USER_SECRET_KEYS.authority]: authority }),
   };
 }

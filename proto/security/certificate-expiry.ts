@@ -27,22 +27,27 @@ export function firstToExpire({ certificate, authority }: CertificateChain): X50
 }
 
 /**
- * Returns the first to expire of the CAs that lead from `leaf` to a root; undefined if `bundle` lacks
- * the issuer. Other CAs in the bundle, such as one that is being retired, do not count.
+ * Returns the CAs that lead from `leaf` towards a root, as far as they are known. Like OpenSSL, it
+ * prefers trusted ones. Other CAs, such as one that is being retired, do not count.
  */
-export function authorityOf(
+export function issuersOf(
   leaf: X509Certificate,
-  bundle: readonly X509Certificate[],
-): X509Certificate | undefined {
+  trusted: readonly X509Certificate[],
+  intermediates: readonly X509Certificate[],
+): readonly X509Certificate[] {
   // A renewed CA can have the same name and key as its predecessor.
-  const latestFirst = bundle.toSorted((a, b) => expiryMs(b) - expiryMs(a));
+  const endMs = (one: X509Certificate) =>
+    one.validFromDate.getTime() > Date.now() ? 0 : expiryMs(one);
+  const bundle = [trusted, intermediates].flatMap((some) =>
+    some.toSorted((a, b) => endMs(b) - endMs(a)),
+  );
   const chain: X509Certificate[] = [];
-  let issuer = issuerOf(leaf, latestFirst);
-  while (issuer !== undefined && !chain.includes(issuer) && chain.length < CHAIN_LENGTH_MAX) {
-    chain.push(issuer);
-    issuer = issuerOf(issuer, latestFirst);
+  let issuer = issuerOf(leaf, bundle);
+  while (issuer !== undefined && !issuer.raw.equals((chain.at(-1) ?? leaf).raw)) {
+    if (chain.push(issuer) === CHAIN_LENGTH_MAX) break;
+    issuer = issuerOf(issuer, bundle);
   }
-  return latestFirst.findLast((one) => chain.includes(one));
+  return chain;
 }
 
 function issuerOf(

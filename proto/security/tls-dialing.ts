@@ -10,6 +10,12 @@ import { namesIn, type NameRule } from './name-rule.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { systemErrorCode } from '../model/error.ts';
 
+/**
+ * A caller offers this in ALPN, beside `h2`, to get the members' certificate even if the public one
+ * has the name that it dials. No server selects it.
+ */
+export const MEMBERS_PROTOCOL = 'atomicraft-members';
+
 /** TLS settings for outgoing connections to the servers of a cluster. */
 export type DialingTls = {
   /** The trusted CAs, and the certificate to present, if any. */
@@ -18,6 +24,10 @@ export type DialingTls = {
   readonly serverNames: NameRule;
   /** `prefer` falls back to plaintext if the handshake fails, for a migration to TLS. */
   readonly mode: 'prefer' | 'require';
+  /** The host names that a client was given. The first also stands for every other member. */
+  readonly hostNames?: readonly string[];
+  /** True if the caller has no CAs of its own. */
+  readonly usesSystemCas?: boolean;
 };
 
 export type Handshake = {
@@ -50,18 +60,20 @@ export async function secured(tls: DialingTls, handshake: Handshake): Promise<Se
   }
 }
 
-function performHandshake(
-  { identity, serverNames }: DialingTls,
-  { socket, host }: Handshake,
-): Promise<Socket> {
+function performHandshake(tls: DialingTls, { socket, host }: Handshake): Promise<Socket> {
+  const { identity, serverNames, hostNames = [], usesSystemCas = false } = tls;
+  const expectsMember = !serverNames.isEmpty && !usesSystemCas;
+  // A public certificate has the name of the service, not those of the single members.
+  const name = expectsMember || hostNames.includes(host) ? host : (hostNames[0] ?? host);
   const options: ConnectionOptions = {
     socket,
     host,
-    ALPNProtocols: ['h2'],
+    ALPNProtocols: expectsMember ? ['h2', MEMBERS_PROTOCOL] : ['h2'],
     secureContext: identity.current().dialing,
-    checkServerIdentity: (_name, certificate) => check(serverNames, host, certificate),
+    checkServerIdentity: (_name, certificate) =>
+      check(serverNames, name, certificate) && check(serverNames, host, certificate),
     // SNI allows only host names, not IP addresses.
-    ...(isIP(host) === 0 && { servername: host }),
+    ...(isIP(name) === 0 && { servername: name }),
   };
   const { promise, resolve, reject } = Promise.withResolvers<Socket>();
   const secured = connect(options, () => {

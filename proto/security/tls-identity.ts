@@ -2,7 +2,7 @@ import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { RaftError, messageOf } from '../model/error.ts';
-import { authorityOf, expiryMs, type CertificateChain } from './certificate-expiry.ts';
+import { expiryMs, issuersOf, type CertificateChain } from './certificate-expiry.ts';
 import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 import { namesIn, type NameRule } from './name-rule.ts';
 
@@ -10,6 +10,11 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 
 /** The certificate, private key and trusted CAs of one side of a connection. */
 export type TlsIdentity = CertificateChain & {
+  readonly pem: TlsParts;
+  /** The certificate's issuer, then its issuer, and so on, as far as the files have them. */
+  readonly issuers: readonly X509Certificate[];
+  /** True if that chain ends at a root among the trusted CAs. */
+  readonly isTrusted: boolean;
   /** Context for outgoing connections. */
   readonly dialing: SecureContext;
   /** Options for incoming connections. */
@@ -50,6 +55,20 @@ export function tlsFromFolder(folder: string, options: TlsFolderOptions): TlsSou
   return new FileValue(Object.values(paths), read, options);
 }
 
+/** Like `tlsFromFolder`, for a certificate that only clients see, which needs no `ca.crt`. */
+export function publicTlsFromFolder(folder: string, options: FileValueOptions): TlsSource {
+  const [cert, key] = [join(folder, FILE_NAMES.cert), join(folder, FILE_NAMES.key)];
+  const read = () => publicIdentityOf({ cert: pemIn(cert), key: pemIn(key) });
+  return new FileValue([cert, key], read, options);
+}
+
+/** Like `identityOf`, for a certificate that only clients see. Its chain stands in for the CAs. */
+export function publicIdentityOf({ cert, key }: Omit<TlsParts, 'ca'>): TlsIdentity {
+  const identity = identityOf({ cert, key, ca: cert });
+  if (identity.certificate.subjectAltName?.includes('DNS:') === true) return identity;
+  throw unusable(FILE_NAMES.cert, 'it has no DNS name, by which clients would select it');
+}
+
 /**
  * Loads the CAs of a client that has no certificate, and reloads them when the file changes. Without
  * a file, the client trusts the CAs that Node trusts.
@@ -85,11 +104,16 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
   if (!certificate.checkPrivateKey(privateKey(names.key, key))) {
     throw unusable(names.key, `it does not match the certificate ${names.cert}`);
   }
+  const issuers = issuersOf(certificate, trusted, intermediates);
+  const root = issuers.at(-1) ?? certificate;
   const shared = { cert, key, ca, minVersion: 'TLSv1.2' } as const;
   try {
     return {
       certificate,
-      authority: authorityOf(certificate, [...intermediates, ...trusted]),
+      authority: issuers.toSorted((a, b) => expiryMs(a) - expiryMs(b))[0],
+      pem: { cert, key, ca },
+      issuers,
+      isTrusted: root.subject === root.issuer && trusted.some(({ raw }) => raw.equals(root.raw)),
       dialing: createSecureContext(shared),
       // Disable resumption: a resumed session would have been verified against the previous CAs.
       serving: { ...shared, secureOptions: constants.SSL_OP_NO_TICKET },

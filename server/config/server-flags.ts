@@ -81,6 +81,12 @@ const TLS_FLAGS = section('Encryption', {
       'Reloaded when the files change. Without it, the server starts only on loopback ' +
       'addresses or with --tls_mode=off.',
   ),
+  tlsPublicPath: text(
+    { fallback: '', placeholder: 'folder' },
+    'Folder with tls.crt and tls.key of a second certificate, such as one of a public CA, for ' +
+      'clients that dial one of its DNS names, and Redis clients that send no name. Reloaded when ' +
+      'the files change. It grants no role, and the server also runs without these files.',
+  ),
   tlsMode: choice(
     ['require', 'prefer', 'off'],
     'require',

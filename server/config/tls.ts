@@ -1,13 +1,19 @@
 import { UsageError, forFlag } from './command-line.ts';
-import { loadCertificates } from './credentials.ts';
+import { ServerCertificates } from './certificates.ts';
 import { isLoopback } from './loopback.ts';
 import type { RawServerFlags } from './server-flags.ts';
-import type { Logger } from '../raft/index.ts';
+import { systemClock, type Logger } from '../raft/index.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { ServerTls } from '../ports/tls/tls-acceptor.ts';
 
 /** The TLS configuration from the flags. */
-export type TlsOptions = Omit<ServerTls, 'identity'> & { readonly folder: string };
+export type TlsOptions = Omit<ServerTls, 'identity'> & {
+  readonly folder: string;
+  readonly publicFolder?: string;
+};
+
+/** Its owner must dispose of `identity`. */
+export type OpenTls = ServerTls & { readonly identity: ServerCertificates };
 
 /**
  * Returns the TLS configuration from the flags, or undefined if TLS is off.
@@ -36,12 +42,14 @@ export function tlsOptionsOf(
     clients: new NameRule(tlsClientNames),
   };
   const isCertificateOptional = flags.usersFile !== '' && rules.clients.isEmpty;
-  return { mode, folder, rules, isCertificateOptional };
+  const { tlsPublicPath: publicFolder } = flags;
+  return { mode, folder, rules, isCertificateOptional, ...(publicFolder && { publicFolder }) };
 }
 
 function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
   const { tlsMode: mode, tlsPath, tlsPeerNames, tlsAdminNames, tlsClientNames } = flags;
-  const hasTlsFlags = `${tlsPath}${tlsPeerNames}${tlsAdminNames}${tlsClientNames}` !== '';
+  const texts = [tlsPath, flags.tlsPublicPath, tlsPeerNames, tlsAdminNames, tlsClientNames];
+  const hasTlsFlags = texts.some((text) => text !== '');
   if (mode === 'off') {
     if (!hasTlsFlags) return;
     throw new UsageError(
@@ -65,12 +73,15 @@ function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
 /**
  * Loads the certificates and reloads them when they change.
  *
- * @throws UsageError if they cannot be read or other servers would not trust them.
+ * @throws UsageError if they cannot be read or the certificate has expired or has other names.
  */
-export function serverTls(options: TlsOptions | undefined, logger: Logger): ServerTls | undefined {
+export function serverTls(options: TlsOptions | undefined, logger: Logger): OpenTls | undefined {
   if (options === undefined) return undefined;
-  const { folder, ...settings } = options;
+  const { folder, publicFolder, ...settings } = options;
   const peers = { rule: settings.rules.peers, setting: '--tls_peer_names=' };
-  const identity = forFlag('--tls_path', () => loadCertificates(folder, peers, logger));
+  const identity = forFlag(
+    '--tls_path',
+    () => new ServerCertificates({ folder, publicFolder, peers, clock: systemClock, logger }),
+  );
   return { ...settings, identity };
 }

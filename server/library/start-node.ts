@@ -2,7 +2,8 @@ import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { toPeerId } from '../../proto/model/peer-id.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
-import { dialingTls, loadCertificates, loadSecret } from '../config/credentials.ts';
+import { ServerCertificates } from '../config/certificates.ts';
+import { dialingTls, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';
 import { GrpcPort } from '../ports/grpc/listener/grpc-port.ts';
 import { METHOD_RULES } from '../ports/grpc/listener/method-rules.ts';
@@ -105,12 +106,13 @@ export async function startNode<Context = unknown>(
   const { listenAddress = host, secretFile } = options;
 
   const clock = systemClock;
-  const tls = openTls(options.tls, [host, listenAddress], logger);
   const secret = secretFile === undefined ? undefined : loadSecret(secretFile, logger);
+  const tls = openTls(options.tls, [host, listenAddress], logger);
   const transport = new NetworkTransport({ clock, logger, secret, tls: dialingTls(tls) });
   const listener = new GrpcPort({ clock, logger, tls, secret });
   listener.addService(RAFT_SERVICE, raftService(transport), METHOD_RULES.raft);
   const node = new ListeningNode<Context>(group, peer, async () => {
+    tls?.identity[Symbol.dispose]();
     await transport.close();
     await listener.close(SHUTDOWN_GRACE_MS);
   });
@@ -223,7 +225,7 @@ function openTls(
   tls: StartNodeOptions['tls'],
   hosts: readonly string[],
   logger: Logger,
-): ServerTls | undefined {
+): (ServerTls & { readonly identity: Disposable }) | undefined {
   if (tls === 'off') return undefined;
   if (tls === undefined) {
     const exposed = hosts.find((host) => !isLoopback(host));
@@ -235,7 +237,12 @@ function openTls(
     );
   }
   const peers = new NameRule(tls.peerNames.join(','));
-  const identity = loadCertificates(tls.path, { rule: peers, setting: 'tls.peerNames ' }, logger);
+  const identity = new ServerCertificates({
+    folder: tls.path,
+    peers: { rule: peers, setting: 'tls.peerNames ' },
+    clock: systemClock,
+    logger,
+  });
   const none = new NameRule('');
   return { mode: 'require', identity, rules: { peers, admins: none, clients: none } };
 }

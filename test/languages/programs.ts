@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { strictPython } from '../support/requires.ts';
 
 export const run = promisify(execFile);
 
@@ -27,6 +28,16 @@ export const pythonPrograms = cached(buildPython);
 /** Builds the driver of go-redis and returns its path. */
 export const goRedisDriver = cached(() =>
   buildGoModule('test/languages/redis/go-redis', 'go-redis'),
+);
+
+/** Builds the program that calls go-redis over TLS and returns its path. */
+export const goTlsClient = cached(() =>
+  buildGoModule('test/languages/redis/go-redis/tls', 'go-tls'),
+);
+
+/** Returns an interpreter of Python 3.13 or later with redis-py. */
+export const strictInterpreter = cached(() =>
+  installPackages('strict-venv', ['redis==8.2.1'], strictPython()),
 );
 
 /** Returns a Python interpreter with the packages of examples/django, which include redis-py. */
@@ -101,9 +112,13 @@ async function installGoProgram(path: string, version: string): Promise<string> 
 }
 
 /** Installs Python packages in the virtual environment `name` and returns its interpreter. */
-async function installPackages(name: string, packages: readonly string[]): Promise<string> {
+async function installPackages(
+  name: string,
+  packages: readonly string[],
+  python = 'python3',
+): Promise<string> {
   const interpreter = join(FOLDER, name, 'bin/python');
-  await run('python3', ['-m', 'venv', join(FOLDER, name)]);
+  await run(python, ['-m', 'venv', join(FOLDER, name)]);
   await run(interpreter, ['-m', 'pip', 'install', '--quiet', ...packages]);
   return interpreter;
 }

@@ -1,4 +1,5 @@
 import { it } from '@jest/globals';
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -19,6 +20,7 @@ export type Facility =
   | 'loopDevice'
   | 'memoryCgroup'
   | 'nginx'
+  | 'openssl'
   | 'php'
   | 'promtool'
   | 'python3'
@@ -26,6 +28,7 @@ export type Facility =
   | 'root'
   | 'ruby'
   | 'strace'
+  | 'strictPython'
   | 'valkey'
   | 'weed';
 
@@ -80,6 +83,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => isOnPath('nginx'),
     remedy: 'apt-get install nginx-light, and put /usr/sbin on the PATH',
   },
+  openssl: { isMet: () => isOnPath('openssl'), remedy: 'apt-get install openssl; version 3' },
   php: { isMet: () => isOnPath('php'), remedy: LIBRARIES_REMEDY },
   promtool: {
     isMet: () => isOnPath('promtool'),
@@ -90,6 +94,10 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
   ruby: { isMet: () => isOnPath('ruby'), remedy: LIBRARIES_REMEDY },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
+  strictPython: {
+    isMet: () => strictPython() !== undefined,
+    remedy: 'install Python 3.13 or newer as python3, or name it in STRICT_PYTHON',
+  },
   valkey: referenceRequirement('valkey'),
   weed: { isMet: () => isOnPath('weed'), remedy: 'install seaweedfs 4.18 from conda-forge' },
 };
@@ -105,6 +113,13 @@ function referenceRequirement(reference: Reference): Requirement {
 function isOnPath(program: string): boolean {
   const folders = (process.env['PATH'] ?? '').split(delimiter);
   return folders.some((folder) => existsSync(join(folder, program)));
+}
+
+/** Returns a Python that verifies certificates strictly by default, or undefined. */
+export function strictPython(): string | undefined {
+  const python = process.env['STRICT_PYTHON'] ?? 'python3';
+  const { status } = spawnSync(python, ['-c', 'import sys; sys.exit(sys.version_info < (3, 13))']);
+  return status === 0 ? python : undefined;
 }
 
 /** Returns the path of an installed Chromium, or undefined. */

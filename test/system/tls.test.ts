@@ -101,6 +101,27 @@ describe('a group with certificates', () => {
     ).resolves.toBe('UNAVAILABLE');
   });
 
+  it('keeps its certificate if the renewal lacks clientAuth, so a member can rejoin', async () => {
+    const before = await fingerprintAt(FIRST_PORT);
+    const renewed = await firstCa.issue({ names: [SERVER_NAME], usages: ['serverAuth'] });
+    writeTlsFolder(asServer, { ...renewed, ca: firstCa.cert });
+    for (const { port, log } of cluster.servers) {
+      await cluster.until(`${port} rejects it`, async () => {
+        expect(await fingerprintAt(port)).toBe(before);
+        return readFileSync(log, 'utf8').includes('lacks the extended key usage clientAuth');
+      });
+    }
+    const restarted = cluster.server(2);
+    await cluster.kill(restarted);
+    const own = await certify('restarted', [SERVER_NAME, '127.0.0.1']);
+    cluster.restart(restarted, [`--tls_path=${own}`]);
+    await cluster.serving(restarted);
+    await certify('server', [SERVER_NAME, '127.0.0.1']);
+    await cluster.kill(restarted);
+    cluster.restart(restarted);
+    await cluster.serving(restarted);
+  });
+
   it('stays available while the CA and all certificates are rotated', async () => {
     await using admin = new MembershipClient({
       group: 'Atomic',

@@ -132,6 +132,7 @@ export type Plan = {
       | 'QuorumLost'
       | 'OperatorConflict'
       | 'CertificateExpired'
+      | 'TLSNotReady'
       | 'SpreadUnsatisfied'
       | 'ForeignObject'
       | 'Rejected';

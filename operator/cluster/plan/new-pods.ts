@@ -10,6 +10,13 @@ const POD_STARTING_ACTIONS: readonly Action['type'][] = [
   'startRestoreJob',
 ];
 
+/** Returns whether the action stops a pod, which Kubernetes then replaces. */
+export function isRestart(
+  action: Action | undefined,
+): action is Extract<Action, { type: 'evictPod' | 'deletePod' }> {
+  return action?.type === 'evictPod' || action?.type === 'deletePod';
+}
+
 /** Returns whether Kubernetes creates a pod as a result of the action. */
 export function leadsToNewPods(
   action: Action,

@@ -1,11 +1,12 @@
 import { notReadyFact } from '../../observation/evidence.ts';
-import { hasFailedDisk } from '../../observation/group/membership.ts';
+import { hasFailedDisk, podOf } from '../../observation/group/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { claimName, podName } from '../../api/names.ts';
 import type { Plan, Action } from './action.ts';
+import { isRestart } from './new-pods.ts';
 import { isOverdue } from './pod-repair.ts';
 import { STORAGE_REMEDY } from './volumes.ts';
-import { QUOTA_DELAY_MS, REQUEUE_IDLE_MS } from './waiting.ts';
+import { QUOTA_DELAY_MS, REQUEUE_IDLE_MS, REQUEUE_LATER_MS } from './waiting.ts';
 
 type Stall = NonNullable<Plan['stalled']>;
 
@@ -94,6 +95,26 @@ function problemOf(observed: Observed, pod: PodView): string | undefined {
   }
   const problem = pod.problem ?? pod.sidecarProblem;
   return problem === undefined ? undefined : `pod ${podName(name, ordinal)}: ${problem}`;
+}
+
+/**
+ * Reports a Secret with which a restarted pod could not rejoin, and removes the restart of a server
+ * from the plan, because it would lose the working certificate in its memory.
+ */
+export function withCertificateProblem(observed: Observed, plan: Plan): Plan {
+  const { spec, status, transport, certificate } = observed;
+  if (spec.tls === undefined || transport === 'plaintext' || isInactive(observed)) return plan;
+  const { reason, message = '' } = certificate ?? {};
+  // A new cluster waits for its Secret.
+  const isMissing = reason === 'SecretMissing' && status.lineage !== undefined;
+  if (reason !== 'CertificateInvalid' && !isMissing) return plan;
+  // These two reasons may only be consequences of the certificate.
+  const isCause = [undefined, 'PodFailing', 'QuorumLost'].includes(plan.stalled?.reason);
+  const stalled = isCause ? ({ reason: 'TLSNotReady', message } as const) : plan.stalled;
+  const { action } = plan;
+  const stopsServer = isRestart(action) && podOf(observed, action.ordinal)?.problem === undefined;
+  const allowed = stopsServer ? { requeueAfterMs: REQUEUE_LATER_MS } : plan;
+  return { ...allowed, ...(stalled && { stalled }) };
 }
 
 const REMEDY =

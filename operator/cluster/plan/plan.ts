@@ -5,7 +5,12 @@ import { planBootstrap } from './bootstrap.ts';
 import { planClaims, planFullDisks, planVolumes, planExpansion } from './volumes.ts';
 import { planCopiedVolumes } from './copied-volumes.ts';
 import { planMove } from './move.ts';
-import { withInvalidReports, withObstacles, withSpecRejection } from './obstacles.ts';
+import {
+  withCertificateProblem,
+  withInvalidReports,
+  withObstacles,
+  withSpecRejection,
+} from './obstacles.ts';
 import { planPodRepair, planRules, planTemplateFix } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
 import { planReplacement } from './replacement.ts';
@@ -54,7 +59,8 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
  * after a crash the next observation yields the same step or the one after it.
  */
 export function plan(observed: Observed): Plan {
-  return withSpecRejection(observed, withInvalidReports(observed, nextStep(observed)));
+  const next = withCertificateProblem(observed, nextStep(observed));
+  return withSpecRejection(observed, withInvalidReports(observed, next));
 }
 
 function nextStep(observed: Observed): Plan {

@@ -8,7 +8,7 @@ import type { OperationType, Plan } from '../plan/action.ts';
 import { conflictText, openConflict } from '../../observation/group/history-conflict.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, podOf } from '../../observation/group/membership.ts';
-import { tlsOutage } from '../../observation/pods/pod-tls.ts';
+import { isActive, tlsOutage } from '../../observation/pods/pod-tls.ts';
 import { planLineage } from '../plan/presence.ts';
 import { type ConditionState, condition } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
@@ -124,7 +124,8 @@ function blockedReadiness(observed: Observed, plan: Plan): ConditionState | unde
     return no('DiskFull', next === undefined ? full : `${full}; ${next.message}`);
   }
   if (plan.stalled === undefined) return undefined;
-  return no(plan.stalled.reason === 'QuorumLost' ? 'QuorumLost' : 'Stalled', plan.stalled.message);
+  const { reason, message } = plan.stalled;
+  return no(reason === 'QuorumLost' || reason === 'TLSNotReady' ? reason : 'Stalled', message);
 }
 
 /** Also checks for a leader, because a paused operator does not stop the pods. */
@@ -334,8 +335,7 @@ function tlsReady({ spec, certificate }: Observed): ConditionState {
     return unknown('Unknown', 'the certificates have not been checked yet');
   }
   const { reason, message } = certificate;
-  const isActive = reason === 'CertificateActive' || reason === 'CertificateExpiring';
-  return isActive ? yes(reason, message) : no(reason, message);
+  return isActive(certificate) ? yes(reason, message) : no(reason, message);
 }
 
 function backedUp({ backup }: Observed): ConditionState {

@@ -5,7 +5,8 @@ import { memberSecretName, TLS_VOLUME, type PodTls, type Transport } from '../..
 import { serverContainerOf, type ClusterObjects, type PodSpec } from '../kubernetes-objects.ts';
 
 const UNUSABLE = ['SecretMissing', 'CertificateInvalid', 'CertificateExpired'] as const;
-const USABLE = ['CertificateActive', 'CertificateExpiring', 'Switching', 'Renewing'] as const;
+const ACTIVE = ['CertificateActive', 'CertificateExpiring', 'ClientsMayReject'] as const;
+const USABLE = [...ACTIVE, 'PublicCertificateInvalid', 'Switching', 'Renewing'] as const;
 
 /** Result of the last certificate check, with a reason of the TLSReady condition. */
 export type CertificateView = {
@@ -32,6 +33,11 @@ export function awaitsRenewal({ spec, certificate }: TlsState): boolean {
 
 export function isCertificateReason(reason: string): reason is CertificateView['reason'] {
   return [...UNUSABLE, ...USABLE].some((one) => one === reason);
+}
+
+/** Returns whether the condition TLSReady is True. */
+export function isActive(certificate: CertificateView | undefined): boolean {
+  return ACTIVE.some((reason) => reason === certificate?.reason);
 }
 
 export function isUsable(certificate: CertificateView | undefined): boolean {

@@ -82,6 +82,7 @@ function readOnlyReplica(group: ObservedGroup, ordinal: number | undefined): Rep
     removePeer: reject,
     changePeers: reject,
     shownCertificate: reject,
+    handshakeFailure: reject,
     transferLeader: reject,
     prepareReset: reject,
     resetStep: reject,

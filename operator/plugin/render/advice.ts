@@ -41,6 +41,7 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     'reduce spec.replicas, move a member to a free node, or set spread.hosts to Preferred',
   CertificateExpired: () =>
     'put a renewed certificate into the Secret that spec.tls.secretName names, or see TLSReady for why the operator issues none; restart no pod',
+  TLSNotReady: () => 'correct the Secret as described above, and restart no pod until then',
   OperatorConflict: () =>
     'run only one operator for this namespace: kubectl get deploy -A -l ' +
     'app.kubernetes.io/name=atomic-operator',

@@ -35,7 +35,10 @@ type ProcessMeasurements = {
   readonly certificates?: CertificateSource | undefined;
 };
 
-type CertificateSource = { current(): CertificateChain };
+type CertificateSource = {
+  current(): CertificateChain;
+  currentPublic?(): CertificateChain | undefined;
+};
 
 /** The current measurements of one group on this server. */
 export type GroupMeasurements = CounterMeasurements & { readonly status: NodeStatus };
@@ -58,7 +61,7 @@ const DISK_METRICS: readonly ScrapedMetric<StatsFs | undefined>[] = [
 const TLS_METRICS: readonly ScrapedMetric<CertificateSource>[] = [
   [
     'atomic_tls_expiry_timestamp_seconds',
-    'Time at which the active certificate (server) or the first CA of its chain (ca) expires.',
+    'Time at which the active certificate (server), the first CA of its chain (ca) or the public certificate (public) expires.',
     (source) => certificateSeconds(source, expiryMs),
     ['certificate'],
   ],
@@ -75,9 +78,11 @@ function certificateSeconds(
   readMs: (certificate: X509Certificate) => number,
 ): readonly (readonly [string, number | undefined])[] {
   const { certificate, authority } = source.current();
+  const shown = source.currentPublic?.()?.certificate;
   return [
     ['server', readMs(certificate) / 1_000],
     ['ca', authority && readMs(authority) / 1_000],
+    ['public', shown && readMs(shown) / 1_000],
   ];
 }
 

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { PLAINTEXT_CALLER, type CallerIdentity } from '../tls/caller-role.ts';
-import { TLS_HANDSHAKE, peekFirstByte } from '../tls/first-byte.ts';
+import { TLS_HANDSHAKE, peek } from '../tls/peek.ts';
 import { TlsAcceptor, type ServerTls } from '../tls/tls-acceptor.ts';
 import type { Clock } from '../../raft/index.ts';
 import { error, type Reply } from './protocol/reply.ts';
@@ -25,7 +25,7 @@ export type AcceptorOptions = {
 
 /** Returns a function that applies the TLS rules of the gRPC counter service to a new connection. */
 export function createAcceptor(options: AcceptorOptions): (socket: Socket) => void {
-  const { tls, timeoutMs, admitted, denied, unencrypted } = options;
+  const { tls, clock, timeoutMs, admitted, denied, unencrypted } = options;
   if (tls === undefined) {
     return (socket) => {
       admitted(socket, socket, PLAINTEXT_CALLER);
@@ -33,7 +33,8 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
   }
   const handshakes = new TlsAcceptor(
     tls,
-    { timeoutMs },
+    // ioredis, node-redis and valkey-cli send no host name unless they are told to.
+    { clock, timeoutMs, isPublicByDefault: true },
     {
       admitted: (stream, caller, socket) => {
         stream.allowHalfOpen = true;
@@ -45,7 +46,7 @@ export function createAcceptor(options: AcceptorOptions): (socket: Socket) => vo
     },
   );
   return (socket) => {
-    peekFirstByte(socket, options, (byte) => {
+    peek(socket, 1, options, ([byte]) => {
       if (byte === TLS_HANDSHAKE) {
         // Otherwise a caller that leaves during the handshake keeps its slot until the timeout.
         socket.allowHalfOpen = false;

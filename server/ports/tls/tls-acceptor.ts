@@ -1,6 +1,9 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../../proto/security/name-rule.ts';
+import type { Clock } from '../../raft/clock/clock.ts';
+import { publicNameIn, RECORD_BYTES } from './client-hello.ts';
+import { peek, TLS_HANDSHAKE } from './peek.ts';
 import { SOCKET_BUFFER_BYTES } from '../resources/connection-memory.ts';
 import { PASSWORD_CALLER, roleOf, type CallerIdentity, type RoleRules } from './caller-role.ts';
 import type { TlsIdentity, TlsSource } from '../../../proto/security/tls-identity.ts';
@@ -11,7 +14,8 @@ const NAME_LENGTH_MAX = 256;
 
 /** A server's TLS settings for incoming and outgoing connections. */
 export type ServerTls = {
-  readonly identity: TlsSource;
+  /** `currentPublic` returns the certificate for clients that dial one of its names, if any. */
+  readonly identity: TlsSource & { currentPublic?(): TlsIdentity | undefined };
   readonly rules: RoleRules;
   /** `prefer` also allows plaintext, for migrating a running cluster to TLS. */
   readonly mode: 'prefer' | 'require';
@@ -20,9 +24,12 @@ export type ServerTls = {
 };
 
 type HandshakeOptions = {
+  readonly clock: Pick<Clock, 'after'>;
   readonly timeoutMs: number;
   /** The protocol to negotiate with ALPN. If absent, a client's offer is ignored. */
   readonly protocol?: string;
+  /** Presents the public certificate, if there is one, to callers that send no host name. */
+  readonly isPublicByDefault?: boolean;
 };
 
 export type AcceptorEvents = {
@@ -38,18 +45,61 @@ export type AcceptorEvents = {
 export class TlsAcceptor {
   readonly #tls: ServerTls;
   readonly #events: AcceptorEvents;
-  readonly #server: Server;
+  readonly #handshake: HandshakeOptions;
+  /** The servers by the certificate that they present, with the CAs that they were created for. */
+  readonly #servers = new WeakMap<TlsIdentity, { readonly server: Server; readonly ca: string }>();
   /** The connections by their endpoints, because a TLS socket does not expose the one below it. */
   readonly #connections = new Map<string, Socket>();
-  #identity: TlsIdentity;
 
-  constructor(tls: ServerTls, { timeoutMs, protocol }: HandshakeOptions, events: AcceptorEvents) {
+  constructor(tls: ServerTls, handshake: HandshakeOptions, events: AcceptorEvents) {
     this.#tls = tls;
+    this.#handshake = handshake;
     this.#events = events;
-    this.#identity = tls.identity.current();
-    this.#server = createServer(
+  }
+
+  /** Starts the handshake on a new connection. */
+  accept(socket: Socket): void {
+    const { identity } = this.#tls;
+    const forClients = identity.currentPublic?.();
+    if (forClients === undefined) {
+      this.#start(socket, identity.current());
+      return;
+    }
+    // Node's SNICallback does not see ALPN, and may keep the first certificate if its key has
+    // another type.
+    peek(socket, RECORD_BYTES.header, this.#handshake, (header) => {
+      const length = header[0] === TLS_HANDSHAKE ? header.readUInt16BE(3) : 0;
+      const end = RECORD_BYTES.header + Math.min(length, RECORD_BYTES.contentMax);
+      peek(socket, end, this.#handshake, (bytes) => {
+        const name = publicNameIn(bytes.subarray(0, end));
+        const isPublic =
+          name === ''
+            ? this.#handshake.isPublicByDefault
+            : name && forClients.certificate.checkHost(name);
+        this.#start(socket, isPublic ? forClients : identity.current());
+      });
+    });
+  }
+
+  #start(socket: Socket, presented: TlsIdentity): void {
+    const key = endpointsOf(socket);
+    this.#connections.set(key, socket);
+    socket.once('close', () => {
+      if (this.#connections.get(key) === socket) this.#connections.delete(key);
+    });
+    this.#serverFor(presented).emit('connection', socket);
+  }
+
+  #serverFor(presented: TlsIdentity): Server {
+    // Only the members' CAs grant roles, whichever certificate the caller sees.
+    const { ca } = this.#tls.identity.current().pem;
+    const known = this.#servers.get(presented);
+    if (known?.ca === ca) return known.server;
+    const { timeoutMs, protocol } = this.#handshake;
+    const server = createServer(
       {
-        ...this.#identity.serving,
+        ...presented.serving,
+        ca,
         requestCert: true,
         // `#admit` rejects untrusted certificates, where the caller's address can be logged.
         rejectUnauthorized: false,
@@ -61,26 +111,13 @@ export class TlsAcceptor {
         this.#admit(socket);
       },
     );
-    this.#server.on('tlsClientError', (error, socket) => {
+    server.on('tlsClientError', (error, socket) => {
       const reason = reasonOf(error);
-      if (reason !== undefined) events.rejected(socket, reason);
+      if (reason !== undefined) this.#events.rejected(socket, reason);
       socket.destroy();
     });
-  }
-
-  /** Starts the handshake on a new connection. */
-  accept(socket: Socket): void {
-    const identity = this.#tls.identity.current();
-    if (identity !== this.#identity) {
-      this.#server.setSecureContext(identity.serving);
-      this.#identity = identity;
-    }
-    const key = endpointsOf(socket);
-    this.#connections.set(key, socket);
-    socket.once('close', () => {
-      if (this.#connections.get(key) === socket) this.#connections.delete(key);
-    });
-    this.#server.emit('connection', socket);
+    this.#servers.set(presented, { server, ca });
+    return server;
   }
 
   #admit(socket: TLSSocket): void {

@@ -17,7 +17,7 @@ const operator = new OperatorProcess('expiry');
 const moved = new OperatorProcess('expiry-moved', ['--image', 'registry.invalid/moved:2']);
 
 async function applyCertificate(lifeMs: number): Promise<void> {
-  const names = [`*.counters-peer.${NAMESPACE}.svc`];
+  const names = [`*.counters-peer.${NAMESPACE}.svc`, `counters.${NAMESPACE}.svc`];
   const { cert, key } = await authority.issue({ names, lifeMs });
   await apply({
     apiVersion: 'v1',

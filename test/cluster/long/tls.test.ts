@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
-import { TestAuthority } from '../../../scripts/certificate-authority.ts';
+import { TestAuthority, type CertificateRequest } from '../../../scripts/certificate-authority.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
 import { apply, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
@@ -10,6 +10,7 @@ import { OperatorProcess } from '../support/operator-process.ts';
 const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
 const MEMBERS = `*.counters-peer.${NAMESPACE}.svc`;
+const NAMES = [MEMBERS, `counters.${NAMESPACE}.svc`];
 
 // The status names the first expiry in the chain, so the CA must outlive the certificates.
 const authority = await TestAuthority.create('test cluster CA', 48 * 60 * MINUTES);
@@ -17,8 +18,12 @@ const cluster = new ClusterUnderTest(NAMESPACE);
 const operator = new OperatorProcess('tls');
 
 /** Creates or updates a TLS Secret in cert-manager's format and returns its expiry date. */
-async function applyCertificate(name: string, names: readonly string[]): Promise<string> {
-  const { cert, key } = await authority.issue({ names });
+async function applyCertificate(
+  name: string,
+  names: readonly string[],
+  more: Pick<CertificateRequest, 'usages'> = {},
+): Promise<string> {
+  const { cert, key } = await authority.issue({ names, ...more });
   await apply({
     apiVersion: 'v1',
     kind: 'Secret',
@@ -70,7 +75,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
     'switches to TLS under load',
     async () => {
       await underLoad(cluster, 'switch TLS on', async () => {
-        await applyCertificate('members', [MEMBERS]);
+        await applyCertificate('members', NAMES);
         await cluster.conditionIs('TLSReady', 'True/CertificateActive');
         await cluster.eventually('all members require TLS', async () => {
           const path = '-o=jsonpath={.items[*].spec.containers[0].args}';
@@ -93,7 +98,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
     'loads a renewed certificate without a restart',
     async () => {
       const before = await podInstances();
-      const expiry = await applyCertificate('members', [MEMBERS, 'renewed.tls.test']);
+      const expiry = await applyCertificate('members', [...NAMES, 'renewed.tls.test']);
       // The members can load it before the operator checks, so the reason Renewing may never appear.
       await cluster.eventually('all members present the renewed certificate', async () =>
         JSON.stringify(await cluster.status()).includes(`valid until ${expiry}`),
@@ -103,6 +108,36 @@ describe('enabling TLS on a running AtomicCluster', () => {
       expect(await podInstances()).toEqual(before);
     },
     10 * MINUTES,
+  );
+
+  it(
+    'keeps the certificate and pauses a roll while the renewal lacks clientAuth',
+    async () => {
+      const before = await podInstances();
+      await applyCertificate('members', NAMES, { usages: ['serverAuth'] });
+      // The roll is requested before the operator can have noticed the renewal.
+      await cluster.patch({ tls: { publicSecretName: 'public' } });
+      await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
+      await cluster.conditionIs('Stalled', 'True/TLSNotReady');
+      expect(JSON.stringify(await cluster.status())).toMatch(/clientAuth[^"]*cannot rejoin/);
+      for (const ordinal of [0, 1, 2]) {
+        await cluster.eventually(`member ${ordinal} rejects the renewal`, async () => {
+          const log = await cluster.kubectl('logs', `counters-${ordinal}`);
+          return log.includes('lacks the extended key usage clientAuth');
+        });
+      }
+      await cluster.conditionIs('Available', 'True/Leader');
+      expect(await podInstances()).toEqual(before);
+
+      // The roll then resumes, and the members start although the public Secret is missing.
+      await applyCertificate('members', NAMES);
+      await cluster.conditionIs('TLSReady', 'False/PublicCertificateInvalid');
+      await cluster.ready(3);
+      expect(await podInstances()).not.toEqual(before);
+      await applyCertificate('public', ['counters.example.com'], { usages: ['serverAuth'] });
+      await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    },
+    20 * MINUTES,
   );
 
   it('rejects disabling TLS in one step', async () => {

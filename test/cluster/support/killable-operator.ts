@@ -174,6 +174,7 @@ export class KillableOperator {
     return {
       ...noResets,
       shownCertificate: () => Promise.resolve(undefined),
+      handshakeFailure: () => Promise.resolve(undefined),
       status: ({ linearizable }) =>
         this.#read(() => {
           const server = world.at(ip);

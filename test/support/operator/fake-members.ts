@@ -152,6 +152,7 @@ export class FakeMembers {
           group.term++;
         }),
       shownCertificate: () => Promise.resolve(undefined),
+      handshakeFailure: () => Promise.resolve(undefined),
       replica: () => respond((own) => this.#resets.report(own)),
       prepareReset: (plan) =>
         respond((own) => {

@@ -14,7 +14,7 @@ import type { CallerMemories } from './http2-connection.ts';
 import { CONNECTION_BYTES, withinMemory } from '../../resources/connection-memory.ts';
 import { Connections, kindOfCall } from './connections.ts';
 import { DescriptorBudget } from '../../resources/descriptors.ts';
-import { TLS_HANDSHAKE, peekFirstByte } from '../../tls/first-byte.ts';
+import { TLS_HANDSHAKE, peek } from '../../tls/peek.ts';
 import { CallerMemory } from '../../resources/caller-memory.ts';
 import { METHOD_RULES, type MethodRule, type MethodRules } from './method-rules.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, type GrpcPortLimits } from './port-limits.ts';
@@ -179,7 +179,7 @@ export class GrpcPort {
 
   /** Returns the connection handler, which detects TLS or plaintext as the mode requires. */
   #connectionHandler(tls: ServerTls | undefined, timeoutMs: number): (socket: Socket) => void {
-    const handshake = { timeoutMs, protocol: 'h2' };
+    const handshake = { clock: this.#clock, timeoutMs, protocol: 'h2' };
     const acceptor =
       tls &&
       new TlsAcceptor(tls, handshake, {
@@ -197,7 +197,7 @@ export class GrpcPort {
       };
     }
     return (socket) => {
-      peekFirstByte(socket, { clock: this.#clock, timeoutMs }, (byte) => {
+      peek(socket, 1, handshake, ([byte]) => {
         if (acceptor !== undefined && byte === TLS_HANDSHAKE) acceptor.accept(socket);
         else this.#admitPlain(socket, { isExpected: acceptor === undefined });
       });

@@ -5,10 +5,13 @@ import type { PodObject } from '../../../../operator/observation/kubernetes-obje
 import type { Replica } from '../../../../operator/observation/group/replicas.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
+import type { TlsParts } from '../../../../proto/security/tls-identity.ts';
+import { chainOf, purposes, type Link } from '../../../support/network/certificate-chains.ts';
 import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'c' };
 const MEMBERS = '*.c-peer.demo.svc';
+const HOST = 'c.demo.svc';
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
@@ -22,9 +25,12 @@ let nowMs: number;
 let called: ReadonlySet<string>;
 /** The certificate that every server presents. */
 let shown: X509Certificate | undefined;
+/** Why the servers reject a handshake with the Secret's certificate. */
+let failure: string | undefined;
 
 beforeEach(() => {
   certificate = new ClusterCertificate(CLUSTER);
+  failure = undefined;
   [secret, reads, nowMs, called, shown] = [undefined, 0, 0, new Set(), undefined];
 });
 
@@ -42,8 +48,21 @@ const replicas = {
   setTlsAddresses: (ips: ReadonlySet<string>) => {
     called = ips;
   },
-  at: () => ({ shownCertificate: () => Promise.resolve(shown) }) as unknown as Replica,
+  at: () =>
+    ({
+      shownCertificate: () => Promise.resolve(shown),
+      handshakeFailure: () => Promise.resolve(failure),
+    }) as unknown as Replica,
 };
+
+function secretOf(parts: TlsParts): SecretObject {
+  const data = {
+    'tls.crt': btoa(parts.cert),
+    'tls.key': btoa(parts.key),
+    'ca.crt': btoa(parts.ca),
+  };
+  return { metadata: { ...CLUSTER, name: 'members' }, data };
+}
 
 /** Puts a certificate into the Secret and returns it. */
 async function certify(
@@ -51,10 +70,8 @@ async function certify(
   lifeMs = 12 * HOUR_MS,
   issuer = ca,
 ): Promise<X509Certificate> {
-  const { cert, key } = await issuer.issue({ names, lifeMs });
-  const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert + issuer.cert };
-  const data = Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));
-  secret = { metadata: { ...CLUSTER, name: 'members' }, data };
+  const { cert, key } = await issuer.issue({ names: [...names, HOST], lifeMs });
+  secret = secretOf({ cert, key, ca: ca.cert + issuer.cert });
   return new X509Certificate(cert);
 }
 
@@ -122,6 +139,79 @@ describe('the certificate of the members', () => {
     nowMs += MINUTE_MS;
     await check(...pods);
     expect([...called]).toEqual(['1', '2']);
+  });
+});
+
+describe('a renewal', () => {
+  const pods = [pod(0, 'require')];
+
+  async function renew(names: readonly string[], ...links: Link[]): Promise<string | undefined> {
+    shown = await certify([MEMBERS]);
+    await check(...pods);
+    secret = secretOf(await chainOf(names, links));
+    nowMs += MINUTE_MS;
+    return check(...pods);
+  }
+
+  it.each<[string, Link]>([
+    ['clientAuth', { extensions: { purposes: purposes('serverAuth') } }],
+    ['too weak', { digest: 'SHA-1' }],
+  ])('is reported and not used if members reject it: %s', async (cause, leaf) => {
+    expect(await renew([MEMBERS, HOST], {}, leaf)).toBe('CertificateInvalid');
+    expect(certificate.view?.message).toMatch(new RegExp(`${cause}.*restarted pod cannot rejoin`));
+    expect(certificate.current().certificate.fingerprint256).toBe(shown?.fingerprint256);
+  });
+
+  it('is not used until the running members trust its CA, and clients get both CAs', async () => {
+    failure = 'untrusted';
+    expect(await renew([MEMBERS, HOST], {}, {})).toBe('CertificateInvalid');
+    expect(certificate.view?.message).toContain('c-0 (untrusted)');
+    expect(certificate.current().certificate.fingerprint256).toBe(shown?.fingerprint256);
+    expect(certificate.authority).toContain(ca.cert);
+    failure = undefined;
+    nowMs += MINUTE_MS;
+    expect(await check(...pods)).toBe('Renewing');
+    expect(certificate.current().certificate.subject).toBe('CN=leaf');
+    expect(certificate.authority).not.toContain(ca.cert);
+  });
+
+  it.each<[string, string[], Link]>([
+    [`lacks the name ${HOST}`, [MEMBERS], {}],
+    ['lacks the key usage keyCertSign', [MEMBERS, HOST], { extensions: { usage: undefined } }],
+  ])('is used but reported if only clients reject it: %s', async (cause, names, root) => {
+    secret = secretOf(await chainOf(names, [root, {}]));
+    expect(await check(...pods)).toBe('ClientsMayReject');
+    expect(certificate.view?.message).toContain(cause);
+  });
+
+  it('is noticed before a pod is restarted', async () => {
+    await certify([MEMBERS]);
+    await check(...pods);
+    expect(certificate.confirm()).toBe(true);
+    await certify(['other']);
+    expect(await check(...pods)).toBe('CertificateActive');
+    expect(certificate.confirm()).toBe(false);
+    expect(await check(...pods)).toBe('CertificateInvalid');
+  });
+});
+
+describe('the public certificate', () => {
+  it.each([
+    ['is missing', undefined, 'PublicCertificateInvalid'],
+    ['has expired', -1_000, 'PublicCertificateInvalid'],
+    ['expires soon', MINUTE_MS, 'CertificateExpiring'],
+    ['is valid', 12 * HOUR_MS, 'CertificateActive'],
+  ])('is reported if it %s', async (_, lifeMs, reason) => {
+    await certify([MEMBERS]);
+    await certificate.read(api, 'members', nowMs);
+    const request = { names: ['example.com'], usages: ['serverAuth'] } as const;
+    secret =
+      lifeMs === undefined
+        ? undefined
+        : secretOf({ ...(await ca.issue({ ...request, lifeMs })), ca: '' });
+    await certificate.readPublic(api, 'public');
+    await certificate.compare([pod(0, 'require')], replicas);
+    expect(certificate.view).toMatchObject({ reason, message: expect.stringContaining('public') });
   });
 });
 

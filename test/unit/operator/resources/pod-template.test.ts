@@ -53,6 +53,17 @@ describe('the pod template', () => {
     });
   });
 
+  it('mounts the public certificate as optional, and only once the pods use TLS', () => {
+    const tls = { secretName: 'members', mode: 'require' } as const;
+    const withPublic = source({ tls: { publicSecretName: 'public' } });
+    const text = JSON.stringify(podTemplate({ ...withPublic, tls }));
+    expect(text).toContain('"--tls_public_path=/etc/atomicraft/public-tls"');
+    expect(text).toContain('"mountPath":"/etc/atomicraft/public-tls"');
+    expect(text).toContain('{"secretName":"public","defaultMode":288,"optional":true}');
+    expect(podTemplate(withPublic)).toEqual(podTemplate(source()));
+    expect(JSON.stringify(podTemplate({ ...source({ tls: {} }), tls }))).not.toContain('public');
+  });
+
   it('mounts the certificates of spec.tls and sets the peer names', () => {
     const tls = { secretName: 'members', mode: 'prefer' } as const;
     const text = JSON.stringify(podTemplate({ ...source(), tls }));

@@ -51,10 +51,26 @@ describe('planRoll', () => {
       const next = plan(observed(3, { ...secured, certificate: { reason, message: '' } }));
       expect(next.action).toBeUndefined();
       expect(next.operation?.message).toContain('no usable certificate');
+      expect(next.stalled?.reason).toBe('TLSNotReady');
       const certificate = { reason: 'CertificateActive', message: '' } as const;
       expect(plan(observed(3, { ...secured, certificate })).action?.type).toBe('evictPod');
     },
   );
+
+  it('restarts unreachable members only if the Secret is usable, whatever the public one is', () => {
+    const secured = { ...applied, spec: spec({ tls: {} }) };
+    const planFor = (reason: 'CertificateInvalid' | 'PublicCertificateInvalid') =>
+      plan(
+        observed(3, {
+          ...secured,
+          group: undefined,
+          facts: facts('noLeaderOfAll'),
+          certificate: { reason, message: '' },
+        }),
+      );
+    expect(planFor('PublicCertificateInvalid').action?.type).toBe('deletePod');
+    expect(planFor('CertificateInvalid').action).toBeUndefined();
+  });
 
   it('evicts the last follower first', () => {
     const next = plan(observed(3, applied));

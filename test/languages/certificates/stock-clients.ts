@@ -1,0 +1,176 @@
+// Stock clients verify a real server with the certificates that the project issues or recommends.
+import { expect } from '@jest/globals';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseAllDocuments } from 'yaml';
+import { z } from 'zod';
+import { memberCertificate } from '../../../operator/certificates/member-certificate.ts';
+import { validityOf } from '../../../operator/certificates/validity.ts';
+import { createAuthority } from '../../../operator/certificates/x509.ts';
+import { strictFaults } from '../../../proto/security/certificate-faults.ts';
+import { identityOf, type TlsParts } from '../../../proto/security/tls-identity.ts';
+import { writeTlsFolder } from '../../../scripts/certificate-authority.ts';
+import { ClusterProcess } from '../../support/processes/cluster-process.ts';
+import { writeUsersFile } from '../../support/processes/users.ts';
+import { requires, type Facility } from '../../support/requires.ts';
+import {
+  goTlsClient,
+  javaWithLibraries,
+  run,
+  strictInterpreter,
+  type Command,
+} from '../programs.ts';
+import { X509Certificate } from 'node:crypto';
+
+const HERE = 'test/languages/certificates';
+const HOST = 'counters.demo.svc';
+const DAY_MS = 86_400_000;
+
+/** A program that takes a port, a host name, a CA file and a password, and prints the reply to INCR. */
+type StockClient = {
+  readonly name: string;
+  readonly facilities: readonly Facility[];
+  readonly command: () => Command | Promise<Command>;
+  readonly isStrict?: boolean;
+};
+
+export const CLIENTS: readonly StockClient[] = [
+  { name: 'ioredis', facilities: [], command: () => [process.execPath, `${HERE}/node/main.ts`] },
+  {
+    name: 'redis-py',
+    facilities: ['strictPython'],
+    command: async () => [await strictInterpreter(), `${HERE}/python/main.py`],
+    isStrict: true,
+  },
+  { name: 'go-redis', facilities: ['go'], command: async () => [await goTlsClient()] },
+];
+
+export const LONG_CLIENTS: readonly StockClient[] = [
+  {
+    name: 'Lettuce',
+    facilities: ['java'],
+    command: async () => [...(await javaWithLibraries()), `${HERE}/java/main.java`],
+  },
+];
+
+/** A way to get a certificate for the cluster `counters` in the namespace `demo`. */
+type Source = {
+  readonly name: string;
+  readonly create: (emptyFolder: string) => Promise<TlsParts>;
+  readonly failsStrictClients?: boolean;
+};
+
+const SOURCES: readonly Source[] = [
+  { name: "the operator's certificate", create: issuedByOperator },
+  {
+    name: "the guide's OpenSSL recipe",
+    create: (folder) => runOpenSsl(folder, guideBlock('sh', 'openssl req')),
+  },
+  { name: "the guide's cert-manager recipe", create: likeCertManager },
+  {
+    name: 'the OpenSSL recipe of 0.2.0, whose CA has no key usage',
+    create: (folder) =>
+      runOpenSsl(
+        folder,
+        guideBlock('sh', 'openssl req').replace(/-addext keyUsage=\S*keyCertSign\S*/, ''),
+      ),
+    failsStrictClients: true,
+  },
+];
+
+/** Declares a test for each source and client. Uses `port`, `port + 50` and `port + 100`. */
+export function testStockClients(clients: readonly StockClient[], port: number): void {
+  for (const source of SOURCES) {
+    for (const client of clients) {
+      const isRejected = source.failsStrictClients === true && client.isStrict === true;
+      const title = `${client.name} ${isRejected ? 'rejects' : 'accepts'} ${source.name}`;
+      requires('openssl', ...client.facilities)(title, async () => {
+        const reply = increment(source, await client.command(), port);
+        if (isRejected) await expect(reply).rejects.toThrow('key usage');
+        else expect(await reply).toBe('1\n');
+      });
+    }
+  }
+}
+
+async function increment(
+  source: Source,
+  [program, ...args]: Command,
+  firstPort: number,
+): Promise<string> {
+  const flags = ['--tls_peer_names=*.counters-peer.demo.svc'];
+  const cluster = new ClusterProcess({ size: 1, firstPort, resp: true, flags });
+  try {
+    const [folder, users] = [join(cluster.folder, 'tls'), join(cluster.folder, 'users.json')];
+    flags.push(`--tls_path=${folder}`, `--users_file=${users}`);
+    mkdirSync(folder);
+    const parts = await source.create(folder);
+    expect(strictFaults(identityOf(parts))).toHaveLength(source.failsStrictClients ? 1 : 0);
+    writeTlsFolder(folder, parts);
+    await writeUsersFile(users, [{ name: 'default', password: 'secret' }]);
+    await cluster.start();
+    const { respPort, log } = cluster.server(0);
+    const { stdout } = await run(program, [
+      ...args,
+      String(respPort),
+      HOST,
+      join(folder, 'ca.crt'),
+      'secret',
+    ]);
+    expect(readFileSync(log, 'utf8')).not.toContain('other members reject');
+    return stdout;
+  } finally {
+    await cluster.stop();
+  }
+}
+
+async function issuedByOperator(): Promise<TlsParts> {
+  const ca = await createAuthority({
+    subject: 'CN=counters CA',
+    ...validityOf(DAY_MS, Date.now()),
+  });
+  const goal = { namespace: 'demo', name: 'counters', additionalNames: [], lifetimeMs: DAY_MS };
+  const signer = { ...ca, certificate: new X509Certificate(ca.cert) };
+  return { ...(await memberCertificate(goal, signer, undefined, Date.now())), ca: ca.cert };
+}
+
+function guideBlock(language: string, text: string): string {
+  const blocks = readFileSync('docs/guides/kubernetes-security.md', 'utf8').split('```');
+  const block = blocks.find((one) => one.startsWith(`${language}\n`) && one.includes(text));
+  if (block === undefined) throw new Error(`the guide has no ${language} block with ${text}`);
+  return block.slice(language.length);
+}
+
+async function runOpenSsl(cwd: string, script: string): Promise<TlsParts> {
+  await run('bash', ['-ec', `kubectl() { :; }\n${script}`], { cwd });
+  const read = (name: string) => readFileSync(join(cwd, name), 'utf8');
+  return { cert: read('tls.crt'), key: read('tls.key'), ca: read('ca.crt') };
+}
+
+const certificateSchema = z.object({
+  spec: z.object({
+    commonName: z.string(),
+    dnsNames: z.array(z.string()),
+    usages: z.array(z.string()),
+  }),
+});
+
+/** cert-manager needs a cluster, so OpenSSL signs what the Certificate requests, with its default key. */
+async function likeCertManager(folder: string): Promise<TlsParts> {
+  const [, certificate] = parseAllDocuments(guideBlock('yaml', 'cert-manager.io'));
+  const { commonName, dnsNames, usages } = certificateSchema.parse(certificate?.toJS()).spec;
+  const named = usages.map((usage) =>
+    usage.replace(/ (.)/, (_, letter: string) => letter.toUpperCase()),
+  );
+  const extensions = [
+    'basicConstraints=critical,CA:FALSE',
+    `keyUsage=critical,${named.filter((usage) => !usage.endsWith('Auth')).join()}`,
+    `extendedKeyUsage=${named.filter((usage) => usage.endsWith('Auth')).join()}`,
+    `subjectAltName=${dnsNames.map((name) => `DNS:${name}`).join()}`,
+    'subjectKeyIdentifier=none',
+  ];
+  writeFileSync(join(folder, 'extensions'), extensions.join('\n'));
+  const request = `openssl req -new -newkey rsa:2048 -noenc -keyout tls.key -subj /CN=${commonName}`;
+  const signing = 'openssl x509 -req -CA ca.crt -CAkey ca.key -extfile extensions -out tls.crt';
+  return runOpenSsl(folder, `${guideBlock('sh', 'openssl req')}\n${request} | ${signing}`);
+}
