@@ -3,7 +3,14 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, readFileSync } from 'node:fs';
 import { runProgram } from '../support/processes/cluster-process.ts';
 import { writeWithRequestIds } from '../support/releases/calls.ts';
-import { FixtureServer, KEYSPACES, PARTS, RATE } from '../support/releases/fixture-server.ts';
+import {
+  DATABASE,
+  FixtureServer,
+  KEYSPACES,
+  PARTS,
+  RATE,
+  RULE,
+} from '../support/releases/fixture-server.ts';
 import { fixturesOf, linesOf, releasedVersions } from '../support/releases/fixtures.ts';
 
 const PLACES = KEYSPACES.flatMap((keyspace) => PARTS.map((part) => ({ keyspace, part })));
@@ -61,6 +68,29 @@ describe.each(releasedVersions())('version %s', (version) => {
         expect(await client.get(`${part}:tokens`)).toBe(350n);
         expect(await client.get(`${part}:jobs`)).toBe(1n);
       });
+
+      if (version === '0.2.0') return;
+
+      it('has the other databases, the settlements and the debt', async () => {
+        const commands = [
+          ['SELECT', DATABASE],
+          ['GET', `${part}:lock`],
+        ];
+        expect(await server.redis(keyspace, ...commands)).toContain('other-database');
+        const client = server.client(keyspace);
+        expect(await client.settle(`${part}-settled`, 250n)).toBe(true);
+        const larger = { count: 1, periodMs: RATE.periodMs, burst: 20 };
+        expect(await client.throttle(`${part}:debt`, larger)).toMatchObject({ remaining: 6n });
+      });
+    });
+
+    if (version === '0.2.0') return;
+
+    it('continues a sequence only if nothing can have been lost', async () => {
+      const next = server.client(RULE.keyspace).add(`${RULE.prefix}:log`, 1n, { timeoutMs: 5_000 });
+      if (source === 'backup')
+        await expect(next).rejects.toMatchObject({ reason: 'RANGE_EXHAUSTED' });
+      else expect((await next).value).toBeGreaterThan(5n);
     });
   });
 });

@@ -1,7 +1,7 @@
 // The calls that fill the fixtures. test/integration/released-data.test.ts repeats some of them on
 // the data of every release, so add calls and change none.
 import type { AtomicClient } from '../../../client/index.ts';
-import { DAY_MS, RATE, type FixtureServer } from './fixture-server.ts';
+import { DATABASE, DAY_MS, RATE, type FixtureServer } from './fixture-server.ts';
 
 const ttlMs = 30 * DAY_MS;
 
@@ -11,6 +11,9 @@ export async function fill(server: FixtureServer, keyspace: string, part: string
   await writeCounters(client, part);
   await writeReservations(client, part);
   await server.redis(keyspace, ...redisWrites(part));
+  await server.redis(keyspace, ...textWrites(part));
+  await client.throttle(`${part}:debt`, { ...RATE, cost: 15, allowDebt: true });
+  await client.throttle(`${part}:debt`, { ...RATE, cost: -2 });
   const sessionId = await server.registerSession(keyspace);
   await client.exchange(`${part}:session-id`, sessionId);
   await server.addInSession(keyspace, sessionId, `${part}:in-session`);
@@ -81,4 +84,16 @@ function redisWrites(part: string): string[][] {
     ...commands.map((command) => command.split(' ')),
     ['EVAL', script, '1', `${part}:scripted`, String(ttlMs)],
   ];
+}
+
+function textWrites(part: string): string[][] {
+  return [
+    `SET ${part}:lock first NX PX ${ttlMs}`,
+    `SET ${part}:lock owner-token IFEQ first KEEPTTL`,
+    `SET ${part}:released token`,
+    `DELIFEQ ${part}:released token`,
+    `INCRBYFLOAT ${part}:spend 0.000375`,
+    `SELECT ${DATABASE}`,
+    `SET ${part}:lock other-database`,
+  ].map((command) => command.split(' '));
 }

@@ -16,6 +16,10 @@ export const KEYSPACES = ['default', 'shop'];
 export const PARTS = ['snapshot', 'log'];
 /** A token returns only after a day. */
 export const RATE = { count: 100, periodMs: 100 * DAY_MS, burst: 10 };
+/** A restore ends the sessions of a keyspace with sequences, so the rule has its own. */
+export const RULE = { keyspace: 'billing', prefix: 'invoices', step: 1_000 };
+/** The one database beside 0 that has keys. */
+export const DATABASE = '3';
 
 /** The data directories of all releases belong to a member with this port. */
 const PORT = 25_971;
@@ -42,6 +46,7 @@ export class FixtureServer implements AsyncDisposable {
         '--request_window_s=86400',
         '--raft_max_segment_size=4096',
         '--snapshot_interval=0',
+        `--sequences=${JSON.stringify([RULE])}`,
       ],
     });
     this.#resources.defer(() => this.cluster.stop());
@@ -101,6 +106,13 @@ export class FixtureServer implements AsyncDisposable {
     return reply;
   }
 
+  /** Runs `atomic admin`. @throws Error if it fails. */
+  async adminCommand(...args: readonly string[]): Promise<void> {
+    const flags = [`--conf=${this.cluster.conf}`, `--auth-secret-file=${this.secretFile}`];
+    const { code, stderr } = await this.cluster.atomic('admin', ...args, ...flags);
+    if (code !== 0) throw new Error(`atomic admin ${args.join(' ')}: ${stderr}`);
+  }
+
   async redisCommands(): Promise<string[]> {
     const list = await this.redis('default', ['COMMAND', 'LIST']);
     return elementsOf(list).map((element) => element.split('\r\n')[1] ?? '');
@@ -121,12 +133,15 @@ export class FixtureServer implements AsyncDisposable {
     return Buffer.from(values).readBigInt64LE();
   }
 
-  /** Describes every counter and reservation in one line. TTLs are rounded to days. */
+  /** Describes every key and reservation of database 0 in one line. TTLs are rounded to days. */
   async contents(): Promise<string[]> {
     const lines: string[] = [];
     for (const { name: keyspace } of await this.admin().listKeyspaces()) {
-      for await (const { name, value, ttlMs } of this.client(keyspace).list()) {
-        lines.push(`${keyspace}: counter ${name} = ${value}, ${expiryOf(ttlMs)}`);
+      for await (const { name, value, ttlMs, isText } of this.client(keyspace).list()) {
+        const entry = isText
+          ? `text ${name} = ${JSON.stringify(await this.redis(keyspace, ['GET', name]))}`
+          : `counter ${name} = ${value}`;
+        lines.push(`${keyspace}: ${entry}, ${expiryOf(ttlMs)}`);
       }
       const reservations = this.admin(keyspace).listReservations();
       for await (const { id, holds, keepOnExpiry, ttlMs } of reservations) {

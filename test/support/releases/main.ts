@@ -13,7 +13,7 @@ import { readStoredEntries } from '../../../server/raft/storage/read-data.ts';
 import { packageVersion } from '../../../server/version.ts';
 import { fill } from './calls.ts';
 import { crdFields } from './crd-fields.ts';
-import { FixtureServer, KEYSPACES } from './fixture-server.ts';
+import { FixtureServer, KEYSPACES, RULE } from './fixture-server.ts';
 import { fixturesOf } from './fixtures.ts';
 import { procedureSamples } from './procedures.ts';
 
@@ -44,6 +44,7 @@ async function writeData(): Promise<void> {
   await server.start();
   const admin = server.admin();
   await server.client('removed').add('key');
+  await issueNumbers(server, 'snapshot', 0);
   for (const keyspace of KEYSPACES) await fill(server, keyspace, 'snapshot');
   await admin.snapshot(server.process.peer);
 
@@ -53,6 +54,7 @@ async function writeData(): Promise<void> {
   cluster.restart(server.process);
   await cluster.serving(server.process);
   for (const keyspace of KEYSPACES) await fill(server, keyspace, 'log');
+  await issueNumbers(server, 'log', RULE.step);
   await admin.deleteKeyspace('removed');
 
   await cluster.until('a verdict follows the last write', async () => {
@@ -68,13 +70,19 @@ async function writeData(): Promise<void> {
   // The backup comes last, because it makes the server take a snapshot.
   cluster.restart(server.process);
   await cluster.serving(server.process);
-  await writeBackup(server);
+  await server.adminCommand('backup', `--to=${fixtures.backup}`);
 }
 
-async function writeBackup({ cluster, secretFile }: FixtureServer): Promise<void> {
-  const flags = [`--conf=${cluster.conf}`, `--auth-secret-file=${secretFile}`];
-  const end = await cluster.atomic('admin', 'backup', ...flags, `--to=${fixtures.backup}`);
-  if (end.code !== 0) throw new Error(`the backup failed: ${end.stderr}`);
+async function issueNumbers(server: FixtureServer, part: string, from: number): Promise<void> {
+  const { keyspace, prefix, step } = RULE;
+  await server.adminCommand(
+    'grant_range',
+    `--keyspace=${keyspace}`,
+    `--prefix=${prefix}`,
+    `--from=${from}`,
+    `--to=${from + step}`,
+  );
+  await server.client(keyspace).add(`${prefix}:${part}`, 5n);
 }
 
 /** Returns the types of the commands after the snapshot, each followed by those of its operations. */
