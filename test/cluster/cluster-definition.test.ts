@@ -295,6 +295,32 @@ describe('sequences', () => {
   });
 });
 
+describe('tls', () => {
+  it.each([
+    {},
+    { secretName: 'members' },
+    { additionalNames: ['counters.example.com', '*.example.com', '192.0.2.1'] },
+    { certificateLifetime: '5m', caLifetime: '10m' },
+    { certificateLifetime: '175200h', caLifetime: '175200h' },
+  ])('may be %j', async (tls) => {
+    expect(await verdictsOn({ tls })).toEqual(unanimous(true));
+  });
+
+  it.each([
+    [{ secretName: 'members', additionalNames: ['a.example'] }, 'only to issued certificates'],
+    [{ secretName: 'members', certificateLifetime: '1h' }, 'only to issued certificates'],
+    [{ secretName: 'members', caLifetime: '1h' }, 'only to issued certificates'],
+    [{ additionalNames: ['https://a.example'] }, 'spec.tls.additionalNames[0]'],
+    [{ certificateLifetime: '299s' }, 'must be between 5m and 175200h'],
+    [{ certificateLifetime: '175201h' }, 'must be between 5m and 175200h'],
+    [{ caLifetime: '9m' }, 'must be between 10m and 175200h'],
+    [{ caLifetime: '90d' }, 'spec.tls.caLifetime'],
+    [{ caLifetime: `${'9'.repeat(15)}h` }, 'spec.tls.caLifetime'],
+  ])('is rejected as %j', async (tls, message) => {
+    await expect(admit({ tls })).rejects.toThrow(message);
+  });
+});
+
 it('accepts deploy/examples/production.yaml, which long/production.test.ts runs', async () => {
   const path = resolve(import.meta.dirname, '../../deploy/examples/production.yaml');
   const { spec } = parse(readFileSync(path, 'utf8')) as { readonly spec: object };

@@ -6,7 +6,6 @@ import {
   applyCredentials,
   createNamespace,
   it,
-  killOperator,
   MINUTES,
   s3Location,
   setUpBackupTests,
@@ -16,6 +15,7 @@ import {
 } from '../support/backup-fixture.ts';
 import { BackupsUnderTest } from '../support/backups-under-test.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { killOperator } from '../support/installed-operator.ts';
 import { killContainers } from '../support/kill-containers.ts';
 import { kubectlError } from '../support/kubectl.ts';
 

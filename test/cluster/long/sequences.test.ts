@@ -7,22 +7,22 @@ import {
   deleteNamespace,
   it,
   MINUTES,
-  moveOperator,
   plugin,
   s3Location,
   setUpBackupTests,
   storage,
   storedKeys,
-  SYSTEM,
 } from '../support/backup-fixture.ts';
 import { BackupsUnderTest } from '../support/backups-under-test.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { moveOperator, SYSTEM } from '../support/installed-operator.ts';
 import { kubectl } from '../support/kubectl.ts';
 import { waitForNode } from '../support/nodes.ts';
 import { NumberCallers } from '../support/number-callers.ts';
 import { clientOfOldMajority } from '../support/old-majority.ts';
 import { Partition } from '../support/partition.ts';
 import { RecoveriesUnderTest } from '../support/recoveries-under-test.ts';
+import { stepsOf } from '../support/steps.ts';
 
 const PREFIX = 'sequences';
 const INVOICE_STEP = 100;
@@ -35,24 +35,10 @@ const recoveries = new RecoveriesUnderTest(cluster);
 const callers = new NumberCallers(SYSTEM, cluster, 'invoices');
 /** The invoices that the old majority has issued. */
 const oldInvoices: bigint[] = [];
-let hasFailed = false;
+const step = stepsOf(it);
 
 afterAll(() => callers.stop(), MINUTES);
 setUpBackupTests(() => callers.start());
-
-/** After a failure, the later tests would only wait for their hang guards. */
-function step(title: string, body: () => Promise<void>): void {
-  it(
-    title,
-    async () => {
-      assert(!hasFailed, 'an earlier test has failed');
-      hasFailed = true;
-      await body();
-      hasFailed = false;
-    },
-    10 * MINUTES,
-  );
-}
 
 async function create(target: ClusterUnderTest, { replicas = 1, suspend = false } = {}) {
   await createNamespace(target);

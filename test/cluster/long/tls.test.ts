@@ -34,12 +34,6 @@ async function applyCertificate(
   return new X509Certificate(cert).validTo;
 }
 
-/** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
-async function podInstances(): Promise<readonly unknown[]> {
-  const pods = await Promise.all([0, 1, 2].map((ordinal) => cluster.pod(ordinal)));
-  return pods.map((pod) => [pod?.metadata.uid, pod?.status.containerStatuses?.[0]?.restartCount]);
-}
-
 beforeAll(async () => {
   await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
@@ -59,14 +53,14 @@ describe('enabling TLS on a running AtomicCluster', () => {
   it(
     'changes nothing while the certificate is missing or has the wrong names',
     async () => {
-      const before = await podInstances();
+      const before = await cluster.podInstances();
       await cluster.patch({ tls: { secretName: 'members' } });
       await cluster.conditionIs('TLSReady', 'False/SecretMissing');
       await applyCertificate('members', ['elsewhere.tls.test']);
       await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
       await cluster.conditionIs('Ready', 'False/TLSNotReady');
       await cluster.conditionIs('Available', 'True/Leader');
-      expect(await podInstances()).toEqual(before);
+      expect(await cluster.podInstances()).toEqual(before);
     },
     10 * MINUTES,
   );
@@ -97,7 +91,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
   it(
     'loads a renewed certificate without a restart',
     async () => {
-      const before = await podInstances();
+      const before = await cluster.podInstances();
       const expiry = await applyCertificate('members', [...NAMES, 'renewed.tls.test']);
       // The members can load it before the operator checks, so the reason Renewing may never appear.
       await cluster.eventually('all members present the renewed certificate', async () =>
@@ -105,7 +99,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
       );
       await cluster.conditionIs('TLSReady', 'True/CertificateActive');
       await cluster.ready(3);
-      expect(await podInstances()).toEqual(before);
+      expect(await cluster.podInstances()).toEqual(before);
     },
     10 * MINUTES,
   );
@@ -113,7 +107,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
   it(
     'keeps the certificate and pauses a roll while the renewal lacks clientAuth',
     async () => {
-      const before = await podInstances();
+      const before = await cluster.podInstances();
       await applyCertificate('members', NAMES, { usages: ['serverAuth'] });
       // The roll is requested before the operator can have noticed the renewal.
       await cluster.patch({ tls: { publicSecretName: 'public' } });
@@ -127,13 +121,13 @@ describe('enabling TLS on a running AtomicCluster', () => {
         });
       }
       await cluster.conditionIs('Available', 'True/Leader');
-      expect(await podInstances()).toEqual(before);
+      expect(await cluster.podInstances()).toEqual(before);
 
       // The roll then resumes, and the members start although the public Secret is missing.
       await applyCertificate('members', NAMES);
       await cluster.conditionIs('TLSReady', 'False/PublicCertificateInvalid');
       await cluster.ready(3);
-      expect(await podInstances()).not.toEqual(before);
+      expect(await cluster.podInstances()).not.toEqual(before);
       await applyCertificate('public', ['counters.example.com'], { usages: ['serverAuth'] });
       await cluster.conditionIs('TLSReady', 'True/CertificateActive');
     },

@@ -1,28 +1,20 @@
-// What the backup tests share: an S3 server, an application, and the operator. The operator is
-// installed with its chart, so that it has only the permissions that it has in production.
+// What the backup tests share: an S3 server, an application, and the operator.
 import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll } from '@jest/globals';
 import { resolve } from 'node:path';
 import type { BackupLocation } from '../../../operator/api/backup-spec.ts';
 import { TestAuthority } from '../../../scripts/certificate-authority.ts';
 import { CONTROL_PLANE_IP } from '../../../scripts/local-kubernetes/addresses.ts';
-import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
-import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { requires } from '../../support/requires.ts';
 import { S3Server, type S3Credentials } from '../../support/backup/s3-server.ts';
 import { externalKubeconfig, runInCluster } from './cluster-access.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
-import { helm, OPERATOR_CHART } from './helm.ts';
-import { installCrds } from './install.ts';
-import { killContainers } from './kill-containers.ts';
+import { installOperator, SYSTEM, uninstallOperator } from './installed-operator.ts';
 import { apply, kubectl, restrictedNamespace } from './kubectl.ts';
 import { S3Gateway } from './s3-gateway.ts';
 import { Workload } from './workload.ts';
 
 export const MINUTES = 60_000;
-/** The namespace of the operator and the application. */
-export const SYSTEM = 'backup-system';
-const RELEASE = 'backup-operator';
 const SECRET = 's3';
 const S3_PORT = 30_900;
 const PLUGIN = resolve(import.meta.dirname, '../../../operator/plugin/main.ts');
@@ -86,43 +78,17 @@ export function plugin({ namespace }: ClusterUnderTest, ...args: string[]): Prom
   return runInCluster([process.execPath, PLUGIN, ...args, '-n', namespace]);
 }
 
-/** Kills the operator's process. The kubelet then restarts it. */
-export function killOperator(): Promise<void> {
-  return killContainers(SYSTEM, `app.kubernetes.io/instance=${RELEASE}`);
-}
-
-/** Moves the operator to a node, so that it outlasts the others. */
-export async function moveOperator(node: string): Promise<void> {
-  const spec = { template: { spec: { nodeSelector: { 'kubernetes.io/hostname': node } } } };
-  await kubectl('-n', SYSTEM, 'patch', `deployment/${RELEASE}`, '-p', JSON.stringify({ spec }));
-  const pods = ['pods', '-l', `app.kubernetes.io/instance=${RELEASE}`];
-  await eventually(
-    `the operator runs only on ${node}`,
-    async () => {
-      const nodes = await kubectl(
-        '-n',
-        SYSTEM,
-        'get',
-        ...pods,
-        '-o=jsonpath={.items[*].spec.nodeName}',
-      );
-      return nodes.split(' ').every((one) => one === node);
-    },
-    5 * MINUTES,
-  );
-}
-
-async function startStorage(): Promise<void> {
+/** Starts the server that `storage` returns. */
+export async function startStorage(): Promise<void> {
   const authority = await TestAuthority.create('S3 CA');
   const certificate = await authority.issue({ names: [CONTROL_PLANE_IP] });
   const gateway = await S3Gateway.start(S3_PORT, certificate);
   started = { gateway, ca: authority.cert, server: await S3Server.start({ port: S3_PORT }) };
 }
 
-async function installOperator(): Promise<void> {
-  const [repository = '', tag = ''] = PRODUCT_IMAGE.split(/:(?=[^:]*$)/);
-  const values = `--set=image.repository=${repository},image.tag=${tag},crds.enabled=false`;
-  await helm('install', RELEASE, OPERATOR_CHART, '-n', SYSTEM, values);
+export async function stopStorage(): Promise<void> {
+  await started?.gateway[Symbol.asyncDispose]();
+  await started?.server.stop();
 }
 
 /** Registers hooks that start these parts and run `prepare`, and that delete everything afterwards. */
@@ -130,14 +96,13 @@ export function setUpBackupTests(prepare?: () => Promise<void>): void {
   if (externalKubeconfig !== undefined) return;
   beforeAll(async () => {
     await apply(restrictedNamespace(SYSTEM));
-    await Promise.all([startStorage(), installCrds().then(installOperator), workload.start()]);
+    await Promise.all([startStorage(), installOperator(), workload.start()]);
     await prepare?.();
   }, 5 * MINUTES);
 
   afterAll(async () => {
-    await started?.gateway[Symbol.asyncDispose]();
-    await started?.server.stop();
-    await helm('uninstall', RELEASE, '-n', SYSTEM, '--ignore-not-found');
+    await stopStorage();
+    await uninstallOperator();
     await kubectl('delete', 'namespace', ...namespaces, '--ignore-not-found');
   }, 5 * MINUTES);
 }

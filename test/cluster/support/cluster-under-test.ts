@@ -181,6 +181,12 @@ export class ClusterUnderTest {
     return get<PodObject>('pod', `${this.name}-${String(ordinal)}`, this.namespace);
   }
 
+  /** Returns the UID and restart count of three members' pods, which change when one restarts. */
+  async podInstances(): Promise<readonly unknown[]> {
+    const pods = await Promise.all([0, 1, 2].map((ordinal) => this.pod(ordinal)));
+    return pods.map((pod) => [pod?.metadata.uid, pod?.status.containerStatuses?.[0]?.restartCount]);
+  }
+
   /** Returns the IP address of a pod. */
   address(pod: string): Promise<string> {
     return this.kubectl('get', 'pod', pod, '-o=jsonpath={.status.podIP}');

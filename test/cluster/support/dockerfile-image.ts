@@ -12,9 +12,12 @@ type Buildah = (...args: readonly string[]) => Promise<string>;
 /**
  * Builds deploy/Dockerfile with buildah, from the files in dist/image and on a base made from this
  * machine's Node, and loads the image into all nodes as `reference`. Resolves with the uncompressed
- * size of the layers that it adds.
+ * size of the layers that it adds. `root` is the folder that has both.
  */
-export async function buildAndLoadImage(reference: string): Promise<{ addedBytes: number }> {
+export async function buildAndLoadImage(
+  reference: string,
+  root = '.',
+): Promise<{ addedBytes: number }> {
   await run('scripts/install-packages.sh', ['buildah']);
   const folder = mkdtempSync(join(tmpdir(), 'atomicraft-dockerfile-'));
   // A private store leaves the user's images alone, and vfs works on every file system.
@@ -24,7 +27,7 @@ export async function buildAndLoadImage(reference: string): Promise<{ addedBytes
     await packBaseImage(join(folder, 'base.tar'));
     const base = await buildah('pull', '--quiet', `oci-archive:${folder}/base.tar`);
     const flags = ['--isolation=chroot', `--build-arg=NODE_IMAGE=${base}`, `--tag=${reference}`];
-    await buildah('build', '--file=deploy/Dockerfile', ...flags, '.');
+    await buildah('build', `--file=${join(root, 'deploy/Dockerfile')}`, ...flags, root);
     const archive = join(folder, 'image.tar');
     await buildah('push', reference, `docker-archive:${archive}:${reference}`);
     const nodes = (await kubectl('get', 'nodes', '-o=name')).split('\n');

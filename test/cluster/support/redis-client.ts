@@ -1,21 +1,14 @@
 import { expect } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bundle } from '../../../scripts/bundle-programs.ts';
 import { TestAuthority } from '../../../scripts/certificate-authority.ts';
-import { program, runInCluster } from './cluster-access.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { apply } from './kubectl.ts';
-import { loadPod } from './load.ts';
 import type { RedisReport } from './redis-client-main.ts';
+import { SECRET_FOLDER, UserPod } from './user-pod.ts';
 
 const PROGRAM = '/tmp/redis-client.mjs';
-/** Linux limits one argument to 128 KiB. */
-const ARGUMENT_LENGTH_MAX = 100_000;
 const POD = 'redis-client';
-const SECRET_FOLDER = '/credentials';
 
 /** Creates the Secret with a certificate for the members, which Redis clients can verify too. */
 export async function applyMemberCertificate(
@@ -34,35 +27,23 @@ export async function applyMemberCertificate(
 export class RedisClient {
   readonly #cluster: ClusterUnderTest;
   readonly #user: string;
+  readonly #pod: UserPod;
 
   constructor(cluster: ClusterUnderTest, user = 'default') {
     this.#cluster = cluster;
     this.#user = user;
+    this.#pod = new UserPod(cluster, POD);
   }
 
   /** Starts the client's pod, which waits for the user's Secret. */
   async start(): Promise<void> {
-    const { name, namespace } = this.#cluster;
-    const { spec, ...pod } = loadPod(POD, namespace);
-    const volume = { name: 'credentials', secret: { secretName: `${name}-user-${this.#user}` } };
-    const mount = { name: volume.name, mountPath: SECRET_FOLDER, readOnly: true };
-    const containers = spec.containers.map((container) => ({
-      ...container,
-      volumeMounts: [...container.volumeMounts, mount],
-    }));
-    await apply({ ...pod, spec: { ...spec, containers, volumes: [...spec.volumes, volume] } });
-    await this.#cluster.kubectl('wait', '--for=condition=Ready', `pod/${POD}`, '--timeout=300s');
-    // Passed in arguments, because kubectl exec can lose the end of a large standard input.
-    const source = await bundledProgram();
-    for (let at = 0; at < source.length; at += ARGUMENT_LENGTH_MAX) {
-      const part = source.slice(at, at + ARGUMENT_LENGTH_MAX);
-      await runInCluster(this.#exec('sh', '-c', `printf %s "$0" >>${PROGRAM}`, part));
-    }
+    await this.#pod.start(this.#user);
+    await this.#pod.install(join(import.meta.dirname, 'redis-client-main.ts'), PROGRAM);
   }
 
   /** Returns the URI that the pod sees in the mounted Secret. */
   uri(): Promise<string> {
-    return runInCluster(this.#exec('cat', `${SECRET_FOLDER}/uri`));
+    return this.#pod.run('cat', `${SECRET_FOLDER}/uri`);
   }
 
   /** Makes one call on each connection, by default with the Secret's URI, and returns the errors. */
@@ -115,7 +96,7 @@ export class RedisClient {
       await disturb();
       await countingContinues();
     } finally {
-      await runInCluster(this.#exec('sh', '-c', `: >${stopFile}`));
+      await this.#pod.run('sh', '-c', `: >${stopFile}`);
       await hasEnded;
     }
     const report = await running;
@@ -126,7 +107,7 @@ export class RedisClient {
   }
 
   async #run(...args: readonly string[]): Promise<RedisReport> {
-    const output = await runInCluster(this.#exec('node', PROGRAM, SECRET_FOLDER, ...args));
+    const output = await this.#pod.run('node', PROGRAM, SECRET_FOLDER, ...args);
     return JSON.parse(output) as RedisReport;
   }
 
@@ -135,21 +116,4 @@ export class RedisClient {
     const trust = url.startsWith('atomicrafts:') ? [`--tls-ca-file=${SECRET_FOLDER}/ca.crt`] : [];
     return [`--url=${url}`, ...trust];
   }
-
-  #exec(...command: readonly string[]): readonly string[] {
-    const { namespace } = this.#cluster;
-    return [program('kubectl'), '-n', namespace, 'exec', POD, '--', ...command];
-  }
-}
-
-/** Returns the client as one file, because the image has no node_modules. */
-async function bundledProgram(): Promise<string> {
-  using cleanUp = new DisposableStack();
-  const folder = cleanUp.adopt(mkdtempSync(join(tmpdir(), 'atomicraft-')), (path) => {
-    rmSync(path, { recursive: true, force: true });
-  });
-  const outfile = join(folder, 'client.mjs');
-  const entryPoints = [join(import.meta.dirname, 'redis-client-main.ts')];
-  await bundle({ entryPoints, outfile, format: 'esm', minify: true });
-  return readFileSync(outfile, 'utf8');
 }

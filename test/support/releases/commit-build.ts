@@ -25,7 +25,11 @@ export type Build = {
   readonly client: Pick<typeof client, 'connect' | 'MembershipClient'>;
 };
 
-export type CommitBuild = Build & { readonly commit: string };
+export type CommitBuild = Build & {
+  readonly commit: string;
+  /** The path of the client's entry point. */
+  readonly clientModule: string;
+};
 
 /**
  * Builds a commit with the dependencies in its own lock file, unless its build is cached. Several
@@ -39,17 +43,41 @@ export async function buildCommit(
 ): Promise<CommitBuild> {
   const commit = await commitOf(revision);
   const folder = join(CACHE, commit);
-  if (!existsSync(folder)) {
+  await buildOnce(folder, async (cwd) => {
     print?.(`building ${commit}, once ...`);
-    await build(commit, folder);
-  }
-  const clientUrl = pathToFileURL(join(folder, 'client/index.ts')).href;
+    await extract(commit, SOURCES, cwd);
+    await run('npm', [...INSTALL, `--prefix=${cwd}`], { cwd });
+    // Only esbuild comes from this clone, because imports also search the folders above.
+    await run(process.execPath, ['--input-type=module', '--eval', BUNDLE], { cwd });
+  });
+  const clientModule = join(folder, 'client/index.ts');
   return {
     commit,
+    clientModule,
     server: join(folder, 'dist/atomic-server/main.cjs'),
     cli: join(folder, 'dist/atomic/main.js'),
-    client: (await import(clientUrl)) as Build['client'],
+    client: (await import(pathToFileURL(clientModule).href)) as Build['client'],
   };
+}
+
+/**
+ * Runs a commit's own scripts/build-release.sh with these arguments, unless the result is cached, and
+ * returns the root of its sources. That script needs Helm on `path`.
+ *
+ * @throws Error as `buildCommit` does, or if the script fails.
+ */
+export async function buildRelease(
+  revision: string,
+  { tag, repository, path }: Readonly<Record<'tag' | 'repository' | 'path', string>>,
+): Promise<string> {
+  const commit = await commitOf(revision);
+  const folder = join(CACHE, `${commit}-${repository.replaceAll('/', '-')}`);
+  await buildOnce(folder, async (cwd) => {
+    await extract(commit, [], cwd);
+    await run('scripts/build-release.sh', [tag, repository], { cwd, env: { PATH: path } });
+    rmSync(join(cwd, 'node_modules'), { recursive: true });
+  });
+  return folder;
 }
 
 async function commitOf(revision: string): Promise<string> {
@@ -62,17 +90,21 @@ async function commitOf(revision: string): Promise<string> {
   }
 }
 
-async function build(commit: string, folder: string): Promise<void> {
+/** Writes files of a commit to `cwd`; all of them if `paths` is empty. */
+async function extract(commit: string, paths: readonly string[], cwd: string): Promise<void> {
+  const archive = join(cwd, 'sources.tar');
+  await run('git', ['archive', `--output=${archive}`, commit, ...paths], { cwd: ROOT });
+  await run('tar', ['-xf', archive], { cwd });
+  rmSync(archive);
+}
+
+/** Unless `folder` exists, lets `build` fill an empty folder and then gives it that name. */
+async function buildOnce(folder: string, build: (cwd: string) => Promise<void>): Promise<void> {
+  if (existsSync(folder)) return;
   mkdirSync(CACHE, { recursive: true });
   const cwd = mkdtempSync(`${folder}.unfinished-`);
   try {
-    const archive = join(cwd, 'sources.tar');
-    await run('git', ['archive', `--output=${archive}`, commit, ...SOURCES], { cwd: ROOT });
-    await run('tar', ['-xf', archive], { cwd });
-    rmSync(archive);
-    await run('npm', [...INSTALL, `--prefix=${cwd}`], { cwd });
-    // Only esbuild comes from this clone, because imports also search the folders above.
-    await run(process.execPath, ['--input-type=module', '--eval', BUNDLE], { cwd });
+    await build(cwd);
     renameSync(cwd, folder);
   } catch (error) {
     // Another process may have finished first.

@@ -1,0 +1,184 @@
+// The certificates that the operator issues, with the shortest lifetimes. Each scenario waits for
+// minutes, so all run at the same time. The first one kills the operator, which the others share.
+import { afterAll, beforeAll, expect } from '@jest/globals';
+import { X509Certificate } from 'node:crypto';
+import { textIn, type SecretObject } from '../../../operator/resources/secret-content.ts';
+import { certificateTexts } from '../../../proto/security/tls-identity.ts';
+import { requires } from '../../support/requires.ts';
+import { externalKubeconfig } from '../support/cluster-access.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import {
+  installOperator,
+  killOperator,
+  OPERATOR_USER,
+  SYSTEM,
+  uninstallOperator,
+} from '../support/installed-operator.ts';
+import { apply, get, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
+import { TlsCallers } from '../support/tls-callers.ts';
+
+const MINUTES = 60_000;
+const MEMBERS = 'counters-issued-tls';
+const AUTHORITY = 'counters-issued-ca';
+const KEY = 'orders';
+
+const it = requires('expendableNodes');
+const namespaces = [SYSTEM];
+
+beforeAll(async () => {
+  if (externalKubeconfig !== undefined) return;
+  await apply(restrictedNamespace(SYSTEM));
+  await installOperator();
+}, 5 * MINUTES);
+
+afterAll(async () => {
+  if (externalKubeconfig !== undefined) return;
+  await uninstallOperator();
+  await kubectl('delete', 'namespace', ...namespaces, '--ignore-not-found');
+}, 5 * MINUTES);
+
+/** Registers a test that starts before all tests, with a new cluster in a namespace of its own. */
+function scenario(
+  title: string,
+  spec: { readonly replicas: number; readonly tls: object },
+  body: (cluster: ClusterUnderTest) => Promise<void>,
+): void {
+  const cluster = new ClusterUnderTest(`issued-${String(namespaces.length)}`);
+  namespaces.push(cluster.namespace);
+  const run = async (): Promise<void> => {
+    await apply(restrictedNamespace(cluster.namespace));
+    await cluster.apply({ ...spec, allowAnonymous: false });
+    await cluster.ready(spec.replicas);
+    await body(cluster);
+  };
+  let done: Promise<void> | undefined;
+  beforeAll(() => {
+    if (externalKubeconfig !== undefined) return;
+    done = run();
+    // The test reports the failure.
+    done.catch(() => undefined);
+  });
+  it(title, () => done, 15 * MINUTES);
+}
+
+/** Returns a value of a Secret, or an empty string. */
+async function valueIn({ namespace }: ClusterUnderTest, secret: string, key: string) {
+  return textIn(await get<SecretObject>('secret', secret, namespace), key);
+}
+
+/** Returns the certificate in a Secret, once that exists. */
+async function certificateIn(cluster: ClusterUnderTest, secret: string): Promise<X509Certificate> {
+  let pem = '';
+  await cluster.eventually(`the Secret ${secret} has a certificate`, async () => {
+    pem = await valueIn(cluster, secret, 'tls.crt');
+    return pem !== '';
+  });
+  return new X509Certificate(pem);
+}
+
+async function startCallers(cluster: ClusterUnderTest): Promise<TlsCallers> {
+  const callers = new TlsCallers(cluster, KEY);
+  await callers.prepare('default');
+  await callers.start('newClient', 'newRedis');
+  return callers;
+}
+
+/** Checks what the operator may do with Secrets, and that no pod can get the CA's key. */
+async function expectConfinement(cluster: ClusterUnderTest): Promise<void> {
+  const asOperator = ['-n', cluster.namespace, `--as=${OPERATOR_USER}`];
+  expect(await kubectlError({}, ...asOperator, 'get', 'secrets')).toContain('cannot list');
+  await cluster.kubectl('create', 'secret', 'generic', 'foreign');
+  expect(await kubectlError({}, ...asOperator, 'delete', 'secret', 'foreign')).toContain(
+    'may update and delete only',
+  );
+
+  expect(await cluster.kubectl('get', 'pods', '-o=json')).not.toContain(AUTHORITY);
+  const { items } = JSON.parse(await cluster.kubectl('get', 'secrets', '-o=json')) as {
+    readonly items: readonly SecretObject[];
+  };
+  const key = await valueIn(cluster, AUTHORITY, 'tls.key');
+  const holders = items.filter((secret) =>
+    Object.keys(secret.data ?? {}).some((name) => textIn(secret, name).includes(key)),
+  );
+  expect(holders.map(({ metadata }) => metadata.name)).toEqual([AUTHORITY]);
+}
+
+scenario(
+  'fails no call in two renewals and a change of the CA, although the operator crashes',
+  { replicas: 3, tls: { certificateLifetime: '5m', caLifetime: '10m' } },
+  async (cluster) => {
+    const instances = await cluster.podInstances();
+    await using callers = await startCallers(cluster);
+    const [first] = callers.shown;
+    const seeCertificates = (count: number) =>
+      callers.until(`the callers have seen ${String(count)} certificates`, () => {
+        return new Set(callers.shown.map(({ serialNumber }) => serialNumber)).size >= count;
+      });
+    await expectConfinement(cluster);
+
+    await callers.until('a new CA has a date', async () => {
+      return (await valueIn(cluster, AUTHORITY, 'successor-signs-from')) !== '';
+    });
+    await killOperator();
+    await seeCertificates(3);
+    await killOperator();
+    await callers.see('another CA', ({ issuer }) => issuer !== first?.issuer);
+    // The first one, two renewals, and that of the new CA.
+    await seeCertificates(4);
+    await callers.finish();
+
+    expect(Number(await cluster.operation('counters-0', 'get', KEY))).toBe(callers.values.length);
+    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    expect(await cluster.podInstances()).toEqual(instances);
+  },
+);
+
+scenario(
+  'replaces each deleted Secret, and both at once',
+  { replicas: 3, tls: { certificateLifetime: '5m' } },
+  async (cluster) => {
+    const instances = await cluster.podInstances();
+    const { subject } = await certificateIn(cluster, AUTHORITY);
+    await using callers = await startCallers(cluster);
+
+    await cluster.kubectl('delete', 'secret', MEMBERS);
+    const replaced = await certificateIn(cluster, MEMBERS);
+    expect(replaced.issuer).toBe(subject);
+    await callers.see('the new certificate', (one) => one.serialNumber === replaced.serialNumber);
+
+    // The members' certificate stays valid until everybody trusts the next CA.
+    await cluster.kubectl('delete', 'secret', AUTHORITY);
+    await callers.see('another CA', ({ issuer }) => issuer !== subject);
+
+    callers.allowFailures();
+    await cluster.kubectl('delete', 'secret', AUTHORITY, MEMBERS);
+    const { issuer } = await certificateIn(cluster, MEMBERS);
+    await callers.see('a CA without predecessors', (one) => one.issuer === issuer);
+    await callers.finish();
+    expect(certificateTexts(await cluster.credential('default', 'ca.crt'))).toHaveLength(1);
+    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    await cluster.ready(3);
+    expect(await cluster.podInstances()).toEqual(instances);
+  },
+);
+
+scenario(
+  'wakes a paused cluster from a hibernation beyond the expiry',
+  { replicas: 1, tls: { certificateLifetime: '5m' } },
+  async (cluster) => {
+    expect(await cluster.operation('counters-0', 'add', KEY)).toBe('1');
+    await cluster.patch({ hibernate: true });
+    await cluster.eventually('the pod is gone', async () => (await cluster.pod(0)) === undefined);
+    await cluster.patch({ paused: true });
+    const { validToDate, serialNumber } = await certificateIn(cluster, MEMBERS);
+    await cluster.eventually('the certificate has expired', () =>
+      Promise.resolve(validToDate.getTime() < Date.now()),
+    );
+    expect((await certificateIn(cluster, MEMBERS)).serialNumber).toBe(serialNumber);
+
+    await cluster.patch({ hibernate: false, paused: false });
+    await cluster.ready(1);
+    await cluster.conditionIs('TLSReady', 'True/CertificateActive');
+    expect(await cluster.operation('counters-0', 'add', KEY)).toBe('2');
+  },
+);

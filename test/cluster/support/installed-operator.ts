@@ -1,0 +1,40 @@
+// The operator, installed with its chart, so that it has only the permissions that it has in production.
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
+import { helm, OPERATOR_CHART } from './helm.ts';
+import { installCrds } from './install.ts';
+import { killContainers } from './kill-containers.ts';
+import { kubectl } from './kubectl.ts';
+
+/** The operator's namespace, which the caller creates. */
+export const SYSTEM = 'installed-system';
+const RELEASE = 'installed-operator';
+const SELECTOR = `app.kubernetes.io/instance=${RELEASE}`;
+export const OPERATOR_USER = `system:serviceaccount:${SYSTEM}:${RELEASE}`;
+
+export async function installOperator(): Promise<void> {
+  const [repository = '', tag = ''] = PRODUCT_IMAGE.split(/:(?=[^:]*$)/);
+  const values = `--set=image.repository=${repository},image.tag=${tag},crds.enabled=false`;
+  await installCrds();
+  await helm('install', RELEASE, OPERATOR_CHART, '-n', SYSTEM, values);
+}
+
+export async function uninstallOperator(): Promise<void> {
+  await helm('uninstall', RELEASE, '-n', SYSTEM, '--ignore-not-found');
+}
+
+/** Kills the operator's process. The kubelet then restarts it. */
+export function killOperator(): Promise<void> {
+  return killContainers(SYSTEM, SELECTOR);
+}
+
+/** Moves the operator to a node, so that it outlasts the others. */
+export async function moveOperator(node: string): Promise<void> {
+  const spec = { template: { spec: { nodeSelector: { 'kubernetes.io/hostname': node } } } };
+  await kubectl('-n', SYSTEM, 'patch', `deployment/${RELEASE}`, '-p', JSON.stringify({ spec }));
+  await eventually(`the operator runs only on ${node}`, async () => {
+    const format = '-o=jsonpath={.items[*].spec.nodeName}';
+    const nodes = await kubectl('-n', SYSTEM, 'get', 'pods', '-l', SELECTOR, format);
+    return nodes.split(' ').every((one) => one === node);
+  });
+}

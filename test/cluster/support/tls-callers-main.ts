@@ -1,0 +1,82 @@
+// Adds 1 to a counter over TLS and prints each outcome as a line of JSON, until standard input ends.
+// It runs in a pod; see tls-callers.ts. Arguments: SECRET_FOLDER CLIENT_MODULE KEY CALLER...
+import { Redis } from 'ioredis';
+import { readFileSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { TLSSocket } from 'node:tls';
+import type * as library from '../../../client/index.ts';
+
+/** Only `keptClient` reuses a connection. The clients use gRPC. */
+export type Caller = 'keptClient' | 'newClient' | 'newRedis';
+
+export type Call = {
+  readonly caller: Caller;
+  readonly durationMs: number;
+  readonly value?: number;
+  readonly error?: string;
+  /** The certificate that the Redis port has presented. */
+  readonly shown?: { readonly serialNumber: string; readonly issuer: string } | undefined;
+};
+
+const PACE_MS = { keptClient: 20, newClient: 500, newRedis: 250 };
+/** On a busy machine, a call can take longer than the default. */
+const TIMEOUT_MS = 60_000;
+
+const [folder = '', module = '', key = '', ...callers] = process.argv.slice(2);
+const { connect } = (await import(module)) as typeof library;
+
+const file = (name: string): string => readFileSync(`${folder}/${name}`, 'utf8');
+const newClient = () =>
+  connect({ url: file('grpc-uri'), tls: { caFile: `${folder}/ca.crt` }, timeoutMs: TIMEOUT_MS });
+const kept = newClient();
+
+async function addWithNewClient() {
+  const client = newClient();
+  try {
+    return { value: Number((await client.add(key)).value) };
+  } finally {
+    await client.close();
+  }
+}
+
+/** It does not connect again, so one failed handshake fails the call. */
+async function addWithNewRedis() {
+  const options = { tls: { ca: file('ca.crt') }, retryStrategy: null, connectTimeout: TIMEOUT_MS };
+  const redis = new Redis(file('uri'), options);
+  let cause: unknown;
+  redis.on('error', (error) => (cause = error));
+  try {
+    const value = await redis.incr(key);
+    const { serialNumber = '', issuer = '' } =
+      (redis.stream as TLSSocket).getPeerX509Certificate() ?? {};
+    return { value, shown: { serialNumber, issuer } };
+  } catch (error) {
+    throw cause ?? error;
+  } finally {
+    redis.disconnect();
+  }
+}
+
+const ADD = {
+  keptClient: async () => ({ value: Number((await kept.add(key)).value) }),
+  newClient: addWithNewClient,
+  newRedis: addWithNewRedis,
+};
+
+async function count(caller: Caller): Promise<void> {
+  while (!process.stdin.readableEnded) {
+    const startMs = Date.now();
+    const outcome = await ADD[caller]().catch((error: unknown) => ({
+      error: `${new Date().toISOString()} ${caller}: ${String(error)}`,
+    }));
+    const call: Call = { caller, durationMs: Date.now() - startMs, ...outcome };
+    process.stdout.write(`${JSON.stringify(call)}\n`);
+    await pause(PACE_MS[caller]);
+  }
+}
+
+process.stdin.resume();
+// The rules of a Service reach the nodes some time after its pods are ready.
+await kept.get(key);
+await Promise.all((callers as Caller[]).map(count));
+await kept.close();
